@@ -13,21 +13,21 @@ use crate::webdriver::{Engine, Window};
 #[derive(Debug)]
 pub enum OracleClient {
     Native,
-    Browser { window: Box<Window>, site: StaticServer },
+    Browser { window: Box<Window>, server: StaticServer },
 }
 
 /// Requests per WebDriver call.
-const BATCH: usize = 500;
+const BATCH_SIZE: usize = 500;
 
 impl OracleClient {
     /// Loads the wasm build of the oracle from `dir` into a browser.
     pub fn in_browser(engine: Engine, dir: &Path) -> Result<Self, String> {
         paths::write(&dir.join("index.html"), PAGE)?;
-        let site = StaticServer::open(dir)?;
+        let server = StaticServer::open(dir)?;
         let window = Window::open(engine)?;
-        window.navigate(&site.address())?;
+        window.navigate(&server.address())?;
         window.wait_until("window.oracle")?;
-        Ok(Self::Browser { window: Box::new(window), site })
+        Ok(Self::Browser { window: Box::new(window), server })
     }
 
     /// Checks vector files and describes each vector that does not match.
@@ -54,7 +54,7 @@ impl OracleClient {
             }
             Self::Browser { window, .. } => {
                 let mut responses = Vec::new();
-                for batch in requests.chunks(BATCH) {
+                for batch in requests.chunks(BATCH_SIZE) {
                     let script = "return arguments[0].map(request => window.oracle(request));";
                     let response = window.run(script, &[json!(batch)])?;
                     let response =
@@ -73,10 +73,10 @@ impl OracleClient {
         &mut self,
         format: &str,
         bytes: &[u8],
-        budget: u64,
+        work_budget: u64,
     ) -> Result<String, String> {
         match self {
-            Self::Native => Ok(oracle::check_history(format, bytes, budget)),
+            Self::Native => Ok(oracle::check_history(format, bytes, work_budget)),
             Self::Browser { window, .. } => {
                 // Encode as Latin-1 so that invalid UTF-8 survives.
                 let latin1: String = bytes.iter().map(|byte| char::from(*byte)).collect();
@@ -89,7 +89,7 @@ impl OracleClient {
                     }
                     return JSON.stringify(answer);";
                 let response =
-                    window.run(script, &[json!(format), json!(latin1), json!(budget)])?;
+                    window.run(script, &[json!(format), json!(latin1), json!(work_budget)])?;
                 Ok(response.as_str().ok_or("the checker did not return a string")?.to_owned())
             }
         }

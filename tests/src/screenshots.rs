@@ -48,7 +48,7 @@ pub fn run(options: &ScreenshotOptions) -> Result<(), String> {
     if !dist.join("index.html").is_file() {
         return Err(format!("no index.html in {}", dist.display()));
     }
-    let site = StaticServer::open(dist)?;
+    let server = StaticServer::open(dist)?;
     let out = options.out.clone().unwrap_or_else(|| paths::scratch().join("look"));
     let url_suffixes = if options.url_suffixes.is_empty() {
         vec![String::new()]
@@ -59,11 +59,11 @@ pub fn run(options: &ScreenshotOptions) -> Result<(), String> {
     for (index, url_suffix) in url_suffixes.iter().enumerate() {
         for width in &options.width {
             for theme in &options.theme {
-                let name = format!("{}-{width}-{theme}", name(index, url_suffix));
+                let name = format!("{}-{width}-{theme}", file_name_prefix(index, url_suffix));
                 emulate_device(&window, *width, theme)?;
                 // A fragment change alone does not reload.
                 window.navigate("about:blank")?;
-                window.navigate(&format!("{}{url_suffix}", site.address()))?;
+                window.navigate(&format!("{}{url_suffix}", server.address()))?;
                 wait_for_startup(&window).unwrap_or_else(|error| eprintln!("{name}: {error}"));
                 std::thread::sleep(Duration::from_millis(options.settle));
                 let shot = |suffix: &str| -> Result<(), String> {
@@ -142,17 +142,17 @@ fn screenshot(
     if !full {
         return window.screenshot(file);
     }
-    let length = window.run("return document.documentElement.scrollHeight", &[])?;
+    let page_height = window.run("return document.documentElement.scrollHeight", &[])?;
     let phone = width < MIN_DESKTOP_WIDTH;
     let metrics =
-        json!({ "width": width, "height": length, "deviceScaleFactor": 1, "mobile": phone });
+        json!({ "width": width, "height": page_height, "deviceScaleFactor": 1, "mobile": phone });
     window.devtools("Emulation.setDeviceMetricsOverride", &metrics)?;
     std::thread::sleep(Duration::from_millis(400));
     window.screenshot(file)
 }
 
 /// Derives a file name from a URL suffix and its index.
-fn name(index: usize, url_suffix: &str) -> String {
+fn file_name_prefix(index: usize, url_suffix: &str) -> String {
     let letters = url_suffix.chars().filter(char::is_ascii_alphanumeric).take(24);
     let slug: String = letters.collect();
     format!("{}-{}", index + 1, if slug.is_empty() { "start" } else { &slug })

@@ -49,10 +49,10 @@ impl Oracle {
         let stdout = BufReader::new(process.stdout.take()?);
         let mut oracle = Self { process, stdin, stdout };
         // RIGHT and FULL JOIN came with 3.39.
-        let version = oracle.query(
+        let full_join_result = oracle.query(
             "SELECT 1 FROM (SELECT 1 AS a) AS x FULL JOIN (SELECT 1 AS a) AS y ON x.a = y.a",
         );
-        version.is_ok().then_some(oracle)
+        full_join_result.is_ok().then_some(oracle)
     }
 
     pub fn query(&mut self, sql: &str) -> QueryResult {

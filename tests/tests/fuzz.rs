@@ -10,7 +10,7 @@ use shardlab::scenario::{self, decode_link, encode_link};
 use shardlab_testkit::scale;
 
 /// Total number of inputs in a quick or a full run, divided among the tests.
-fn inputs() -> u64 {
+fn input_count() -> u64 {
     scale::count(10_000, 1_000_000)
 }
 
@@ -39,7 +39,7 @@ fn fuzz_in_parallel(count: u64, attempt: impl Fn(&mut TextFuzzer<'_>) + Sync) {
 #[test]
 fn parser_never_panics_and_printing_round_trips() {
     let valid_count = AtomicU64::new(0);
-    fuzz_in_parallel(inputs() * 6 / 10, |fuzzer| {
+    fuzz_in_parallel(input_count() * 6 / 10, |fuzzer| {
         let text = fuzzer.text();
         let (scenario, diagnostics) = scenario::parse(LABS, &text);
         for diagnostic in &diagnostics {
@@ -64,7 +64,7 @@ fn parser_never_panics_and_printing_round_trips() {
         }
     });
     // Coverage: enough inputs must be valid scenarios.
-    assert!(valid_count.into_inner() > inputs() / 20);
+    assert!(valid_count.into_inner() > input_count() / 20);
 }
 
 /// The scenario without source positions.
@@ -85,7 +85,7 @@ fn semantic_content(scenario: &scenario::Scenario) -> String {
 #[test]
 fn link_decoder_never_panics() {
     let valid_links: Vec<String> = seed_corpus().iter().map(|text| encode_link(text)).collect();
-    fuzz_in_parallel(inputs() * 4 / 10, |fuzzer| {
+    fuzz_in_parallel(input_count() * 4 / 10, |fuzzer| {
         let text = &valid_links[fuzzer.random_index(valid_links.len())];
         // Any result is acceptable except a panic or a hang.
         drop(decode_link(&fuzzer.mutate_chars(text)));

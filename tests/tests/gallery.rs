@@ -36,7 +36,7 @@ fn gallery() -> Vec<(String, String)> {
     scenarios.map(|file| (file.name, file.text)).collect()
 }
 
-fn hash(text: &str) -> u64 {
+fn trace_hash(text: &str) -> u64 {
     run_headless(LABS, text).hash()
 }
 
@@ -82,7 +82,7 @@ fn previews_are_up_to_date() {
 }
 
 #[test]
-fn pinned_bugs_are_described() {
+fn planted_bug_scenarios_have_descriptions() {
     for lab in DIRECTORIES {
         let directory = files::root().join("core/labs").join(lab);
         let cases = bugs::pinned_cases(&directory.to_string_lossy());
@@ -156,7 +156,7 @@ fn hash_with_seeks(text: &str) -> u64 {
     session.hash()
 }
 
-fn printed(text: &str) -> String {
+fn parse_and_print(text: &str) -> String {
     let (scenario, diagnostics) = scenario::parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     scenario::print(&scenario)
@@ -166,15 +166,15 @@ fn printed(text: &str) -> String {
 fn trace_is_stable_under_seeking_printing_and_reordering() {
     let mut differing = Vec::new();
     for (name, text) in gallery().iter().step_by(scale::step(25, 1)) {
-        let expected = hash(text);
+        let expected = trace_hash(text);
         // Combine the transformations, and only try them separately to diagnose a mismatch.
-        if hash_with_seeks(&reorder_timed_statements(&printed(text))) == expected {
+        if hash_with_seeks(&reorder_timed_statements(&parse_and_print(text))) == expected {
             continue;
         }
         let variants = [
             ("incremental computation and seeking", hash_with_seeks(text)),
-            ("printing", hash(&printed(text))),
-            ("reordering statements", hash(&reorder_timed_statements(text))),
+            ("printing", trace_hash(&parse_and_print(text))),
+            ("reordering statements", trace_hash(&reorder_timed_statements(text))),
         ];
         let causes =
             variants.iter().filter(|(_, actual)| *actual != expected).map(|(cause, _)| *cause);
@@ -221,7 +221,8 @@ fn links_round_trip_and_stay_short() {
 
 #[test]
 fn another_seed_gives_another_trace() {
-    let differs =
-        |text: &String| hash(text) != hash(&Session::open(LABS, text).text_with_seed(987_654));
+    let differs = |text: &String| {
+        trace_hash(text) != trace_hash(&Session::open(LABS, text).text_with_seed(987_654))
+    };
     assert!(gallery().iter().any(|(_, text)| differs(text)));
 }

@@ -29,16 +29,16 @@ fn condition(filter: Filter) -> String {
 }
 
 fn sql(statement: Statement) -> String {
-    let rows = "select id || '=' || value from test where";
+    let select_prefix = "select id || '=' || value from test where";
     match statement {
-        Statement::Read(filter) => format!("{rows} {};", condition(filter)),
+        Statement::Read(filter) => format!("{select_prefix} {};", condition(filter)),
         Statement::Lock(filter, wait_policy) => {
             let wait_policy = match wait_policy {
                 WaitPolicy::Wait => "",
                 WaitPolicy::NoWait => " nowait",
                 WaitPolicy::Skip => " skip locked",
             };
-            format!("{rows} {} for update{wait_policy};", condition(filter))
+            format!("{select_prefix} {} for update{wait_policy};", condition(filter))
         }
         Statement::Update(filter, change) => {
             let value = match change {
@@ -52,8 +52,8 @@ fn sql(statement: Statement) -> String {
     }
 }
 
-fn format_status(step: &StatementStatus) -> String {
-    match step {
+fn format_status(status: &StatementStatus) -> String {
+    match status {
         StatementStatus::Done(StatementOutput::Rows(rows)) => {
             let rows: Vec<String> =
                 rows.iter().map(|(key, value)| format!("{key}={value}")).collect();
@@ -223,13 +223,13 @@ impl Trial<'_> {
         if unblocked.len() > 1 && self.outcome == TrialOutcome::Same {
             self.outcome = TrialOutcome::Race;
         }
-        for (id, step) in unblocked {
+        for (id, status) in unblocked {
             let other = self
                 .txn_ids
                 .iter()
                 .position(|known| *known == id)
                 .expect("the transaction belongs to this trial");
-            self.record_result(other, &step, level);
+            self.record_result(other, &status, level);
         }
     }
 }
@@ -253,15 +253,15 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
     for client in clients.iter_mut() {
         client.query(begin);
     }
-    let mut remaining: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
-    let (waiting, output) = (vec![false; count], vec![format!("seed {seed}, {level:?}")]);
+    let mut remaining_steps: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
+    let (waiting, transcript) = (vec![false; count], vec![format!("seed {seed}, {level:?}")]);
     let mut trial = Trial {
         clients,
         control,
         engine,
         txn_ids,
         waiting,
-        transcript: output,
+        transcript: transcript,
         outcome: TrialOutcome::Same,
         scripts: vec![Vec::new(); count],
         committed: Vec::new(),
@@ -269,15 +269,15 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
     };
     loop {
         let runnable: Vec<usize> = (0..count)
-            .filter(|session| remaining[*session] > 0 && !trial.waiting[*session])
+            .filter(|session| remaining_steps[*session] > 0 && !trial.waiting[*session])
             .collect();
         let Some(session) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
         else {
             break;
         };
-        remaining[session] -= 1;
+        remaining_steps[session] -= 1;
         let id = trial.txn_ids[session];
-        match remaining[session] {
+        match remaining_steps[session] {
             0 if rng.bernoulli(150_000) => {
                 trial.engine.abort(id);
                 trial.step(
@@ -321,12 +321,12 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         );
     }
     let (outcome, aborted) = (trial.outcome, trial.aborted);
-    let (waiting, output, ours) = (trial.waiting, trial.transcript, trial.engine.rows());
+    let (waiting, transcript, ours) = (trial.waiting, trial.transcript, trial.engine.rows());
     if outcome == TrialOutcome::Same {
-        assert!(waiting.iter().all(|it| !it), "{}", output.join("\n"));
+        assert!(waiting.iter().all(|it| !it), "{}", transcript.join("\n"));
         let rows = normalize_response(&control.query(&sql(Statement::Read(Filter::All))));
         let ours = format_status(&StatementStatus::Done(StatementOutput::Rows(ours.into())));
-        assert_eq!(ours, rows, "{}", output.join("\n"));
+        assert_eq!(ours, rows, "{}", transcript.join("\n"));
     } else {
         // Sessions may still be blocked, so cancel before rolling back.
         for client in clients.iter() {
@@ -355,7 +355,8 @@ fn interleavings_match_postgres() {
     let trials = seeds.len();
     let mut clients: Vec<Client> = (0..4).map(|_| Client::open(&server)).collect();
     let mut control = Client::open(&server);
-    let (mut same, mut timing_dependent, mut ours, mut theirs) = (0, 0, 0, 0);
+    let (mut same, mut timing_dependent, mut failed_only_here, mut failed_only_in_postgres) =
+        (0, 0, 0, 0);
     let mut false_positives = 0;
     for seed in seeds {
         let (outcome, aborted) = run_trial(&mut clients, &mut control, seed);
@@ -365,20 +366,20 @@ fn interleavings_match_postgres() {
         match outcome {
             TrialOutcome::Same => same += 1,
             TrialOutcome::Deadlock | TrialOutcome::Race => timing_dependent += 1,
-            TrialOutcome::SerializationMismatch { ours: true } => ours += 1,
-            TrialOutcome::SerializationMismatch { ours: false } => theirs += 1,
+            TrialOutcome::SerializationMismatch { ours: true } => failed_only_here += 1,
+            TrialOutcome::SerializationMismatch { ours: false } => failed_only_in_postgres += 1,
         }
     }
     println!(
         "{trials} trials: {same} identical, {timing_dependent} identical until a deadlock or \
-         race; serialization failures: {ours} only here, {theirs} only in PostgreSQL"
+         race; serialization failures: {failed_only_here} only here, {failed_only_in_postgres} only in PostgreSQL"
     );
     // Percentage of the serializable trials, which are a third of all trials.
     let rate = |count: u32| f64::from(count) * 300.0 / trials as f64;
     println!(
         "all serializable trials have a serial order; we aborted first in {:.2}%; PostgreSQL had \
          {false_positives} false positives ({:.2}%)",
-        rate(ours),
+        rate(failed_only_here),
         rate(false_positives)
     );
     assert!(scale::is_replay() || same > trials * 7 / 10, "{same} of {trials}");

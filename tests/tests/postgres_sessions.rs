@@ -52,7 +52,7 @@ struct Trial<'c> {
 
 impl Trial<'_> {
     /// Returns `None` if PostgreSQL's response equals ours, so that the trial continues.
-    fn compare(&mut self, index: usize, ours: &str) -> Option<TrialOutcome> {
+    fn compare_response(&mut self, index: usize, ours: &str) -> Option<TrialOutcome> {
         let mut output = Vec::new();
         let completed = self.clients[index].finishes_unblocked(self.control, &mut output);
         let theirs = if completed { normalize_response(&output) } else { String::from("blocked") };
@@ -78,16 +78,16 @@ impl Trial<'_> {
             Progress::Blocked => String::from("blocked"),
         };
         self.clients[index].send(&format!("{text};"));
-        if let Some(outcome) = self.compare(index, &ours) {
+        if let Some(outcome) = self.compare_response(index, &ours) {
             return Some(outcome);
         }
         let unblocked: Vec<_> = std::iter::from_fn(|| self.cluster.resume_next()).collect();
         if unblocked.len() > 1 {
             return Some(TrialOutcome::Race);
         }
-        unblocked
-            .iter()
-            .find_map(|(session, reply)| self.compare(*session as usize - 1, &format_reply(reply)))
+        unblocked.iter().find_map(|(session, reply)| {
+            self.compare_response(*session as usize - 1, &format_reply(reply))
+        })
     }
 }
 
@@ -100,9 +100,10 @@ fn run_trial(
     let mut rng = Rng::derive(seed, 15);
     let levels = ["read committed", "repeatable read", "serializable"];
     let level = levels[(seed % 3) as usize];
-    let children = CREATE_CHILD_TABLE.replace("RULES", REFERENTIAL_ACTIONS[rng.below(4) as usize]);
+    let create_child_table =
+        CREATE_CHILD_TABLE.replace("RULES", REFERENTIAL_ACTIONS[rng.below(4) as usize]);
     let tables = if with_foreign_keys {
-        format!("{CREATE_TEST_TABLE} {children}")
+        format!("{CREATE_TEST_TABLE} {create_child_table}")
     } else {
         CREATE_TEST_TABLE.to_owned()
     };
@@ -113,23 +114,24 @@ fn run_trial(
         Cluster::new(Settings { shards, default_sharding: sharding, ..Settings::default() });
     let tables = if seed % 5 < 2 { with_global_indexes(&tables) } else { tables };
     cluster.run(&tables).expect("tables");
-    let count = rng.between(2, 3) as usize;
-    let clients = &mut clients[..count];
-    let mut remaining: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
+    let session_count = rng.between(2, 3) as usize;
+    let clients = &mut clients[..session_count];
+    let mut statements_left: Vec<u64> = (0..session_count).map(|_| rng.between(2, 7)).collect();
     let output = vec![format!("seed {seed}, {level}, {shards} shards by {sharding_name}")];
     let mut trial = Trial { clients, control, cluster, transcript: output };
-    let mut in_txn = vec![false; count];
+    let mut in_txn = vec![false; session_count];
     let mut outcome = None;
     while outcome.is_none() {
-        let runnable = (0..count)
-            .filter(|index| remaining[*index] > 0 && !trial.cluster.is_blocked(*index as u32 + 1));
+        let runnable = (0..session_count).filter(|index| {
+            statements_left[*index] > 0 && !trial.cluster.is_blocked(*index as u32 + 1)
+        });
         let runnable: Vec<usize> = runnable.collect();
         let Some(index) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
         else {
             break;
         };
-        remaining[index] -= 1;
-        let text = match remaining[index] {
+        statements_left[index] -= 1;
+        let text = match statements_left[index] {
             0 if rng.bernoulli(150_000) => String::from("rollback"),
             0 => String::from("commit"),
             // Leave some statements in autocommit mode.
@@ -177,16 +179,16 @@ fn run_trial(
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn sessions_match_postgres() {
-    compare("sessions", false);
+    run_trials("sessions", false);
 }
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn sessions_with_foreign_keys_match_postgres() {
-    compare("foreign-keys", true);
+    run_trials("foreign-keys", true);
 }
 
-fn compare(name: &str, with_foreign_keys: bool) {
+fn run_trials(name: &str, with_foreign_keys: bool) {
     let server = match Server::start(name) {
         Ok(server) => server,
         Err(error) => {
@@ -199,18 +201,19 @@ fn compare(name: &str, with_foreign_keys: bool) {
     let trials = seeds.len();
     let mut clients: Vec<Client> = (0..3).map(|_| Client::open(&server)).collect();
     let mut control = Client::open(&server);
-    let (mut same, mut timing_dependent, mut aborted, mut mismatches) = (0, 0, 0, Vec::new());
+    let (mut same, mut timing_dependent, mut serialization_mismatches, mut mismatches) =
+        (0, 0, 0, Vec::new());
     for seed in seeds {
         match run_trial(&mut clients, &mut control, seed, with_foreign_keys) {
             (TrialOutcome::Same, _) => same += 1,
             (TrialOutcome::Deadlock | TrialOutcome::Race, _) => timing_dependent += 1,
-            (TrialOutcome::SerializationMismatch, _) => aborted += 1,
+            (TrialOutcome::SerializationMismatch, _) => serialization_mismatches += 1,
             (TrialOutcome::Mismatch, transcript) => mismatches.push(transcript),
         }
     }
     println!(
         "{trials} trials: {same} identical, {timing_dependent} identical until a deadlock or \
-         race, {aborted} until a serialization failure in only one engine"
+         race, {serialization_mismatches} until a serialization failure in only one engine"
     );
     let shown = mismatches.iter().take(12).map(String::as_str).collect::<Vec<_>>().join("\n\n");
     assert!(mismatches.is_empty(), "{} differ:\n{shown}", mismatches.len());

@@ -35,11 +35,13 @@ fn hyperloglog(table: &mut String) {
             squared_error_sum += error * error;
         }
         let error = (squared_error_sum / TRIALS as f64).sqrt();
-        let theory = 1.04 / f64::from(1_u32 << precision).sqrt();
+        let theoretical_error = 1.04 / f64::from(1_u32 << precision).sqrt();
         // An estimate from 60 trials has a relative standard error of about 9%.
-        assert!(error < theory * 1.3, "{error} is far from {theory}");
-        let _ =
-            writeln!(table, "hyperloglog p={precision:<2}  error {error:.4}  theory {theory:.4}");
+        assert!(error < theoretical_error * 1.3, "{error} is far from {theoretical_error}");
+        let _ = writeln!(
+            table,
+            "hyperloglog p={precision:<2}  error {error:.4}  theory {theoretical_error:.4}"
+        );
     }
 }
 
@@ -48,15 +50,15 @@ fn count_min(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut Stri
         let mut sketch = CountMin::with_error_bound(error_ppm, failure_ppm);
         stream.iter().for_each(|key| sketch.add(mix(*key), 1));
         let (width, depth) = sketch.size();
-        let (mut underestimates, mut overestimates) = (0_u64, 0_u64);
+        let (mut underestimates, mut estimates_above_bound) = (0_u64, 0_u64);
         for (key, count) in exact_counts {
             let estimate = u64::from(sketch.count(mix(*key)));
             underestimates += u64::from(estimate < *count);
-            overestimates += u64::from(
+            estimates_above_bound += u64::from(
                 estimate.saturating_sub(*count) > STREAM_LEN * u64::from(error_ppm) / 1_000_000,
             );
         }
-        let share = overestimates as f64 / exact_counts.len() as f64;
+        let share = estimates_above_bound as f64 / exact_counts.len() as f64;
         let delta = f64::from(failure_ppm) / 1e6;
         assert!(
             underestimates == 0 && share <= delta,
@@ -78,13 +80,18 @@ fn space_saving(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut S
         let top = sketch.top(counters);
         let count =
             |key: &str| key.parse().ok().and_then(|key: u64| exact_counts.get(&key)).copied();
-        let over = top.iter().map(|heavy| heavy.count - count(&heavy.key).unwrap_or(0)).max();
-        let over = over.unwrap_or(0);
+        let max_overestimate =
+            top.iter().map(|heavy| heavy.count - count(&heavy.key).unwrap_or(0)).max();
+        let max_overestimate = max_overestimate.unwrap_or(0);
         let heavy = exact_counts.iter().filter(|(_, count)| **count > bound);
         let missing = heavy.filter(|(key, _)| !top.iter().any(|it| *it.key == key.to_string()));
         let missing = missing.count();
-        assert!(over <= bound && missing == 0, "{over} over, {missing} missing");
-        let (over, bound) = (over as f64 / STREAM_LEN as f64, bound as f64 / STREAM_LEN as f64);
+        assert!(
+            max_overestimate <= bound && missing == 0,
+            "{max_overestimate} over, {missing} missing"
+        );
+        let (over, bound) =
+            (max_overestimate as f64 / STREAM_LEN as f64, bound as f64 / STREAM_LEN as f64);
         let _ = writeln!(
             table,
             "space-saving k={counters:<4}  over by {over:.5} N  theory <= {bound:.5}  missing {missing}"

@@ -152,7 +152,10 @@ fn global_index_maintenance_matches_sqlite() {
                         "reference",
                         "hash (id) using citus",
                     ];
-                    reply(&mut ours, &format!("alter table t shard by {}", sharding_rules[b as usize]));
+                    reply(
+                        &mut ours,
+                        &format!("alter table t shard by {}", sharding_rules[b as usize]),
+                    );
                     "select * from t order by id".into()
                 }
                 10 => format!("select * from t where a = {a}"),

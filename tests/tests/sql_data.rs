@@ -7,12 +7,12 @@ use shardlab_cli::sql::{import::import, to_csv};
 use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
-const ANSWERS: &str = "tests/golden/tpch.json";
+const RECORDED_RESULTS_PATH: &str = "tests/golden/tpch.json";
 const SCALE_FACTOR: f64 = 0.01;
 
 fn recorded_results() -> Vec<Vec<String>> {
-    let text =
-        paths::read(&paths::root().join(ANSWERS)).expect("failed to read the recorded results");
+    let text = paths::read(&paths::root().join(RECORDED_RESULTS_PATH))
+        .expect("failed to read the recorded results");
     serde_json::from_str(&text).expect("the recorded results are invalid JSON")
 }
 
@@ -22,12 +22,12 @@ fn recorded_tpch_results_match_duckdb() {
     if !tpch::duckdb::is_installed() {
         return report_skipped("python3 has no duckdb");
     }
-    let theirs =
-        tpch::duckdb::run_queries(&tpch::generate(SCALE_FACTOR).expect("rows")).expect("DuckDB answers");
+    let theirs = tpch::duckdb::run_queries(&tpch::generate(SCALE_FACTOR).expect("rows"))
+        .expect("DuckDB answers");
     let theirs: Vec<Vec<String>> = theirs.into_iter().map(|(_, rows)| rows).collect();
     if round_doubles(&theirs) != round_doubles(&recorded_results()) {
         let json = serde_json::to_string_pretty(&theirs).expect("strings serialize") + "\n";
-        crate::assert_recorded(&paths::root().join(ANSWERS), &json);
+        crate::assert_recorded(&paths::root().join(RECORDED_RESULTS_PATH), &json);
     }
 }
 

@@ -125,7 +125,7 @@ fn scripts_match_postgres() {
 /// serial order.
 #[test]
 fn prepared_transactions_always_commit_without_cycles() {
-    let (template, mut cycles) = (cluster(3, TABLE), 0);
+    let (template, mut attempted_cycles) = (cluster(3, TABLE), 0);
     let runs = scale::count(300, 1_500);
     for seed in 0..runs {
         let (mut rng, mut cluster) = (Rng::derive(seed, 3), template.clone());
@@ -138,12 +138,12 @@ fn prepared_transactions_always_commit_without_cycles() {
             expand_macros(&format!("BEGIN;SUM where id = {};SET {id};{end}", id % 3 + 1))
         });
         let mut remaining = scripts.each_ref().map(|it| it.rsplit(';').collect::<Vec<_>>());
-        let mut zeros = 0;
+        let mut zero_reads = 0;
         while remaining.iter().any(|it| !it.is_empty()) {
             let index = rng.below(3) as usize;
             let Some(sql) = remaining[index].pop() else { continue };
             let result = execute(&mut cluster, index + 1, sql);
-            zeros += u32::from(result == "0");
+            zero_reads += u32::from(result == "0");
             if result == "!" {
                 assert!(!sql.starts_with("commit prepared"), "seed {seed}");
                 remaining[index] = vec!["rollback"];
@@ -152,10 +152,10 @@ fn prepared_transactions_always_commit_without_cycles() {
         // Each transaction sets one row to 1, so the sum is the number of commits.
         let committed = rows(&mut cluster, "select sum(n) from t");
         assert!(
-            committed != ["0"] && (zeros < 3 || committed != ["3"]),
+            committed != ["0"] && (zero_reads < 3 || committed != ["3"]),
             "seed {seed}: {committed:?}"
         );
-        cycles += u32::from(zeros == 3);
+        attempted_cycles += u32::from(zero_reads == 3);
     }
-    assert!(u64::from(cycles) > runs / 15, "{cycles}");
+    assert!(u64::from(attempted_cycles) > runs / 15, "{attempted_cycles}");
 }

@@ -39,7 +39,7 @@ fn run_all(mut client: Option<Client>) {
     for name in WorkloadKind::value_variants() {
         // The YCSB workloads each create `usertable`.
         client.iter_mut().for_each(|it| drop(it.query("drop table if exists usertable;")));
-        let costs = run(&workload_config(*name, 2, 100), &mut |sql, rows| {
+        let costs_by_txn_type = run(&workload_config(*name, 2, 100), &mut |sql, rows| {
             let Some(client) = &mut client else { return };
             // PostgreSQL has no SHARD BY clause, so end the CREATE TABLE statement in its place.
             let unsharded: Vec<&str> =
@@ -47,13 +47,13 @@ fn run_all(mut client: Option<Client>) {
             let ours: Vec<String> = rows.iter().map(|it| it.join("|")).collect();
             assert_eq!(ours, client.query(&(unsharded.join("\n") + ";")), "{sql}");
         });
-        let kinds = match name {
+        let txn_type_count = match name {
             WorkloadKind::Tpcc => 5,
             WorkloadKind::Smallbank => 6,
             WorkloadKind::YcsbC => 1,
             _ => 2,
         };
-        assert_eq!(costs.expect("the workload runs").len(), kinds, "{name:?}");
+        assert_eq!(costs_by_txn_type.expect("the workload runs").len(), txn_type_count, "{name:?}");
     }
 }
 
@@ -62,7 +62,7 @@ fn tpcc_cross_shard_rates_are_as_specified() {
     for (kind, cost) in run(&workload_config(WorkloadKind::Tpcc, 3, 800), &mut |_, _| {})
         .expect("the workload runs")
     {
-        let expected = match kind {
+        let expected_percent = match kind {
             "new-order" => 6..14,
             "payment" => 11..20,
             _ => 0..1,
@@ -70,7 +70,7 @@ fn tpcc_cross_shard_rates_are_as_specified() {
         // `distributed` counts transactions that committed on several shards, and `scatters` counts
         // statements that read from all shards.
         assert!(
-            expected.contains(&(100 * cost.distributed / cost.count)) && cost.scatters == 0,
+            expected_percent.contains(&(100 * cost.distributed / cost.count)) && cost.scatters == 0,
             "{kind}: {cost:?}"
         );
     }

@@ -21,7 +21,7 @@ fn main() -> std::io::Result<()> {
     for pair in files.windows(2) {
         assert_ne!(pair[0].file_name(), pair[1].file_name(), "duplicate scenario name");
     }
-    let mut headers = String::from("static HEADERS: &[Header] = &[\n");
+    let mut headers = String::from("static HEADERS: &[ScenarioHeader] = &[\n");
     for file in files {
         println!("cargo:rerun-if-changed={}", file.display());
         let name = file.file_stem().and_then(|name| name.to_str()).unwrap_or_default();
@@ -37,7 +37,7 @@ fn main() -> std::io::Result<()> {
         // Writing to a string cannot fail.
         let _ = writeln!(
             headers,
-            "    Header {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, seconds: {seconds}, text: {text:?} }},"
+            "    ScenarioHeader {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, seconds: {seconds}, text: {text:?} }},"
         );
     }
     let out = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();

@@ -56,10 +56,10 @@ pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {
     let mut result = vec![f64::from(session.event_count()), 0.0];
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
-    let frontier_micros = session.frontier_time().0 as f64;
+    let simulated_micros = session.frontier_time().0 as f64;
     for fraction in fractions {
         let started_ms = now();
-        session.seek(Time((frontier_micros * fraction) as u64));
+        session.seek(Time((simulated_micros * fraction) as u64));
         result.push(now() - started_ms);
     }
     result[1] = shardlab_ui::shell::memory_bytes().into();

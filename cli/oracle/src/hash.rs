@@ -52,13 +52,13 @@ pub(crate) fn token(
         return Ok(vec![computed_field("token", random_partitioner_token(&key).to_string())]);
     }
     // Cassandra sign-extends the bytes after the last whole block, unlike standard Murmur3.
-    let raw = murmur(&key, 0, TailMode::Signed).0 as i64;
-    let standard = murmur(&key, 0, TailMode::Unsigned).0 as i64;
+    let cassandra_h1 = murmur(&key, 0, TailMode::Signed).0 as i64;
+    let standard_h1 = murmur(&key, 0, TailMode::Unsigned).0 as i64;
     Ok(vec![
         computed_field("token", cassandra_token(&key).to_string()),
-        computed_field("raw_h1_signed", raw.to_string()),
-        computed_field("standard_murmur3_h1", standard.to_string()),
-        computed_field("differs_from_standard", raw != standard),
+        computed_field("raw_h1_signed", cassandra_h1.to_string()),
+        computed_field("standard_murmur3_h1", standard_h1.to_string()),
+        computed_field("differs_from_standard", cassandra_h1 != standard_h1),
     ])
 }
 

@@ -71,7 +71,7 @@ pub(crate) fn check_history(
         let multi_key = violation.keys.len() > 1;
         report["key"] = json!(history.format_keys(&violation.keys));
         report["culprit"] = operation_json(&history, violation.culprit, multi_key);
-        report["before"] = json!(violation.order.len());
+        report["before"] = json!(violation.prefix_linearization.len());
         let counterexample = violation
             .counterexample
             .iter()

@@ -107,7 +107,8 @@ pub(crate) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
         *counts.entry(name).or_default() += 1;
         lines.push_str(&format!("{point} {name}\n"));
     }
-    let length = |field: &str| vector.0[field].as_array().map_or(0, Vec::len).min(points.len());
+    let listed_point_count =
+        |field: &str| vector.0[field].as_array().map_or(0, Vec::len).min(points.len());
     let lookup = |key: &str| {
         let digest = md5(key.as_bytes());
         let hash = u32::from_le_bytes([digest[0], digest[1], digest[2], digest[3]]);
@@ -120,8 +121,11 @@ pub(crate) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     Ok(vec![
         ("points".to_owned(), json!(points.len())),
         ("points_per_server".to_owned(), json!(counts)),
-        ("first_points".to_owned(), json!(points[..length("first_points")])),
-        ("last_points".to_owned(), json!(points[points.len() - length("last_points")..])),
+        ("first_points".to_owned(), json!(points[..listed_point_count("first_points")])),
+        (
+            "last_points".to_owned(),
+            json!(points[points.len() - listed_point_count("last_points")..]),
+        ),
         ("continuum_md5".to_owned(), json!(encode_hex(&md5(lines.as_bytes())))),
         ("lookups".to_owned(), json!(lookups)),
     ])

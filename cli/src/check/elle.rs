@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use serde_json::json;
-use shardlab::check::isolation::{IsolationReport, LEVELS, TxnHistory, check, implied};
-use shardlab::check::reader::transactions;
+use shardlab::check::isolation::{IsolationReport, LEVELS, TxnHistory, check, implied_anomalies};
+use shardlab::check::reader::parse_transactions;
 
 use super::CheckError;
 
@@ -24,7 +24,7 @@ pub(crate) fn check_history(
     is_list_append: bool,
 ) -> Result<ElleReport, CheckError> {
     let history: TxnHistory =
-        transactions(bytes, is_list_append).map_err(|error| CheckError::InvalidHistory {
+        parse_transactions(bytes, is_list_append).map_err(|error| CheckError::InvalidHistory {
             file: name.clone(),
             line: error.line.into(),
             reason: error.message,
@@ -42,17 +42,20 @@ impl ElleReport {
 
     pub(crate) fn render(&self, explain: bool) -> String {
         let Self { name, transactions, analysis } = self;
-        let (weakest, stronger) = analysis.violated_levels();
+        let (weakest_violated, also_violated) = analysis.violated_levels();
         // `LEVELS` lists the isolation levels from weakest to strongest.
-        let strongest = LEVELS.iter().rev().find(|level| analysis.allows(level));
-        let mut text = match (weakest.is_empty(), strongest) {
+        let strongest_satisfied = LEVELS.iter().rev().find(|level| analysis.allows(level));
+        let mut text = match (weakest_violated.is_empty(), strongest_satisfied) {
             _ if analysis.hit_work_limit => format!("{name}: unknown (search budget exhausted)\n"),
             (true, _) => {
                 format!("{name}: no anomalies found; consistent with strict-serializable\n")
             }
             (false, None) => format!("{name}: violates every level, including read-uncommitted\n"),
             (false, Some(strongest)) => {
-                format!("{name}: violates {}; satisfies at most {strongest}\n", weakest.join(", "))
+                format!(
+                    "{name}: violates {}; satisfies at most {strongest}\n",
+                    weakest_violated.join(", ")
+                )
             }
         };
         let committed = analysis.committed;
@@ -71,8 +74,8 @@ impl ElleReport {
                 }
             }
         }
-        if !stronger.is_empty() {
-            let _ = writeln!(text, "  also violates {}", stronger.join(", "));
+        if !also_violated.is_empty() {
+            let _ = writeln!(text, "  also violates {}", also_violated.join(", "));
         }
         text
     }
@@ -92,7 +95,7 @@ impl ElleReport {
                 "why": anomaly.description,
                 "cycle": cycle,
                 "edges": edges.collect::<Vec<_>>(),
-                "implies": implied(anomaly.name),
+                "implies": implied_anomalies(anomaly.name),
             })
         });
         json!({

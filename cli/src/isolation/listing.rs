@@ -65,7 +65,7 @@ struct ListingStep {
 #[derive(Debug)]
 pub(super) struct Listing {
     level: IsolationLevel,
-    lines: Vec<ListingStep>,
+    steps: Vec<ListingStep>,
     /// The sessions that are in a transaction; others commit each statement.
     in_transaction: Vec<String>,
 }
@@ -142,7 +142,7 @@ pub(super) fn parse_listings(
     dbms: DatabaseProduct,
 ) -> Result<Vec<Listing>, ListingError> {
     let new_listing =
-        || Listing { level: dbms.default_level(), lines: Vec::new(), in_transaction: Vec::new() };
+        || Listing { level: dbms.default_level(), steps: Vec::new(), in_transaction: Vec::new() };
     let (mut listings, mut listing) = (Vec::new(), new_listing());
     for (line_number, line) in (1..).zip(text.to_lowercase().lines()) {
         // A listing ends with its code block, or with its `case` branch in the shell script.
@@ -159,7 +159,7 @@ pub(super) fn parse_listings(
             listing.add(dbms, line_number, &session, "commit")?;
         }
     }
-    listings.retain(|listing| !listing.lines.is_empty());
+    listings.retain(|listing| !listing.steps.is_empty());
     Ok(listings)
 }
 
@@ -187,7 +187,7 @@ impl Listing {
         if matches!(sql, "commit" | "abort" | "rollback") {
             self.in_transaction.retain(|open| open != session);
         }
-        self.lines.push(ListingStep {
+        self.steps.push(ListingStep {
             line_number,
             session: session.to_owned(),
             step: translate_sql(sql)?,
@@ -199,10 +199,12 @@ impl Listing {
     /// Extracts expected outcomes from a comment such as `T2, BLOCKS`. Each applies to the latest
     /// statement of the most recently mentioned session.
     fn parse_comment(&mut self, session: &str, comment: &str) {
-        let (words, mut subject): (Vec<&str>, _) = (words(comment).collect(), session);
+        let (words, mut mentioned_session): (Vec<&str>, _) = (words(comment).collect(), session);
         for index in 0..words.len() {
-            subject = if is_session(words[index]) { words[index] } else { subject };
-            let Some(line) = self.lines.iter_mut().rfind(|line| line.session == subject) else {
+            mentioned_session =
+                if is_session(words[index]) { words[index] } else { mentioned_session };
+            let Some(line) = self.steps.iter_mut().rfind(|line| line.session == mentioned_session)
+            else {
                 continue;
             };
             match words[index..] {
@@ -228,10 +230,10 @@ impl Listing {
     /// Replays the listing and returns the first step that differs from its published outcome.
     pub(super) fn first_mismatch(&self) -> Result<Option<Mismatch>, ListingError> {
         let steps: Vec<String> =
-            self.lines.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
+            self.steps.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
         let mut view = run_scenario(&text).ok_or(ListingError::InvalidScenario(text))?;
-        for (line, step) in self.lines.iter().zip(steps) {
+        for (line, step) in self.steps.iter().zip(steps) {
             let Some(index) =
                 view.steps.iter().position(|it| *view.sessions[it.session] == line.session)
             else {

@@ -161,9 +161,13 @@ pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usiz
                 if runner.has_serialization_failure()
                     && runner.check_serializable(spec, shards) =>
             {
-                let failed =
+                let postgres_also_aborted =
                     permutation.events.iter().any(|(_, outcome)| is_serialization_failure(outcome));
-                if failed { results.different_abort += 1 } else { results.extra_abort += 1 }
+                if postgres_also_aborted {
+                    results.different_abort += 1
+                } else {
+                    results.extra_abort += 1
+                }
             }
             Ok(Some(mismatch)) => {
                 results.mismatches.push(format!("{}: {mismatch}", permutation.steps.join(" ")));
@@ -312,7 +316,8 @@ impl PermutationRunner {
                 return Ok(Some(format!("cannot start {name}: its session is blocked")));
             }
             self.started.push(name.clone());
-            self.pending[index] = PendingStep { name: name.clone(), remaining_statements: statements(&sql)? };
+            self.pending[index] =
+                PendingStep { name: name.clone(), remaining_statements: statements(&sql)? };
             self.resume(index, None)?;
             while let Some((session, reply)) = self.cluster.resume_next() {
                 self.resume(session as usize - 1, Some(reply))?;
@@ -372,9 +377,9 @@ impl PermutationRunner {
             (0..spec.sessions.len()).filter(|index| commits(*index)).collect();
         let final_rows = dump_tables(&mut self.cluster);
         let observed: Vec<(String, StepOutcome)> = self.normalized_events(spec);
-        permutations(&committed).into_iter().any(|permutation| {
+        permutations(&committed).into_iter().any(|session_order| {
             let mut replay = Self::new(shards);
-            let names: Vec<String> = permutation
+            let names: Vec<String> = session_order
                 .iter()
                 .flat_map(|index| {
                     let in_session =

@@ -170,7 +170,7 @@ fn parse_outcome(output: &str) -> StepOutcome {
     let is_separator =
         |line: &&str| line.starts_with('-') && line.chars().all(|it| it == '-' || it == '+');
     let Some(separator) = lines.iter().position(is_separator) else { return StepOutcome::Done };
-        // A footer such as "(1 row)" ends the table.
+    // A footer such as "(1 row)" ends the table.
     let rows = lines[separator + 1..].iter().take_while(|line| !line.starts_with('('));
     let cells = |line: &&str| line.split('|').map(|cell| normalize_cell(cell.trim())).collect();
     StepOutcome::Rows(rows.map(cells).collect())

@@ -139,7 +139,7 @@ impl Service for Sharded {
     fn server_configs(&self, node_index: u32, node_count: u32) -> Vec<(NodeId, shards::Config)> {
         let (spec, layout) = self.layout(node_count);
         let local = layout
-            .machines
+            .storage_nodes
             .iter()
             .chain(&*layout.controllers)
             .filter(|it| it.0 % MAX_NODES == node_index);

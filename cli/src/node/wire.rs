@@ -10,7 +10,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 pub(super) fn encode(message: &impl Serialize) -> Json {
-    let bytes = postcard::to_allocvec(message).expect("only the message summaries in traces fail to serialize");
+    let bytes = postcard::to_allocvec(message)
+        .expect("only the message summaries in traces fail to serialize");
     STANDARD.encode(bytes).into()
 }
 
@@ -99,11 +100,11 @@ mod tests {
     }
 
     /// Round-trips every message of a simulation and returns the kinds seen.
-    fn round_trip_messages(store: &str, commands: &str) -> BTreeSet<&'static str> {
+    fn round_trip_messages(cluster_declaration: &str, commands: &str) -> BTreeSet<&'static str> {
         let (scenario, _) = parse(
             LABS,
             &format!(
-                "{store}, snapshot every 1kB\nload 40 keys\ntraffic c: 60/s, 40% get 40% put 20% cas\n\
+                "{cluster_declaration}, snapshot every 1kB\nload 40 keys\ntraffic c: 60/s, 40% get 40% put 20% cas\n\
              at 1s crash n2\nat 3s restart n2\n{commands}\nend 5s"
             ),
         );
@@ -137,7 +138,7 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         let moves = "at 1500ms move s0 to g2\nat 2s move s1 to g1\nat 2500ms join g3";
-        for (store, commands, expected) in [
+        for (cluster_declaration, commands, expected) in [
             ("raft 3 nodes", "at 4s join n4", &["snapshot", "append"][..]),
             (
                 "shards 4 machines, 2 groups, 4 shards, moves dual-write, verify",
@@ -150,8 +151,11 @@ mod tests {
                 &["load report", "configuration"],
             ),
         ] {
-            let kinds = round_trip_messages(store, commands);
-            assert!(expected.iter().all(|it| kinds.contains(it)), "{store}: {kinds:?}");
+            let kinds = round_trip_messages(cluster_declaration, commands);
+            assert!(
+                expected.iter().all(|it| kinds.contains(it)),
+                "{cluster_declaration}: {kinds:?}"
+            );
         }
     }
 

@@ -80,9 +80,9 @@ struct ClusterDescription {
     zones: Vec<String>,
     /// Owners index into `groups` followed by `removed_groups`.
     replicas: Vec<Replica>,
-    shards: u32,
+    shard_count: u32,
     /// Whether any `shard` line was used, which selects the cost-based balancer.
-    heterogeneous: bool,
+    uses_cost_balancer: bool,
     /// Owners without a `group` line.
     removed_groups: Vec<String>,
 }
@@ -111,7 +111,7 @@ impl ClusterDescription {
                 parsed.map_err(|source| RebalanceError::Syntax { line: number, source })?;
             }
         }
-        if cluster.heterogeneous && cluster.replicas.len() > MAX_COST_BASED_REPLICAS {
+        if cluster.uses_cost_balancer && cluster.replicas.len() > MAX_COST_BASED_REPLICAS {
             return Err(RebalanceError::TooManyReplicas(cluster.replicas.len()));
         }
         Ok(cluster)
@@ -146,7 +146,7 @@ impl ClusterDescription {
             return Err(SyntaxError::TooManyShards);
         }
         for _ in 0..count {
-            self.add(&[name], 1, &[]);
+            self.add_shard(&[name], 1, &[]);
         }
         Ok(())
     }
@@ -171,28 +171,28 @@ impl ClusterDescription {
                 .ok_or_else(|| SyntaxError::UnknownGroup((*name).into()))
         };
         let excluded: Vec<usize> = excluded.iter().map(group_index).collect::<Result<_, _>>()?;
-        self.heterogeneous = true;
-        self.add(owners, cost, &excluded);
+        self.uses_cost_balancer = true;
+        self.add_shard(owners, cost, &excluded);
         Ok(())
     }
 
-    fn add(&mut self, owners: &[&str], cost: u32, excluded: &[usize]) {
+    fn add_shard(&mut self, owners: &[&str], cost: u32, excluded: &[usize]) {
         for name in owners {
-            let host = (*name != "-").then(|| self.group_index(name));
+            let host = (*name != "-").then(|| self.intern_owner(name));
             self.replicas.push(Replica {
-                shard: self.shards,
+                shard: self.shard_count,
                 host,
                 cost,
                 excluded_hosts: excluded.to_vec(),
             });
         }
-        self.shards += 1;
+        self.shard_count += 1;
     }
 
     /// The new owner of each replica. Without `shard` lines, the number of moves is minimal.
     fn new_owners(&self) -> Vec<Option<usize>> {
         let hosts: Vec<Host> = self.groups.iter().map(|(_, host)| *host).collect();
-        if self.heterogeneous {
+        if self.uses_cost_balancer {
             return balance(&self.replicas, &hosts);
         }
         let members: Vec<_> =
@@ -200,7 +200,7 @@ impl ClusterDescription {
         rebalance(&self.replicas.iter().map(|it| it.host).collect::<Vec<_>>(), &members)
     }
 
-    fn group_index(&mut self, name: &str) -> usize {
+    fn intern_owner(&mut self, name: &str) -> usize {
         if let Some(index) = self.groups.iter().position(|(known, _)| known == name) {
             return index;
         }
@@ -212,7 +212,7 @@ impl ClusterDescription {
             })
     }
 
-    fn name(&self, owner: Option<usize>) -> &str {
+    fn owner_name(&self, owner: Option<usize>) -> &str {
         let Some(owner) = owner else { return "unassigned" };
         match self.groups.get(owner) {
             Some((name, _)) => name,
@@ -229,12 +229,12 @@ pub fn render_plan(text: &str) -> Result<String, RebalanceError> {
     let mut output = String::new();
     let mut moves = 0;
     for (replica, to) in assignments().filter(|(it, to)| it.host != **to || to.is_none()) {
-        let (from, name) = (cluster.name(replica.host), cluster.name(*to));
+        let (from, name) = (cluster.owner_name(replica.host), cluster.owner_name(*to));
         let reason = if to.is_none() { " (no eligible group)" } else { "" };
         let _ = writeln!(output, "s{}: {from} -> {name}{reason}", replica.shard);
         moves += usize::from(to.is_some());
     }
-    let unit = if after.len() == cluster.shards as usize { "shards" } else { "replicas" };
+    let unit = if after.len() == cluster.shard_count as usize { "shards" } else { "replicas" };
     let _ = writeln!(output, "{moves} of {} {unit} move.", after.len());
     for (group, (name, Host { capacity, .. })) in cluster.groups.iter().enumerate() {
         let (mut load_before, mut load_after) = (0, 0);

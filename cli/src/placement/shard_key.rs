@@ -78,18 +78,19 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
         .map_err(|reason| ShardKeyError::Queries { reason })?;
 
     let target_nodes = args.target_nodes.unwrap_or(args.nodes + 1);
-    let workload = ShardingRequirements {
+    let requirements = ShardingRequirements {
         nodes: args.nodes,
         target_nodes,
         queries,
         queries_guessed: is_guessed,
     };
-    let columns = shard_key::candidates(sample.column_names.len(), &workload.queries, args.pairs);
-    let candidates: Vec<Candidate> = columns
+    let candidate_keys =
+        shard_key::candidates(sample.column_names.len(), &requirements.queries, args.pairs);
+    let candidates: Vec<Candidate> = candidate_keys
         .iter()
-        .filter_map(|key_columns| shard_key::measure(&sample, key_columns, &workload))
+        .filter_map(|key_columns| shard_key::measure(&sample, key_columns, &requirements))
         .collect();
-    let advice = shard_key::advise(&candidates, &sample.column_names, &workload)
+    let advice = shard_key::advise(&candidates, &sample.column_names, &requirements)
         .ok_or_else(empty_table_error)?;
     let candidate_name =
         |index: usize| shard_key::candidate_name(&candidates[index], &sample.column_names);
@@ -98,7 +99,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
             let candidate = &candidates[*index];
             json!({
                 "key": candidate_name(*index),
-                "distinct": candidate.distinct,
+                "distinct": candidate.distinct_values,
                 // The most common value and its fraction of the rows.
                 "top": candidate.top_value.0,
                 "top_share": candidate.top_value.1,
@@ -108,7 +109,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
                 "busiest": candidate.peak_query_share,
                 "moved": candidate.moved_share,
                 "rises": candidate.is_monotonic,
-                "fault": shard_key::describe_flaw(candidate, &workload),
+                "fault": shard_key::describe_flaw(candidate, &requirements),
             })
         };
         let ranked: Vec<_> = advice.ranking.iter().map(candidate_json).collect();
@@ -160,7 +161,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
         let (top_value, top_share) = &candidate.top_value;
         let mut line = vec![
             candidate_name(*index),
-            candidate.distinct.to_string(),
+            candidate.distinct_values.to_string(),
             top_value.clone(),
             format!("{:.1} %", *top_share * 100.0),
             format!("{:.2}", candidate.imbalance),
@@ -168,7 +169,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
             format!("{:.0} %", candidate.peak_query_share * 100.0),
             format!("{:.0} %", candidate.moved_share * 100.0),
         ];
-        line.extend(shard_key::describe_flaw(candidate, &workload));
+        line.extend(shard_key::describe_flaw(candidate, &requirements));
         line
     }));
     print!("{}", format_table(&lines));

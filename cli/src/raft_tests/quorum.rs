@@ -26,8 +26,8 @@ pub(super) fn evaluate(entry: &TestEntry) -> Result<String, EntryError> {
     let outgoing = voters(entry, "cfgj")?;
     let mut all_voters = incoming.clone();
     all_voters.extend(outgoing.iter().filter(|voter| !incoming.contains(voter)));
-    let name = if entry.command == "vote" { "votes" } else { "idx" };
-    let values = entry.argument(name).unwrap_or(&[]);
+    let argument_name = if entry.command == "vote" { "votes" } else { "idx" };
+    let values = entry.argument(argument_name).unwrap_or(&[]);
     if values.len() != all_voters.len() {
         return Err(EntryError::ValueCount { voters: all_voters.len(), values: values.len() });
     }
@@ -80,14 +80,14 @@ fn committed(
         };
         indexes.push((*node, index));
     }
-    let index = |node: NodeId| {
+    let match_index_of = |node: NodeId| {
         indexes.iter().find(|(id, _)| *id == node).and_then(|(_, index)| *index).unwrap_or(0)
     };
     // An empty configuration imposes no limit, which is represented as `u64::MAX`.
-    let min_majority_index =
-        quorum::majority_value(incoming, index).min(quorum::majority_value(outgoing, index));
-    let joint = quorum::joint_majority_index(incoming, outgoing, index).0;
-    if joint != quorum::joint_majority_index(outgoing, incoming, index).0 {
+    let min_majority_index = quorum::majority_value(incoming, match_index_of)
+        .min(quorum::majority_value(outgoing, match_index_of));
+    let joint = quorum::joint_majority_index(incoming, outgoing, match_index_of).0;
+    if joint != quorum::joint_majority_index(outgoing, incoming, match_index_of).0 {
         return Err(EntryError::Asymmetric);
     }
     if min_majority_index != u64::MAX && min_majority_index != joint {

@@ -137,7 +137,7 @@ impl Clients {
 
     fn kv_request(&mut self, index: usize, now: Instant) -> Json {
         let key = self.rng.below(u64::from(self.config.keys));
-        let (kind, to, from) = match self.rng.below(10) {
+        let (kind, new_value, expected_value) = match self.rng.below(10) {
             0..5 => ("read", 0, 0),
             5..8 => ("write", self.rng.below(DISTINCT_VALUES), 0),
             _ => ("cas", self.rng.below(DISTINCT_VALUES), self.rng.below(DISTINCT_VALUES)),
@@ -156,15 +156,15 @@ impl Clients {
         let input = match kind {
             "read" => Input::Get,
             "write" => {
-                body["value"] = json!(to);
-                Input::Put(intern(&mut self.recorder, to))
+                body["value"] = json!(new_value);
+                Input::Put(intern(&mut self.recorder, new_value))
             }
             _ => {
-                body["to"] = json!(to);
-                body["from"] = json!(from);
+                body["to"] = json!(new_value);
+                body["from"] = json!(expected_value);
                 Input::Cas {
-                    expected: intern(&mut self.recorder, from),
-                    new: intern(&mut self.recorder, to),
+                    expected: intern(&mut self.recorder, expected_value),
+                    new: intern(&mut self.recorder, new_value),
                 }
             }
         };

@@ -217,8 +217,8 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
             }
         }
         clients.expire_requests(now);
-        let envelope = network.in_flight.peek().map(|envelope| envelope.due);
-        let next_deadline = [envelope, clients.next_deadline()].into_iter().flatten().min();
+        let next_delivery = network.in_flight.peek().map(|next_delivery| next_delivery.due);
+        let next_deadline = [next_delivery, clients.next_deadline()].into_iter().flatten().min();
         let wait = next_deadline
             .map_or(Duration::from_millis(10), |due| due.saturating_duration_since(now));
         match lines.recv_timeout(wait.clamp(Duration::from_micros(200), Duration::from_millis(10)))

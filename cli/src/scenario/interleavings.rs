@@ -51,8 +51,8 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
     let run_count = interleavings.total().min(limit);
     let is_sampled = run_count < interleavings.total();
     let mut databases: Vec<(String, OutcomeTally)> = Vec::new();
-    for number in 0..run_count {
-        let mut session = Session::open(LABS, &interleavings.text(number, is_sampled));
+    for run_index in 0..run_count {
+        let mut session = Session::open(LABS, &interleavings.text(run_index, is_sampled));
         while !session.compute(10_000) {}
         session.seek(session.end());
         for (index, view) in session.views::<Process>().filter_map(database).enumerate() {
@@ -62,7 +62,7 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
                 databases.push((name, OutcomeTally::default()));
             }
             let (_, tally) = &mut databases[index];
-            tally.add(InterleavingOutcome::new(&view), number);
+            tally.add(InterleavingOutcome::new(&view), run_index);
         }
     }
     Ok(InterleavingReport { databases, run_count, interleavings })
@@ -85,8 +85,9 @@ pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
             Vec::from([outcome.text(), count.to_string()])
         };
         print!("{}", format_table(&tally.entries.iter().map(line).collect::<Vec<_>>()));
-        for (outcome, _, example) in tally.entries.iter().filter(|_| args.links.is_some()) {
-            let text = report.interleavings.text(*example, is_sampled);
+        for (outcome, _, example_run_index) in tally.entries.iter().filter(|_| args.links.is_some())
+        {
+            let text = report.interleavings.text(*example_run_index, is_sampled);
             let base_url = args.links.as_deref().unwrap_or_default();
             println!("  {}: {base_url}#{}", outcome.text(), encode_link(&text));
         }
@@ -107,11 +108,7 @@ mod tests {
         assert_eq!((report.run_count, report.is_sampled()), (20, false));
         let outcomes = |index: usize| -> Vec<(String, u64)> {
             let (_, tally) = &report.databases[index];
-            tally
-                .entries
-                .iter()
-                .map(|(outcome, count, _)| (outcome.text(), *count))
-                .collect()
+            tally.entries.iter().map(|(outcome, count, _)| (outcome.text(), *count)).collect()
         };
         // Only the two serial schedules avoid write skew.
         let serial = "all committed, serializable".to_owned();

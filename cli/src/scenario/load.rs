@@ -10,7 +10,7 @@ use shardlab::session::key_source::Files;
 use super::ScenarioError;
 
 /// Opens a session, resolving key files relative to `file`.
-pub fn open(file: &str, text: &str) -> Result<Session, ScenarioError> {
+pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = Session::open(LABS, text);
     let missing = session.missing_files();
     if missing.is_empty() {
@@ -18,17 +18,17 @@ pub fn open(file: &str, text: &str) -> Result<Session, ScenarioError> {
     }
     let mut files = Files::new();
     for name in missing {
-        let folder = Path::new(file).parent().unwrap_or_else(|| Path::new(""));
+        let folder = Path::new(scenario_path).parent().unwrap_or_else(|| Path::new(""));
         let path = folder.join(&name);
         let bytes = std::fs::read(&path)
             .map_err(crate::fs::read_error(&path))
-            .map_err(|source| ScenarioError::KeyFile { file: file.into(), source })?;
+            .map_err(|source| ScenarioError::KeyFile { file: scenario_path.into(), source })?;
         files.insert(name, bytes.into());
     }
     let session = Session::open_with(LABS, text, Rc::new(files));
     match session.missing_columns().first() {
         Some((name, column)) => Err(ScenarioError::EmptyColumn {
-            file: file.into(),
+            file: scenario_path.into(),
             key_file: name.clone(),
             column: column.clone(),
         }),

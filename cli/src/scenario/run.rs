@@ -66,10 +66,10 @@ fn print(report: &RunReport, args: &RunArgs) {
     if args.json { println!("{}", report.json()) } else { print!("{}", report.render(args.all)) }
 }
 
-fn write_trace(file: &Path, source: &str, text: &str) -> Result<(), ScenarioError> {
-    let mut session = open(source, text)?;
+fn write_trace(trace_file: &Path, scenario_path: &str, text: &str) -> Result<(), ScenarioError> {
+    let mut session = open(scenario_path, text)?;
     session.run_to_end();
-    Ok(fs::write(file, trace(&session))?)
+    Ok(fs::write(trace_file, trace(&session))?)
 }
 
 /// One line per event: sequence number, time, cause, node and description.

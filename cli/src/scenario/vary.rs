@@ -20,31 +20,32 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     let session = Session::open_incremental(LABS, text);
     let scenario = session.scenario();
     let parameter = &scenario.vary.as_ref()?.parameter;
-    let files = super::load::open(file, text).ok()?.files();
-    let base_names: &[&str] = match scenario.is_placement_sweep() {
+    let attachments = super::load::open(file, text).ok()?.files();
+    let metric_names: &[&str] = match scenario.is_placement_sweep() {
         true => &PLACEMENT_METRICS,
         false
             if scenario
                 .active_clusters()
-                .any(|spec| spec.kind.capabilities().has_builtin_workload()) =>
+                .any(|spec| spec.lab_spec.capabilities().has_builtin_workload()) =>
         {
             &TXN_METRICS
         }
         false => &REQUEST_METRICS,
     };
-    let names: Vec<&str> = scenario.active_clusters().map(|spec| spec.name.as_str()).collect();
-    let metrics: Vec<String> = match names.as_slice() {
-        [_] => base_names.iter().map(|metric| (*metric).to_owned()).collect(),
+    let cluster_names: Vec<&str> =
+        scenario.active_clusters().map(|spec| spec.name.as_str()).collect();
+    let metrics: Vec<String> = match cluster_names.as_slice() {
+        [_] => metric_names.iter().map(|metric| (*metric).to_owned()).collect(),
         clusters => {
             let per_cluster = |metric: &&str| {
                 clusters.iter().map(move |name| format!("{metric}({name})")).collect::<Vec<_>>()
             };
-            base_names.iter().flat_map(per_cluster).collect()
+            metric_names.iter().flat_map(per_cluster).collect()
         }
     };
     let mut lines =
         vec![std::iter::once(parameter.clone()).chain(metrics.iter().cloned()).collect()];
-    let mut sweep = ParameterSweep::new(LABS, text).with_files(files);
+    let mut sweep = ParameterSweep::new(LABS, text).with_files(attachments);
     while !sweep.is_done() {
         if let Some(point) = sweep.step(EVENTS_PER_STEP) {
             lines.push(table_row(&point, &metrics));

@@ -82,14 +82,14 @@ impl Placement {
 
 /// SQL dialect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Engine {
+pub enum DialectArg {
     /// Dynamic typing; NULLs sort first.
     Sqlite,
     /// Static typing; NULLs sort last.
     Postgresql,
 }
 
-impl Engine {
+impl DialectArg {
     fn dialect(self) -> Dialect {
         match self {
             Self::Sqlite => Dialect::Sqlite,
@@ -112,8 +112,8 @@ pub struct SqlArgs {
     #[arg(long, default_value_t = 4)]
     pub shards: usize,
     /// SQL dialect.
-    #[arg(long, value_enum, default_value_t = Engine::Postgresql)]
-    pub engine: Engine,
+    #[arg(long, value_enum, default_value_t = DialectArg::Postgresql)]
+    pub engine: DialectArg,
     /// Sharding of tables without a SHARD BY clause.
     #[arg(long, visible_alias = "strategy", value_enum, default_value_t = Placement::Key)]
     pub placement: Placement,
@@ -143,8 +143,8 @@ pub struct SltArgs {
     #[arg(long, value_enum, value_delimiter = ',', default_value = "key")]
     pub placement: Vec<Placement>,
     /// SQL dialect, also matched against `skipif` and `onlyif`.
-    #[arg(long, value_enum, default_value_t = Engine::Sqlite)]
-    pub engine: Engine,
+    #[arg(long, value_enum, default_value_t = DialectArg::Sqlite)]
+    pub engine: DialectArg,
     /// Maximum number of failures to print per run.
     #[arg(long, alias = "show", default_value_t = 5)]
     pub max_failures: usize,
@@ -157,7 +157,7 @@ const MAX_SHARDS: usize = 4_096;
 
 fn settings(
     shards: usize,
-    engine: Engine,
+    engine: DialectArg,
     placement: Placement,
 ) -> Result<Settings, SqlCommandError> {
     if shards == 0 || shards > MAX_SHARDS {
@@ -181,7 +181,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     }
     // Import all files up to the last schema dump together: a VSchema refers to earlier tables.
     let is_schema_dump = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
-    let can_import_schema = args.engine == Engine::Postgresql || args.scenario;
+    let can_import_schema = args.engine == DialectArg::Postgresql || args.scenario;
     let is_csv = |file: &PathBuf| {
         file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"))
     };
@@ -193,7 +193,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
         .map_or(0, |index| index + 1);
     let mut passed = true;
     if schema_file_count > 0 {
-        let text = load_schema(&args.files[..schema_file_count], &texts[..schema_file_count]);
+        let text = convert_schema(&args.files[..schema_file_count], &texts[..schema_file_count]);
         if args.scenario {
             println!(
                 "sql {} shards\n{}\nend 10s",
@@ -226,7 +226,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
 }
 
 /// Converts a schema spread over several files, printing warnings with file and line.
-fn load_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
+fn convert_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
     let (mut combined, mut line_offsets) = (String::new(), Vec::new());
     for (file, text) in files.iter().zip(texts) {
         line_offsets.push((combined.lines().count() as u32, file));
@@ -235,8 +235,11 @@ fn load_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
     }
     let imported = import_schema(&combined);
     for warning in &imported.warnings {
-        let file =
-            line_offsets.iter().rev().find(|(offset, _)| *offset < warning.line).or(line_offsets.first());
+        let file = line_offsets
+            .iter()
+            .rev()
+            .find(|(offset, _)| *offset < warning.line)
+            .or(line_offsets.first());
         let Some((line_offset, file)) = file else { continue };
         let warning = ImportWarning { line: warning.line - line_offset, ..warning.clone() };
         eprintln!("{}, {}", file.display(), warning.render());

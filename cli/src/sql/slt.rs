@@ -29,28 +29,28 @@ pub struct Case {
     record: Record<Type>,
 }
 
-/// Parses a script and returns the cases whose `onlyif` and `skipif` lines admit `engine`.
+/// Parses a script and returns the cases whose `onlyif` and `skipif` lines admit `engine_label`.
 ///
 /// Conditions are evaluated here because SQLite's corpus also applies them to `halt`, which the
 /// crate does not. Extensions such as `system`, which runs shell commands, are rejected.
-pub fn parse(path: &Path, script: &str, engine: &str) -> Result<Vec<Case>, ScriptError> {
+pub fn parse(path: &Path, script: &str, engine_label: &str) -> Result<Vec<Case>, ScriptError> {
     let file = path.display().to_string();
     let script: String = script.lines().flat_map(|line| [strip_comment(line), "\n"]).collect();
     let (mut cases, mut applies) = (Vec::new(), true);
     for mut record in sqllogictest::parse_with_name(&script, file.as_str())? {
-        let is_count =
+        let expects_row_count =
             matches!(record, Record::Statement { expected: StatementExpect::Count(_), .. });
         match &mut record {
             Record::Comment(_) => {}
-            Record::Condition(Condition::OnlyIf { label }) => applies &= label == engine,
-            Record::Condition(Condition::SkipIf { label }) => applies &= label != engine,
+            Record::Condition(Condition::OnlyIf { label }) => applies &= label == engine_label,
+            Record::Condition(Condition::SkipIf { label }) => applies &= label != engine_label,
             // A failed condition skips only the next record.
             _ if !applies => applies = true,
             Record::Halt { .. } => break,
             Record::Newline | Record::HashThreshold { .. } => {}
             Record::Statement { sql, conditions, retry: None, .. }
             | Record::Query { sql, conditions, retry: None, .. }
-                if !is_count =>
+                if !expects_row_count =>
             {
                 conditions.clear();
                 cases.push(Case { sql: sql.clone(), record });

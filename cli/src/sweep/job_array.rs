@@ -34,7 +34,7 @@ const SLURM_HINT: &str =
     "number the tasks from 0 and set SHARDLAB_PART_COUNT to their total, or pass --part K/N";
 
 /// The index of this part, counted from 0.
-const INDEX: &str = "SHARDLAB_PART_INDEX";
+const PART_INDEX_VAR: &str = "SHARDLAB_PART_INDEX";
 /// How many parts there are.
 const COUNT: &str = "SHARDLAB_PART_COUNT";
 /// A Kubernetes indexed Job provides a zero-based index but no count.
@@ -128,11 +128,12 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 
     /// Reads `SHARDLAB_PART_INDEX` and `SHARDLAB_PART_COUNT`.
     fn explicit(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        let Some(index) = self.number(INDEX)? else { return Ok(None) };
+        let Some(index) = self.number(PART_INDEX_VAR)? else { return Ok(None) };
         let Some(count) = self.count()? else {
-            return Err(JobArrayError::MissingVariable { set: INDEX, missing: COUNT });
+            return Err(JobArrayError::MissingVariable { set: PART_INDEX_VAR, missing: COUNT });
         };
-        part_from_index(index, 0, count, format!("{INDEX}={index} {COUNT}={count}")).map(Some)
+        part_from_index(index, 0, count, format!("{PART_INDEX_VAR}={index} {COUNT}={count}"))
+            .map(Some)
     }
 
     fn kubernetes(&self) -> Result<Option<DetectedPart>, JobArrayError> {
@@ -209,7 +210,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     fn without_index(&self) -> Result<Option<DetectedPart>, JobArrayError> {
         match self.count()? {
             None | Some(1) => Ok(None),
-            Some(_) => Err(JobArrayError::MissingVariable { set: COUNT, missing: INDEX }),
+            Some(_) => Err(JobArrayError::MissingVariable { set: COUNT, missing: PART_INDEX_VAR }),
         }
     }
 
@@ -226,12 +227,12 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 
 /// Converts a scheduler's index, counted from `first`.
 fn part_from_index(
-    number: u64,
+    scheduler_index: u64,
     first: u64,
     count: u64,
     source: String,
 ) -> Result<DetectedPart, JobArrayError> {
-    match number.checked_sub(first) {
+    match scheduler_index.checked_sub(first) {
         Some(index) if index < count => {
             Ok(DetectedPart { part: SweepPart { number: index + 1, count }, source })
         }

@@ -29,8 +29,8 @@ enum ParsedLine {
 }
 
 impl ParsedLine {
-    /// `last` marks a final line without a newline.
-    fn parse(bytes: &[u8], last: bool) -> Result<Self, SummaryError> {
+    /// `is_unterminated` marks a final line without a newline.
+    fn parse(bytes: &[u8], is_unterminated: bool) -> Result<Self, SummaryError> {
         let error = match SweepSummary::parse_line(bytes) {
             Ok(summary) => return Ok(Self::Complete(summary)),
             Err(error) => error,
@@ -42,7 +42,7 @@ impl ParsedLine {
         let starts = bytes.windows(2).enumerate().skip(1).filter(|(_, window)| window == b"{\"");
         let next =
             starts.filter_map(|(offset, _)| SweepSummary::parse_line(&bytes[offset..]).ok()).next();
-        if next.is_none() && !last { Err(error) } else { Ok(Self::Torn(next)) }
+        if next.is_none() && !is_unterminated { Err(error) } else { Ok(Self::Torn(next)) }
     }
 }
 
@@ -182,7 +182,10 @@ mod tests {
         let overlapping = seed_record(2, true).replace("[1,5]", "[2,9]");
         let (accumulated, _) =
             merge_contents(&[&halves[0], &halves[1], &file(&[overlapping])]).unwrap();
-        assert_eq!((accumulated.seeds.len(), accumulated.missing()), (4, vec![5, 6, 7, 8]));
+        assert_eq!(
+            (accumulated.records_by_seed.len(), accumulated.missing()),
+            (4, vec![5, 6, 7, 8])
+        );
     }
 
     #[test]

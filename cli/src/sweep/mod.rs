@@ -160,16 +160,16 @@ fn shrink_failure(mut session: Session) -> String {
     )
 }
 
-/// Runs `seeded` and returns its JSON record, with line numbers relative to `text`.
+/// Runs `seeded_text` and returns its JSON record, with line numbers relative to `text`.
 fn run_seed(
     name: &str,
-    text: &str,
-    seeded: &str,
+    original_text: &str,
+    seeded_text: &str,
     digest: &str,
     range: SeedRange,
 ) -> Result<Value, SweepError> {
-    let mut report = run_scenario(name, seeded)?;
-    report.restore_line_numbers(text, seeded);
+    let mut report = run_scenario(name, seeded_text)?;
+    report.restore_line_numbers(original_text, seeded_text);
     let mut value = report.json();
     value["text"] = json!(digest);
     value["range"] = json!([range.start, range.end]);

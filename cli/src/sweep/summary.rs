@@ -28,10 +28,10 @@ pub enum SummaryError {
 pub struct SweepSummary {
     title: String,
     /// Hash of the scenario source, ignoring the seed. Stored under `text` in JSON records.
-    digest: String,
+    scenario_hash: String,
     range: SeedRange,
     /// The JSON record of each seed.
-    pub(super) seeds: BTreeMap<u64, Value>,
+    pub(super) records_by_seed: BTreeMap<u64, Value>,
     duplicates: u64,
 }
 
@@ -78,13 +78,13 @@ impl SweepSummary {
         let string_field = |name: &str| value[name].as_str().unwrap_or_default().to_owned();
         let range =
             SeedRange { start: number(&value["range"][0])?, end: number(&value["range"][1])? };
-        let (title, digest) = (string_field("title"), string_field("text"));
-        let seeds = BTreeMap::from([(number(&value["seed"])?, value)]);
-        Ok(Self { title, digest, range, seeds, duplicates: 0 })
+        let (title, scenario_hash) = (string_field("title"), string_field("text"));
+        let records_by_seed = BTreeMap::from([(number(&value["seed"])?, value)]);
+        Ok(Self { title, scenario_hash, range, records_by_seed, duplicates: 0 })
     }
 
     pub(super) fn merge(&mut self, other: Self) -> Result<(), SummaryError> {
-        if other.digest != self.digest {
+        if other.scenario_hash != self.scenario_hash {
             return Err(match self.title == other.title {
                 true => SummaryError::DifferentVersions { title: other.title },
                 false => SummaryError::DifferentScenarios(self.title.clone(), other.title),
@@ -92,9 +92,9 @@ impl SweepSummary {
         }
         self.range.start = self.range.start.min(other.range.start);
         self.range.end = self.range.end.max(other.range.end);
-        for (seed, value) in other.seeds {
-            match self.seeds.get(&seed) {
-                None => drop(self.seeds.insert(seed, value)),
+        for (seed, value) in other.records_by_seed {
+            match self.records_by_seed.get(&seed) {
+                None => drop(self.records_by_seed.insert(seed, value)),
                 Some(existing) if same_result(existing, &value) => self.duplicates += 1,
                 Some(existing) => {
                     let hashes = [existing, &value].map(|it| it["hash"].to_string());
@@ -108,7 +108,7 @@ impl SweepSummary {
     /// Number of seeds in the range without a result.
     #[must_use]
     pub fn missing_count(&self) -> u64 {
-        let present = self.seeds.range(self.range.start..self.range.end).count();
+        let present = self.records_by_seed.range(self.range.start..self.range.end).count();
         self.range.end - self.range.start - present as u64
     }
 
@@ -116,7 +116,10 @@ impl SweepSummary {
     #[must_use]
     pub fn missing(&self) -> Vec<u64> {
         let range = self.range.start..self.range.end;
-        range.filter(|seed| !self.seeds.contains_key(seed)).take(MAX_LISTED_SEEDS).collect()
+        range
+            .filter(|seed| !self.records_by_seed.contains_key(seed))
+            .take(MAX_LISTED_SEEDS)
+            .collect()
     }
 
     #[must_use]
@@ -135,7 +138,11 @@ impl SweepSummary {
     }
 
     fn seeds_where(&self, predicate: impl Fn(&Value) -> bool) -> Vec<u64> {
-        self.seeds.iter().filter(|(_, value)| predicate(value)).map(|(seed, _)| *seed).collect()
+        self.records_by_seed
+            .iter()
+            .filter(|(_, value)| predicate(value))
+            .map(|(seed, _)| *seed)
+            .collect()
     }
 
     /// Seeds whose run stopped early, regardless of outcome.
@@ -147,12 +154,13 @@ impl SweepSummary {
     /// Ignores missing seeds.
     #[must_use]
     pub fn all_passed(&self) -> bool {
-        self.seeds.values().all(|value| SeedOutcome::of(value) == SeedOutcome::Passed)
+        self.records_by_seed.values().all(|value| SeedOutcome::of(value) == SeedOutcome::Passed)
     }
 
     fn expectations(&self) -> BTreeMap<String, ExpectationCounts> {
         let mut counts: BTreeMap<String, ExpectationCounts> = BTreeMap::new();
-        for verdict in self.seeds.values().flat_map(|value| value["verdicts"].as_array()).flatten()
+        for verdict in
+            self.records_by_seed.values().flat_map(|value| value["verdicts"].as_array()).flatten()
         {
             let text = verdict["text"].as_str().unwrap_or_default().to_owned();
             let entry = counts.entry(text).or_default();
@@ -167,7 +175,7 @@ impl SweepSummary {
     /// The number of seeds that raised each warning, keyed by line number and message.
     fn warnings(&self) -> BTreeMap<(u64, String), u64> {
         let mut counts = BTreeMap::new();
-        for line in self.seeds.values() {
+        for line in self.records_by_seed.values() {
             for warning in line["remarks"].as_array().into_iter().flatten() {
                 let message = warning["message"].as_str().unwrap_or_default().to_owned();
                 let line_number = warning["line"].as_u64().unwrap_or_default();
@@ -180,7 +188,7 @@ impl SweepSummary {
     /// Each metric's values, raw and formatted.
     fn metrics(&self) -> BTreeMap<String, Vec<(f64, String)>> {
         let mut metrics: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
-        for line in self.seeds.values() {
+        for line in self.records_by_seed.values() {
             for (name, value) in line["metrics"].as_object().into_iter().flatten() {
                 let formatted = line["shown"][name].as_str().map(str::to_owned);
                 let formatted = formatted.unwrap_or_else(|| value.to_string());
@@ -203,16 +211,16 @@ enum SeedOutcome {
 }
 
 impl SeedOutcome {
-    fn of(seed: &Value) -> Self {
-        let verdicts = || seed["verdicts"].as_array().into_iter().flatten();
+    fn of(record: &Value) -> Self {
+        let verdicts = || record["verdicts"].as_array().into_iter().flatten();
         let untested = |verdict: &Value| verdict["outcome"] == UNTESTED;
         let fails = |verdict: &Value| {
             verdict["holds"] == false && !untested(verdict) && !is_undecided(verdict)
         };
-        match seed["holds"] == true {
+        match record["holds"] == true {
             true => Self::Passed,
             false if verdicts().any(fails) => Self::Failed,
-            false if is_truncated(seed) || verdicts().any(is_undecided) => Self::Undecided,
+            false if is_truncated(record) || verdicts().any(is_undecided) => Self::Undecided,
             false if verdicts().any(untested) => Self::Untested,
             // No verdict explains the failure.
             false => Self::Failed,
@@ -220,8 +228,8 @@ impl SeedOutcome {
     }
 }
 
-fn is_truncated(seed: &Value) -> bool {
-    seed["truncated"].is_string()
+fn is_truncated(record: &Value) -> bool {
+    record["truncated"].is_string()
 }
 
 fn is_undecided(verdict: &Value) -> bool {

@@ -20,7 +20,7 @@ pub struct VectorFile {
 #[derive(Debug, Clone, Default)]
 pub struct VectorReport {
     pub vectors: usize,
-    pub fields: u64,
+    pub matching_fields: u64,
     /// One message per failed vector.
     pub failures: Vec<String>,
 }
@@ -70,7 +70,7 @@ impl VectorFile {
         let mut unknown = 0;
         for (entry, response) in entries.iter().zip(responses) {
             match response.strip_prefix("ok ").and_then(|fields| fields.parse::<u64>().ok()) {
-                Some(fields) => report.fields += fields,
+                Some(fields) => report.matching_fields += fields,
                 None => {
                     unknown += usize::from(response.starts_with("unknown"));
                     let entry = if entry.is_null() { &self.header } else { entry };
@@ -101,7 +101,7 @@ impl VectorReport {
             "{:<36} {:>4} vectors, {:>4} fields  {status}",
             file.name(),
             self.vectors,
-            self.fields
+            self.matching_fields
         )
     }
 
@@ -110,7 +110,7 @@ impl VectorReport {
         json!({
             "file": file.name(),
             "vectors": self.vectors,
-            "fields": self.fields,
+            "fields": self.matching_fields,
             "failed": self.failures.len(),
         })
     }

@@ -36,7 +36,7 @@ pub struct VectorsArgs {
 
 /// Returns whether every vector matches.
 pub fn vectors(args: &VectorsArgs) -> Result<bool, VectorError> {
-    let files = files(&args.paths)?;
+    let files = expand_vector_paths(&args.paths)?;
     let files: Vec<VectorFile> =
         files.iter().map(|path| VectorFile::read(path)).collect::<Result<_, _>>()?;
 
@@ -61,6 +61,6 @@ pub fn vectors(args: &VectorsArgs) -> Result<bool, VectorError> {
 }
 
 /// Expands directories to their `.json` files.
-pub fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, fs::FileError> {
+pub fn expand_vector_paths(paths: &[PathBuf]) -> Result<Vec<PathBuf>, fs::FileError> {
     fs::expand_dirs(paths, &["json"])
 }

@@ -66,16 +66,16 @@ fn part_files(folder: &Path) -> Vec<String> {
 }
 
 /// Some seeds of the scenario fail on purpose, so both commands exit with 1.
-fn assert_merge_matches_full_sweep(folder: &Path, count: usize) {
+fn assert_merge_matches_full_sweep(folder: &Path, part_count: usize) {
     let (full_output, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
-    let counts = full_output.split("\n\n#").next().unwrap_or_default();
-    assert!(counts.contains("49 seeds") && code == Some(1), "{full_output}");
+    let summary = full_output.split("\n\n#").next().unwrap_or_default();
+    assert!(summary.contains("49 seeds") && code == Some(1), "{full_output}");
     let parts = part_files(folder);
-    assert_eq!(parts.len(), count);
+    assert_eq!(parts.len(), part_count);
     let mut arguments = vec!["merge"];
     arguments.extend(parts.iter().map(String::as_str));
     let (merged_output, code) = shardlab(folder, &arguments);
-    assert_eq!((merged_output.trim_end(), code), (counts.trim_end(), Some(1)));
+    assert_eq!((merged_output.trim_end(), code), (summary.trim_end(), Some(1)));
 }
 
 fn number_after(text: &str, marker: &str) -> u64 {

@@ -9,8 +9,8 @@ use shardlab_cli::fs;
 use shardlab_test_scale::report_skipped;
 
 /// Checks a history of the given format within `budget` search steps and returns the report.
-fn check(kind: &str, text: &str, budget: u64) -> Value {
-    serde_json::from_str(&oracle::check_history(kind, text.as_bytes(), budget))
+fn check(format: &str, text: &str, budget: u64) -> Value {
+    serde_json::from_str(&oracle::check_history(format, text.as_bytes(), budget))
         .expect("the report is JSON")
 }
 
@@ -133,21 +133,21 @@ fn malformed_history_exits_2_with_location() {
 {:process 0, :type :ok, :f :write, :value 1}
 ",
     );
-    let cycle = write_temp_file(
+    let transactional = write_temp_file(
         "cycle.json",
         r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]}]"#,
     );
-    for (kind, file, location) in [
+    for (format, file, expected_text) in [
         ("etcd", torn.as_str(), "torn.log:2"),
         ("knossos-cas", &duplicate_completion, "twice.edn:3"),
         ("etcd", &write_temp_file("empty.log", ""), "empty.log:1"),
         // Plain `elle` is rejected with a hint at the formats that check for cycles.
-        ("elle", &cycle, "cycles"),
+        ("elle", &transactional, "cycles"),
         ("etcd", "/there/is/no/such.log", "such.log"),
     ] {
-        let (code, printed) = run_check(&[kind, file]);
+        let (code, printed) = run_check(&[format, file]);
         assert_eq!(code, Some(2), "{printed}");
-        assert!(printed.contains(location), "{printed}");
+        assert!(printed.contains(expected_text), "{printed}");
     }
     assert_eq!(run_check(&["unknown-format", &torn]).0, Some(2));
 }
@@ -167,9 +167,9 @@ fn finds_anomalies_in_elle_histories() {
         ("rw-register__lost-update", &["lost-update"]),
         ("paper-example", &[]),
     ] {
-        let kind = if file.starts_with("rw") { "elle-register" } else { "elle-append" };
+        let format = if file.starts_with("rw") { "elle-register" } else { "elle-append" };
         let path = folder.join(format!("{file}.json")).display().to_string();
-        let (_, printed) = run_check(&[kind, &path, "--json"]);
+        let (_, printed) = run_check(&[format, &path, "--json"]);
         let report: Value = serde_json::from_str(&printed).expect("the report is JSON");
         let found = report["anomalies"].as_array().expect("a JSON array");
         for name in expected {

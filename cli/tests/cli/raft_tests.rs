@@ -14,8 +14,8 @@ fn read(path: &Path) -> TestFile {
 #[test]
 fn golden_files_pass() {
     let files = files(&[crate::root().join("tests/golden/raft")]).expect("golden files exist");
-    let entries: usize = files.iter().map(|path| read(path).len()).sum();
-    assert!(entries >= 18, "{entries}");
+    let case_count: usize = files.iter().map(|path| read(path).len()).sum();
+    assert!(case_count >= 18, "{case_count}");
     for path in files {
         assert_eq!(check(&read(&path)), [], "{}", path.display());
     }

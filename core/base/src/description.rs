@@ -40,8 +40,8 @@ pub enum TimelineMarker {
     /// Labelled with the `marker_label`, or else the event's `text`.
     Plain,
     /// Labelled with the node name and the event's `text`.
-    WithNode,
-    /// Like `WithNode`, for a rejected admin command.
+    LabelledWithNode,
+    /// Like `LabelledWithNode`, for a rejected admin command.
     Rejected,
     /// Shown only if a leader stepped down.
     IfWasLeader,

@@ -36,7 +36,7 @@ pub struct NodeEntry {
 #[derive(Clone, Debug, Default)]
 pub struct NodeTable {
     entries: Rc<Vec<NodeEntry>>,
-    clusters: Rc<[Rc<str>]>,
+    cluster_names: Rc<[Rc<str>]>,
     /// User-defined node groups, as `(group name, member names)`.
     groups: Rc<[(String, Vec<String>)]>,
     /// Racks and regions, as `(name, member names)`. Node and group names shadow these.
@@ -52,7 +52,7 @@ impl NodeTable {
     ) -> Self {
         Self {
             entries: Rc::default(),
-            clusters: clusters.map(Rc::from).collect(),
+            cluster_names: clusters.map(Rc::from).collect(),
             groups: groups.into(),
             locations: locations.into(),
         }
@@ -60,7 +60,7 @@ impl NodeTable {
 
     #[must_use]
     pub fn cluster_name(&self, cluster: usize) -> &str {
-        self.clusters.get(cluster).map_or("", |name| name)
+        self.cluster_names.get(cluster).map_or("", |name| name)
     }
 
     #[must_use]
@@ -89,8 +89,10 @@ impl NodeTable {
     }
 
     pub fn add(&mut self, cluster: usize, short_name: &str, role: Role) -> NodeId {
-        let name = match self.clusters.get(cluster) {
-            Some(cluster_name) if self.clusters.len() > 1 => format!("{cluster_name}.{short_name}"),
+        let name = match self.cluster_names.get(cluster) {
+            Some(cluster_name) if self.cluster_names.len() > 1 => {
+                format!("{cluster_name}.{short_name}")
+            }
             _ => String::from(short_name),
         };
         let entry =

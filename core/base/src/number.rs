@@ -100,12 +100,12 @@ impl Number {
                 || self.format_with_precision(*extra_decimals)
                     != other.format_with_precision(*extra_decimals)
         };
-        self.format_with_precision((0..=DECIMALS).find(distinguishes).unwrap_or(DECIMALS))
+        self.format_with_precision((0..=MAX_DECIMALS).find(distinguishes).unwrap_or(MAX_DECIMALS))
     }
 
     fn format_with_precision(&self, extra_decimals: u32) -> String {
         let value = self.millionths;
-        let decimal = |millionths: i64| decimal(millionths, extra_decimals);
+        let decimal = |millionths: i64| format_decimal(millionths, extra_decimals);
         match self.unit {
             DisplayUnit::Count => group_thousands(value / 1_000_000),
             DisplayUnit::Percent => format!("{} %", decimal(value.saturating_mul(100))),
@@ -127,21 +127,21 @@ impl Number {
     }
 }
 
-const DECIMALS: u32 = 6;
+const MAX_DECIMALS: u32 = 6;
 
 /// Formats with about three significant digits plus `extra_decimals`.
-fn decimal(millionths: i64, extra_decimals: u32) -> String {
+fn format_decimal(millionths: i64, extra_decimals: u32) -> String {
     let magnitude = millionths.unsigned_abs();
     let places = match magnitude {
         // Never round a nonzero value to zero.
-        1..100 => DECIMALS,
+        1..100 => MAX_DECIMALS,
         100..5_000 => 4,
         0..10_000_000 => 2,
         10_000_000..100_000_000 => 1,
         _ => 0,
     };
-    let places = (places + extra_decimals).min(DECIMALS);
-    let scale = 10_u64.pow(DECIMALS - places);
+    let places = (places + extra_decimals).min(MAX_DECIMALS);
+    let scale = 10_u64.pow(MAX_DECIMALS - places);
     let rounded = (magnitude + scale / 2) / scale;
     let unit = 10_u64.pow(places);
     let sign = if millionths < 0 && rounded > 0 { "-" } else { "" };
@@ -193,9 +193,10 @@ pub fn imbalance(counts: &[u64]) -> (i64, i64) {
     let Some(max) = counts.iter().max() else { return (0, 0) };
     let len = counts.len() as u64;
     let squares: u128 = counts.iter().map(|count| u128::from(*count).pow(2)).sum();
-    let variance = (squares * u128::from(len)).saturating_sub(u128::from(sum).pow(2));
-    let deviation = variance.isqrt() as u64;
-    (fraction_millionths(max * len, sum), fraction_millionths(deviation, sum))
+    let variance_times_len_squared =
+        (squares * u128::from(len)).saturating_sub(u128::from(sum).pow(2));
+    let stddev_times_len = variance_times_len_squared.isqrt() as u64;
+    (fraction_millionths(max * len, sum), fraction_millionths(stddev_times_len, sum))
 }
 
 #[cfg(test)]

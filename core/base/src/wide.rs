@@ -18,12 +18,13 @@ pub fn mul_wide(a: u64, b: u64) -> (u64, u64) {
 #[cfg(any(test, target_arch = "wasm32"))]
 #[inline(always)]
 fn mul_wide_portable(a: u64, b: u64) -> (u64, u64) {
-    const LOW: u64 = u32::MAX as u64;
-    let (a_high, a_low) = (a >> 32, a & LOW);
-    let (b_high, b_low) = (b >> 32, b & LOW);
-    let (left, right, low) = (a_high * b_low, a_low * b_high, a.wrapping_mul(b));
-    let carry = ((left & LOW) + (right & LOW) + LOW - (low >> 32)) >> 32;
-    (a_high * b_high + (left >> 32) + (right >> 32) + carry, low)
+    const LOW_MASK: u64 = u32::MAX as u64;
+    let (a_high, a_low) = (a >> 32, a & LOW_MASK);
+    let (b_high, b_low) = (b >> 32, b & LOW_MASK);
+    let (high_by_low, low_by_high, low) = (a_high * b_low, a_low * b_high, a.wrapping_mul(b));
+    let carry =
+        ((high_by_low & LOW_MASK) + (low_by_high & LOW_MASK) + LOW_MASK - (low >> 32)) >> 32;
+    (a_high * b_high + (high_by_low >> 32) + (low_by_high >> 32) + carry, low)
 }
 
 #[cfg(test)]

@@ -56,10 +56,10 @@ impl Model for KvEntry {
         output: Output,
         symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        let holds = |symbol: Symbol| state.as_deref() == resolve(symbols, symbol).as_deref();
+        let has_value = |symbol: Symbol| state.as_deref() == resolve(symbols, symbol).as_deref();
         match (input, output) {
             (_, Output::Failed) => Some(state.clone()),
-            (Input::Get, Output::Found(found)) => holds(found).then(|| state.clone()),
+            (Input::Get, Output::Found(found)) => has_value(found).then(|| state.clone()),
             (Input::Get, Output::Unknown) => Some(state.clone()),
             (Input::Put(new_value), Output::Done | Output::Unknown) => {
                 Some(resolve(symbols, new_value))
@@ -71,17 +71,17 @@ impl Model for KvEntry {
                 Some(Some(text))
             }
             (Input::Cas { expected: from, new: to }, Output::Done) => {
-                holds(from).then(|| resolve(symbols, to))
+                has_value(from).then(|| resolve(symbols, to))
             }
             (Input::Cas { expected: from, .. }, Output::Mismatch) => {
-                (!holds(from)).then(|| state.clone())
+                (!has_value(from)).then(|| state.clone())
             }
             // A failed compare-and-set may report the value that it found.
             (Input::Cas { expected: from, .. }, Output::Found(found)) => {
-                (found != from && holds(found)).then(|| state.clone())
+                (found != from && has_value(found)).then(|| state.clone())
             }
             (Input::Cas { expected: from, new: to }, Output::Unknown) => {
-                Some(if holds(from) { resolve(symbols, to) } else { state.clone() })
+                Some(if has_value(from) { resolve(symbols, to) } else { state.clone() })
             }
             _ => None,
         }
@@ -223,8 +223,8 @@ pub fn replay<M: Model>(
     order: &[u32],
 ) -> Result<KeyStates<M::State>, usize> {
     let mut current = KeyStates::new();
-    for (position, operation) in order.iter().enumerate() {
-        let operation = &history.operations[*operation as usize];
+    for (position, op_index) in order.iter().enumerate() {
+        let operation = &history.operations[*op_index as usize];
         current = apply(model, history, &current, operation).ok_or(position)?;
     }
     Ok(current)

@@ -36,7 +36,7 @@ pub struct HistoryRecorder {
     history: History,
     client_names: SymbolTable,
     /// Per client: the index of the operation that it awaits plus one, or 0 if there is none.
-    open: Vec<u32>,
+    pending_by_client: Vec<u32>,
     /// A logical clock that ticks at each call and at each return with a known outcome.
     time: u32,
 }
@@ -66,7 +66,7 @@ impl HistoryRecorder {
         call_ref: u32,
     ) -> Result<u32, HistoryError> {
         let client = self.client_index(client);
-        if let Some(open) = self.open_operation(client) {
+        if let Some(open) = self.pending_operation(client) {
             let pending_ref = self.history.operations[open as usize].call_ref;
             return Err(HistoryError::CallPending {
                 client: self.client_name(client),
@@ -88,7 +88,7 @@ impl HistoryRecorder {
             return_ref: call_ref,
         });
         self.time += 1;
-        self.open[client as usize] = operation + 1;
+        self.pending_by_client[client as usize] = operation + 1;
         Ok(operation)
     }
 
@@ -156,7 +156,7 @@ impl HistoryRecorder {
     pub fn pending_call(&mut self, client: &str) -> Result<(Symbol, Input), HistoryError> {
         let client = self.client_index(client);
         let open = self
-            .open_operation(client)
+            .pending_operation(client)
             .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
         let operation = &self.history.operations[open as usize];
         Ok((operation.key, operation.input))
@@ -171,9 +171,9 @@ impl HistoryRecorder {
     ) -> Result<u32, HistoryError> {
         let client = self.client_index(client);
         let open = self
-            .open_operation(client)
+            .pending_operation(client)
             .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
-        self.open[client as usize] = 0;
+        self.pending_by_client[client as usize] = 0;
         self.set_output(open, output, return_ref)?;
         Ok(open)
     }
@@ -217,16 +217,16 @@ impl HistoryRecorder {
     fn client_index(&mut self, name: &str) -> u32 {
         // Symbol 0 is reserved for the absent value, so interned names start at 1.
         let index = self.client_names.intern(name).0 - 1;
-        if index as usize == self.open.len() {
-            self.open.push(0);
+        if index as usize == self.pending_by_client.len() {
+            self.pending_by_client.push(0);
             let symbol = self.history.symbols.intern(name);
             self.history.clients.push(symbol);
         }
         index
     }
 
-    fn open_operation(&self, client: u32) -> Option<u32> {
-        self.open[client as usize].checked_sub(1)
+    fn pending_operation(&self, client: u32) -> Option<u32> {
+        self.pending_by_client[client as usize].checked_sub(1)
     }
 
     fn client_name(&self, client: u32) -> String {

@@ -1,6 +1,6 @@
 //! Guesses an ID's scheme from its text and decodes its fields.
 
-use super::layout::{BitField, FieldRole, values};
+use super::layout::{BitField, FieldRole, field_values};
 use super::scheme::IdScheme;
 use super::{timestamp, ulid, uuid};
 use alloc::format;
@@ -200,7 +200,7 @@ fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
 
 fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
     let mut offset = 0;
-    values(fields, id)
+    field_values(fields, id)
         .map(|(field, value)| {
             let decoded_field = DecodedField {
                 name: field.name,

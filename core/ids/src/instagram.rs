@@ -21,11 +21,11 @@ mod tests {
 
     #[test]
     fn encodes_published_example() {
-        let (user, shards, count) = (31_341, 2_000, 5_001);
+        let (user, shards, sequence_value) = (31_341, 2_000, 5_001);
         let parts = IdComponents {
             time: 1_387_263_000,
             node: user % shards,
-            sequence: count % 1_024,
+            sequence: sequence_value % 1_024,
             ..IdComponents::default()
         };
         assert_eq!((parts.node, parts.sequence), (1_341, 905));

@@ -83,7 +83,7 @@ pub fn pack(fields: &[BitField], mut parts: IdComponents) -> u128 {
 }
 
 /// Each field with its value, most significant first.
-pub fn values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitField, u128)> {
+pub fn field_values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitField, u128)> {
     let mut remaining = fields.iter().map(|field| field.bits).sum::<u32>();
     fields.iter().map(move |field| {
         remaining -= field.bits;
@@ -94,7 +94,7 @@ pub fn values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitField, 
 #[must_use]
 pub fn unpack(fields: &[BitField], id: u128) -> IdComponents {
     let mut parts = IdComponents::default();
-    for (field, value) in values(fields, id) {
+    for (field, value) in field_values(fields, id) {
         let append_bits = |number: &mut u64| {
             *number = number.checked_shl(field.bits).unwrap_or(0) | value as u64;
         };
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn pack_truncates_to_field_width() {
+    fn full_width_fields_do_not_overflow() {
         let fields = [BitField::new("count", 64, FieldRole::Sequence)];
         let parts =
             IdComponents { sequence: u64::MAX, random: u128::MAX, ..IdComponents::default() };

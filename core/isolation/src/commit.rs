@@ -35,7 +35,7 @@ impl Engine {
         if self.rules(id).write_policy == WritePolicy::TimestampOrdered
             && self.rules(id).validates_reads
         {
-            return self.commit_ordered(id);
+            return self.commit_timestamp_ordered(id);
         }
         if self.rules(id).write_policy == WritePolicy::Optimistic {
             if let Some((other, key)) = self.validation_conflict(id) {

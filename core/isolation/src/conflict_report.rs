@@ -152,7 +152,7 @@ impl Engine {
             let mut next_blockers = self.locks.waits_for(last);
             // A statement that bypasses the lock table records its blocker itself.
             if let Some(active_statement) = &self.transactions[last.index()].active_statement
-                && !self.takes_locks(last, active_statement.statement)
+                && !self.uses_lock_table(last, active_statement.statement)
             {
                 next_blockers.extend(active_statement.waits_for);
             }
@@ -208,7 +208,8 @@ impl Engine {
             TxnState::Committed(commit_ts) => Some((commit_ts, *other)),
             TxnState::Active | TxnState::Aborted => None,
         };
-        if let Some((_, other)) = self.ssi.writers(id).iter().filter_map(with_commit_ts).min()
+        if let Some((_, other)) =
+            self.ssi.overwriters_of_reads(id).iter().filter_map(with_commit_ts).min()
             && let Some((key, read, write)) = journal.rw_dependency(id, other)
         {
             journal.add_report(id, other, key, [Some(read), Some(write)]);

@@ -160,7 +160,7 @@ impl Engine {
         {
             return status;
         }
-        let takes_locks = self.takes_locks(id, statement);
+        let takes_locks = self.uses_lock_table(id, statement);
         if let Statement::Read(filter) = statement
             && !takes_locks
             && !self.access_log.is_enabled()
@@ -203,8 +203,10 @@ impl Engine {
         let Some(Filter::Key(key)) = read_filter(statement) else { return self.last_commit_ts };
         let mut snapshots = core::mem::take(&mut self.row_snapshots);
         snapshots.retain(|(txn, ..)| self.is_open(*txn));
-        let existing =
-            snapshots.iter().find(|(txn, row_key, _)| (*txn, *row_key) == (id, key)).map(|(.., first_access_ts)| *first_access_ts);
+        let existing = snapshots
+            .iter()
+            .find(|(txn, row_key, _)| (*txn, *row_key) == (id, key))
+            .map(|(.., first_access_ts)| *first_access_ts);
         snapshots.extend(existing.is_none().then_some((id, key, self.last_commit_ts)));
         self.row_snapshots = snapshots;
         existing.unwrap_or(self.last_commit_ts)
@@ -234,7 +236,7 @@ impl Engine {
             let Some(active_statement) = &self.transactions[id.index()].active_statement else {
                 return false;
             };
-            if self.takes_locks(*id, active_statement.statement) {
+            if self.uses_lock_table(*id, active_statement.statement) {
                 // A lock granted meanwhile can create a wait that wound-wait or wait-die forbids.
                 let blockers = self.locks.waits_for(*id);
                 return blockers.is_empty() || self.forbidden_wait(*id, &blockers).is_some();

@@ -24,11 +24,11 @@ impl Engine {
         mut active_statement: ActiveStatement,
     ) -> StatementStatus {
         (active_statement.waits_for, active_statement.lock_released) = (None, false);
-        if self.takes_locks(id, active_statement.statement) {
+        if self.uses_lock_table(id, active_statement.statement) {
             return self.execute_locking(id, active_statement);
         }
         if self.rules(id).write_policy == WritePolicy::TimestampOrdered {
-            return self.execute_ordered(id, active_statement);
+            return self.execute_timestamp_ordered(id, active_statement);
         }
         if let Statement::Read(_) = active_statement.statement {
             let rows = active_statement.rows.iter().filter_map(|(row_id, _)| {
@@ -277,9 +277,7 @@ impl Engine {
             journal.record_write(id, key, [old, new]);
         }
         // `on_write` returns false if serializable snapshot isolation (SSI) must abort the writer.
-        if self.is_ssi_tracked(id)
-            && !self.ssi.on_write(id, key, (old, new), &self.transactions)
-        {
+        if self.is_ssi_tracked(id) && !self.ssi.on_write(id, key, (old, new), &self.transactions) {
             return Err(TxnError::SerializationFailure);
         }
         Ok(())

@@ -48,10 +48,10 @@ impl Engine {
             }
             _ => return None,
         };
-        let tracked = txn.level == IsolationLevel::Serializable;
+        let uses_ssi = txn.level == IsolationLevel::Serializable;
         // An update's write lock subsumes its read, unless a savepoint rollback could release the
         // lock.
-        let tracks_read = tracked && (assignment.is_none() || !txn.savepoints.is_empty());
+        let tracks_read = uses_ssi && (assignment.is_none() || !txn.savepoints.is_empty());
         let position = self.rows.position_of_key(key)?;
         let newest = self.rows.latest(position);
         let value = newest.value().filter(|_| self.is_latest_visible(id, newest))?;
@@ -72,7 +72,7 @@ impl Engine {
         // No key has been deleted and reinserted, so every row is its key's first incarnation.
         let incarnation = 0;
         self.update_row(id, (key, incarnation), position, new_value);
-        if tracked
+        if uses_ssi
             && !self.ssi.on_write(id, key, (Some(value), Some(new_value)), &self.transactions)
         {
             return Some(self.fail(id, TxnError::SerializationFailure));

@@ -33,19 +33,21 @@ struct LockPlan {
 
 impl LockPlan {
     fn new(rules: IsolationRules, statement: Statement) -> Self {
-        let intent_mode =
+        let for_update_mode =
             if rules.uses_update_locks { LockMode::Update } else { LockMode::Exclusive };
         let (scan_mode, write_mode, scope) =
             match (statement, rules.read_policy, rules.write_policy) {
                 (Statement::Read(_), ReadPolicy::Locking(scope), _) => {
                     (LockMode::Shared, None, scope)
                 }
-                (Statement::Lock(..), _, WritePolicy::Locking(scope)) => (intent_mode, None, scope),
-                (_, _, WritePolicy::Locking(scope)) => {
-                    (intent_mode, Some(LockMode::Exclusive), scope)
+                (Statement::Lock(..), _, WritePolicy::Locking(scope)) => {
+                    (for_update_mode, None, scope)
                 }
-                (Statement::Lock(..), ..) => (intent_mode, None, LockScope::Rows),
-                _ => (intent_mode, Some(LockMode::Exclusive), LockScope::Rows),
+                (_, _, WritePolicy::Locking(scope)) => {
+                    (for_update_mode, Some(LockMode::Exclusive), scope)
+                }
+                (Statement::Lock(..), ..) => (for_update_mode, None, LockScope::Rows),
+                _ => (for_update_mode, Some(LockMode::Exclusive), LockScope::Rows),
             };
         Self { rules, scan_mode, write_mode, scope }
     }
@@ -53,7 +55,7 @@ impl LockPlan {
 
 impl Engine {
     /// Whether the statement uses the lock table at this transaction's level.
-    pub(super) fn takes_locks(&self, id: TransactionId, statement: Statement) -> bool {
+    pub(super) fn uses_lock_table(&self, id: TransactionId, statement: Statement) -> bool {
         let rules = self.rules(id);
         match statement {
             Statement::Read(_) => matches!(rules.read_policy, ReadPolicy::Locking(_)),
@@ -359,12 +361,12 @@ impl Engine {
             return StatementStatus::Blocked(other);
         };
         // InnoDB aborts the transaction that is cheaper to roll back.
-        let weight = |txn: TransactionId| {
+        let rollback_cost = |txn: TransactionId| {
             let is_written_by_txn = |version: &&Version| version.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);
             versions.filter(is_written_by_txn).count() + self.locks.weight(txn)
         };
-        if !self.rules(id).innodb_locking || weight(waiter) >= weight(id) {
+        if !self.rules(id).innodb_locking || rollback_cost(waiter) >= rollback_cost(id) {
             self.report_deadlock(id, blockers);
             return self.fail(id, TxnError::Deadlock);
         }

@@ -109,7 +109,9 @@ impl Engine {
         let is_in_snapshot = |id: &TransactionId| matches!(self.state(*id), TxnState::Committed(ts) if ts <= snapshot);
         self.transactions.entries().any(|(id, txn)| {
             let is_later = matches!(txn.state, TxnState::Committed(ts) if ts > snapshot);
-            is_later && txn.has_writes && self.ssi.writers(id).iter().any(is_in_snapshot)
+            is_later
+                && txn.has_writes
+                && self.ssi.overwriters_of_reads(id).iter().any(is_in_snapshot)
         })
     }
 }

@@ -81,7 +81,7 @@ impl ReadSet {
     pub(super) fn for_each_reader(
         &self,
         key: Key,
-        values: [Option<Value>; 2],
+        old_and_new_values: [Option<Value>; 2],
         mut visit: impl FnMut(TransactionId),
     ) {
         for read in self.bucket_reads(bucket_of(key)) {
@@ -92,7 +92,7 @@ impl ReadSet {
         if self.last_predicate_read <= self.pruned_count {
             return;
         }
-        for value in values {
+        for value in old_and_new_values {
             let Some(value) = value else { continue };
             for read in self.bucket_reads(bucket_of(!value)) {
                 if read.filter == Filter::Value(value) {

@@ -64,7 +64,7 @@ fn is_read_only_before(id: TransactionId, ts: u64, txns: &TxnTable) -> bool {
 
 impl SsiTracker {
     /// Transactions that overwrote something `id` read.
-    pub(super) fn writers(&self, id: TransactionId) -> &[TransactionId] {
+    pub(super) fn overwriters_of_reads(&self, id: TransactionId) -> &[TransactionId] {
         self.edges.get(&id).map_or(&[], |edges| &edges.writers.0)
     }
 
@@ -171,7 +171,7 @@ impl SsiTracker {
                 && !is_read_only_before(reader, ts, txns)
         };
         let two_cycles_only = self.two_cycles_only;
-        let out_edges = self.writers(writer).iter().copied();
+        let out_edges = self.overwriters_of_reads(writer).iter().copied();
         let out_edges = out_edges.filter(|it| !two_cycles_only || *it == reader);
         let mut is_dangerous = out_edges.filter_map(|it| commit_ts(it, txns)).any(committed_first);
         // The reader is the pivot if it has an incoming edge and the writer committed first.

@@ -388,25 +388,25 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> RandomRun {
 }
 
 fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> RandomRun {
-    let mut engine = Engine::new(ROWS);
+    let mut engine = Engine::new(INITIAL_ROWS);
     engine.set_bugs(bugs);
     engine.enable_access_log();
     let initial_versions = engine.versions();
     let txns: Vec<TransactionId> = (0..rng.between(2, 4)).map(|_| engine.begin(level)).collect();
     let mut histories: Vec<TxnHistory> = txns.iter().map(|_| Vec::new()).collect();
-    let mut remaining: Vec<u64> = txns.iter().map(|_| rng.between(2, 5)).collect();
+    let mut remaining_steps: Vec<u64> = txns.iter().map(|_| rng.between(2, 5)).collect();
     let mut blocked_statements: Vec<Option<Statement>> = txns.iter().map(|_| None).collect();
     let (mut committed, mut aborted) = (Vec::new(), false);
     loop {
         let runnable = (0..txns.len())
-            .filter(|index| remaining[*index] > 0 && blocked_statements[*index].is_none());
+            .filter(|index| remaining_steps[*index] > 0 && blocked_statements[*index].is_none());
         let runnable: Vec<usize> = runnable.collect();
         let Some(index) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
         else {
             break;
         };
-        remaining[index] -= 1;
-        if remaining[index] == 0 {
+        remaining_steps[index] -= 1;
+        if remaining_steps[index] == 0 {
             match engine.commit(txns[index]) {
                 StatementStatus::Done(StatementOutput::Ended { committed: true }) => {
                     committed.push(index)
@@ -456,7 +456,7 @@ fn is_conflict_abort(outcome: &StatementStatus) -> bool {
     )
 }
 
-const ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
+const INITIAL_ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
 
 /// Searches for a serial order that reproduces all results and the final rows.
 fn has_serial_order(
@@ -464,7 +464,7 @@ fn has_serial_order(
     prefix: &mut Vec<usize>,
     rows: &[(i64, i64)],
 ) -> bool {
-    let mut engine = Engine::new(ROWS);
+    let mut engine = Engine::new(INITIAL_ROWS);
     for index in prefix.iter() {
         let id = engine.begin(IsolationLevel::ReadCommitted);
         for (statement, output) in &histories[*index] {

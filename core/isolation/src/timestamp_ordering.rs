@@ -25,7 +25,7 @@ use alloc::vec::Vec;
 
 impl Engine {
     /// Runs a whole statement, restarting it after a wait.
-    pub(super) fn execute_ordered(
+    pub(super) fn execute_timestamp_ordered(
         &mut self,
         id: TransactionId,
         mut active_statement: ActiveStatement,
@@ -226,7 +226,7 @@ impl Engine {
     }
 
     /// Commits at the snapshot timestamp or, if pushed, at a new one after a read refresh.
-    pub(super) fn commit_ordered(&mut self, id: TransactionId) -> StatementStatus {
+    pub(super) fn commit_timestamp_ordered(&mut self, id: TransactionId) -> StatementStatus {
         let txn = &self.transactions[id.index()];
         if !txn.is_pushed || !txn.has_writes {
             let commit_ts = txn.snapshot.unwrap_or(self.last_commit_ts);

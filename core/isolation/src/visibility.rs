@@ -22,7 +22,7 @@ const ORACLE_LAG: u64 = 2;
 
 #[derive(Clone, Copy)]
 struct ReadView {
-    id: TransactionId,
+    reader: TransactionId,
     read_uncommitted: bool,
     snapshot: u64,
     /// Set by `Bug::TwoOracles`.
@@ -30,12 +30,12 @@ struct ReadView {
 }
 
 struct ScanState {
-    id: TransactionId,
+    reader: TransactionId,
     view: ReadView,
     filter: Filter,
     is_ssi_tracked: bool,
     rows: Vec<(Key, Value)>,
-    writers: Vec<TransactionId>,
+    invisible_writers: Vec<TransactionId>,
 }
 
 impl Engine {
@@ -83,15 +83,15 @@ impl Engine {
         self.version_in_view(self.read_view(id), row)
     }
 
-    fn read_view(&self, id: TransactionId) -> ReadView {
-        let read_uncommitted = self.rules(id).read_policy == ReadPolicy::Uncommitted;
-        let txn = &self.transactions[id.index()];
+    fn read_view(&self, reader: TransactionId) -> ReadView {
+        let read_uncommitted = self.rules(reader).read_policy == ReadPolicy::Uncommitted;
+        let txn = &self.transactions[reader.index()];
         let snapshot = txn.read_ts.or(txn.snapshot).unwrap_or(self.last_commit_ts);
-        ReadView { id, read_uncommitted, snapshot, oracle_lags: self.bugs.has(Bug::TwoOracles) }
+        ReadView { reader, read_uncommitted, snapshot, oracle_lags: self.bugs.has(Bug::TwoOracles) }
     }
 
     fn version_in_view(&self, view: ReadView, row: &Row) -> Option<Version> {
-        let ReadView { id, read_uncommitted, snapshot, oracle_lags } = view;
+        let ReadView { reader, read_uncommitted, snapshot, oracle_lags } = view;
         if let Some(last) = row.versions.last()
             && (read_uncommitted || self.transactions.is_frozen(last.writer))
         {
@@ -99,11 +99,11 @@ impl Engine {
         }
         let lag = |txn: TransactionId| {
             // Odd and even transaction IDs use different oracles.
-            let uses_other_oracle = oracle_lags && (txn.0 ^ id.0) & 1 == 1;
+            let uses_other_oracle = oracle_lags && (txn.0 ^ reader.0) & 1 == 1;
             if uses_other_oracle { ORACLE_LAG } else { 0 }
         };
         let is_visible = |version: &&Version| match self.state(version.writer) {
-            _ if version.writer == id => true,
+            _ if version.writer == reader => true,
             TxnState::Committed(commit_ts) => {
                 commit_ts <= INITIAL_LOAD_TS || commit_ts + lag(version.writer) <= snapshot
             }
@@ -116,12 +116,12 @@ impl Engine {
     /// invisible versions.
     pub(super) fn read(
         &self,
-        id: TransactionId,
+        reader: TransactionId,
         filter: Filter,
         is_ssi_tracked: bool,
     ) -> (Vec<(Key, Value)>, Vec<TransactionId>) {
-        let (view, rows, writers) = (self.read_view(id), Vec::new(), Vec::new());
-        let mut scan = ScanState { id, view, filter, is_ssi_tracked, rows, writers };
+        let (view, rows, invisible_writers) = (self.read_view(reader), Vec::new(), Vec::new());
+        let mut scan = ScanState { reader, view, filter, is_ssi_tracked, rows, invisible_writers };
         // Monomorphize per filter, since the predicate dominates the cost per row.
         match filter {
             Filter::All => self.scan(&mut scan, self.rows.len()),
@@ -141,7 +141,7 @@ impl Engine {
         if self.has_reinserted_keys {
             scan.rows.sort();
         }
-        (scan.rows, scan.writers)
+        (scan.rows, scan.invisible_writers)
     }
 
     /// Reads all rows within the filter's bounds. Fully frozen pages are copied in bulk.
@@ -207,8 +207,14 @@ impl Engine {
             filter => filter.covers_key(*key),
         };
         if scan.is_ssi_tracked && may_match(scan.filter) {
-            let (id, snapshot, filter) = (scan.id, scan.view.snapshot, scan.filter);
-            self.collect_invisible_writers(id, snapshot, filter, (*key, row), &mut scan.writers);
+            let (id, snapshot, filter) = (scan.reader, scan.view.snapshot, scan.filter);
+            self.collect_invisible_writers(
+                id,
+                snapshot,
+                filter,
+                (*key, row),
+                &mut scan.invisible_writers,
+            );
         }
         self.version_in_view(scan.view, row)?.value
     }

@@ -51,7 +51,7 @@ impl Bounded {
 
     /// Per-node capacity for a total of `keys` keys.
     #[must_use]
-    pub fn bound(&self, keys: u32) -> u32 {
+    pub fn load_bound(&self, keys: u32) -> u32 {
         let nodes = self.loads.len().max(1) as u64;
         (u64::from(keys) * u64::from(100 + self.slack_percent)).div_ceil(100 * nodes) as u32
     }
@@ -130,12 +130,12 @@ impl Bounded {
         let empty = self.loads.iter().filter(|(_, load)| **load == 0);
         let mut new_nodes: Vec<NodeId> = empty.map(|(node, _)| *node).collect();
         new_nodes.sort();
-        let bound = self.bound(assignments.len() as u32);
+        let bound = self.load_bound(assignments.len() as u32);
         RebalanceProgress {
             bound,
             new_nodes,
             loads_recounted: false,
-            next: 0,
+            reassign_cursor: 0,
             shed_cursor: assignments.len(),
             group_owners: Vec::new(),
         }
@@ -156,11 +156,11 @@ impl Bounded {
             *budget = budget.saturating_sub(assignments.len() as u64);
         }
         let bound = progress.bound;
-        while progress.next < assignments.len() {
+        while progress.reassign_cursor < assignments.len() {
             if *budget == 0 {
                 return false;
             }
-            let (index, skipped_before) = (progress.next, self.skipped_points);
+            let (index, skipped_before) = (progress.reassign_cursor, self.skipped_points);
             let mut groups = KeyGroups::new(keys, &mut progress.group_owners);
             match groups.occurrence(positions[index]) {
                 Occurrence::Later(node) => assignments[index] = node,
@@ -173,7 +173,7 @@ impl Bounded {
                     groups.record(positions[index], assignments[index]);
                 }
             }
-            progress.next += 1;
+            progress.reassign_cursor += 1;
             *budget = budget.saturating_sub(ASSIGN_COST + self.skipped_points - skipped_before);
         }
         // More nodes lower the bound, so overloaded nodes shed their newest keys.
@@ -300,7 +300,7 @@ pub struct RebalanceProgress {
     new_nodes: Vec<NodeId>,
     loads_recounted: bool,
     /// Cursor of the forward pass; `shed_cursor` then runs backwards.
-    next: usize,
+    reassign_cursor: usize,
     shed_cursor: usize,
     group_owners: Vec<Option<NodeId>>,
 }
@@ -309,7 +309,7 @@ impl RebalanceProgress {
     /// Number of rows visited by the forward pass.
     #[must_use]
     pub fn processed(&self) -> usize {
-        self.next
+        self.reassign_cursor
     }
 }
 
@@ -369,12 +369,12 @@ mod tests {
             assert!((0..20_000).all(|number| keys.push(format!("k{number}").as_bytes())));
             let keys = keys.finish();
             let positions = keys.positions();
-            let bound = ring.bound(20_000);
+            let bound = ring.load_bound(20_000);
             let mut assignments: Vec<NodeId> =
                 positions.iter().filter_map(|position| ring.assign_key(*position, bound)).collect();
             assert_eq!(assignments.len(), positions.len());
             let check = |ring: &Bounded, assignments: &[NodeId]| {
-                let bound = ring.bound(20_000);
+                let bound = ring.load_bound(20_000);
                 let mut counts = BTreeMap::new();
                 for node in assignments {
                     *counts.entry(*node).or_insert(0) += 1;

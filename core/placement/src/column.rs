@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
     /// Bytes of each column; the first is the key.
-    pub columns: Vec<u64>,
+    pub column_bytes: Vec<u64>,
     pub rows: u64,
     pub page_bytes: u64,
     /// Overhead of each row.
@@ -52,10 +52,10 @@ impl Table {
     #[must_use]
     pub fn extent(&self, group: &[usize]) -> Extent {
         let page_bytes = self.page_bytes.max(1);
-        let key = self.columns.first().copied().unwrap_or(0);
+        let key = self.column_bytes.first().copied().unwrap_or(0);
         let others = group.iter().filter(|&&column| column > 0);
         let bytes = others
-            .filter_map(|&column| self.columns.get(column))
+            .filter_map(|&column| self.column_bytes.get(column))
             .fold(self.header_bytes.saturating_add(key), |sum, bytes| sum.saturating_add(*bytes))
             .max(1);
         let rows_per_page = page_bytes / bytes;
@@ -114,7 +114,7 @@ impl Table {
     /// All columns in one group, as a table is before it is partitioned.
     #[must_use]
     pub fn unpartitioned(&self) -> Vec<Vec<usize>> {
-        alloc::vec![(0..self.columns.len()).collect()]
+        alloc::vec![(0..self.column_bytes.len()).collect()]
     }
 }
 
@@ -124,7 +124,7 @@ mod tests {
 
     fn users() -> Table {
         Table {
-            columns: alloc::vec![8, 40, 4_000, 30_000],
+            column_bytes: alloc::vec![8, 40, 4_000, 30_000],
             rows: 1_000,
             page_bytes: 8_192,
             header_bytes: 24,
@@ -174,14 +174,14 @@ mod tests {
     #[test]
     fn handles_extreme_sizes() {
         let mix = [query(&[7], AccessPattern::Scan, 1)];
-        let empty = Table { columns: Vec::new(), rows: 0, page_bytes: 0, header_bytes: 0 };
+        let empty = Table { column_bytes: Vec::new(), rows: 0, page_bytes: 0, header_bytes: 0 };
         assert_eq!(
             (empty.mean_bytes_read(&[], &mix), empty.bytes_stored(&empty.unpartitioned())),
             (0, 0)
         );
         assert_eq!(empty.mean_bytes_read(&empty.unpartitioned(), &[]), 0);
         let huge = Table {
-            columns: alloc::vec![u64::MAX; 3],
+            column_bytes: alloc::vec![u64::MAX; 3],
             rows: u64::MAX,
             page_bytes: u64::MAX,
             header_bytes: u64::MAX,

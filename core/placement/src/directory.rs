@@ -135,7 +135,7 @@ impl Placement for Directory {
         self.nodes.retain(|(node, _)| *node != spec.node);
         self.nodes.push((spec.node, spec.weight.max(1)));
         self.nodes.sort();
-        let mut weights: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
+        let mut total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
         let mut total: u64 = self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
         // Take the largest tenants that fit from overloaded nodes.
         let mut by_size: Vec<(u32, u64)> =
@@ -151,10 +151,10 @@ impl Placement for Directory {
                 break;
             }
             total -= u64::from(*keys);
-            weights -= weights / remaining_nodes;
+            total_weight -= total_weight / remaining_nodes;
             remaining_nodes -= 1;
         }
-        let quota = total * u64::from(spec.weight.max(1)) / weights.max(1);
+        let quota = total * u64::from(spec.weight.max(1)) / total_weight.max(1);
         let mean = total / remaining_nodes.max(1);
         for (keys, tenant) in by_size {
             let keys = u64::from(keys);

@@ -148,7 +148,7 @@ impl PlacementJob {
         };
         let mut groups = KeyGroups::new(&self.keys, group_owners);
         let (positions, total) = (self.keys.positions(), self.keys.len());
-        let bound = bounded.bound(total as u32);
+        let bound = bounded.load_bound(total as u32);
         while self.assignments.len() < total && *budget > 0 {
             let (skipped_before, from) = (bounded.skipped_points(), self.assignments.len());
             let batch = &positions[from..total.min(from + MIN_BATCH as usize)];

@@ -14,7 +14,7 @@ pub struct KeySet {
     positions: Vec<u64>,
     sorted_sample: Vec<u32>,
     density: Vec<u32>,
-    distinct: u64,
+    distinct_count: u64,
     max_frequency: u64,
     repeated: Vec<(u64, u32)>,
 }
@@ -75,7 +75,7 @@ impl KeySetBuilder {
         let mut positions = set.positions.clone();
         positions.sort_unstable();
         for duplicates in positions.chunk_by(|a, b| a == b) {
-            set.distinct += 1;
+            set.distinct_count += 1;
             set.max_frequency = set.max_frequency.max(duplicates.len() as u64);
             if duplicates.len() > 1 {
                 set.repeated.push((duplicates[0], duplicates.len() as u32));
@@ -94,7 +94,7 @@ impl KeySet {
 
     #[must_use]
     pub fn distinct(&self) -> u64 {
-        self.distinct
+        self.distinct_count
     }
 
     #[must_use]

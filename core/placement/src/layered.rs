@@ -71,7 +71,7 @@ impl PartitionLevel {
         }
     }
 
-    fn value<'k>(&self, key: &'k [u8]) -> &'k [u8] {
+    fn column_value<'k>(&self, key: &'k [u8]) -> &'k [u8] {
         self.part.map_or(key, |number| part(key, number as usize))
     }
 }
@@ -108,7 +108,7 @@ impl Layered {
     pub fn partition(&self, key: &[u8]) -> usize {
         let mut number = 0_usize;
         for level in &*self.levels {
-            number = number * level.len() as usize + level.find(level.value(key)) as usize;
+            number = number * level.len() as usize + level.find(level.column_value(key)) as usize;
         }
         number % self.table.partitions().len()
     }

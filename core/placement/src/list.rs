@@ -16,8 +16,8 @@ pub fn first_part(key: &[u8]) -> &[u8] {
 
 /// The zero-based colon-separated part; empty if missing.
 #[must_use]
-pub fn part(key: &[u8], number: usize) -> &[u8] {
-    key.split(|byte| *byte == b':').nth(number).unwrap_or(&[])
+pub fn part(key: &[u8], index: usize) -> &[u8] {
+    key.split(|byte| *byte == b':').nth(index).unwrap_or(&[])
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use shardlab_base::hash::HashFunction;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManualRing {
     /// Node names and ring positions.
-    points: Rc<[(Rc<str>, u64)]>,
+    configured_points: Rc<[(Rc<str>, u64)]>,
     ring: Ring,
 }
 
@@ -18,7 +18,7 @@ impl ManualRing {
     #[must_use]
     pub fn new(points: &Rc<[(Rc<str>, u64)]>) -> Self {
         let ring = Ring::from_points(HashSpace::Hash64(HashFunction::Xxh3), Vec::new());
-        Self { points: points.clone(), ring }
+        Self { configured_points: points.clone(), ring }
     }
 
     #[must_use]
@@ -51,7 +51,7 @@ impl Placement for ManualRing {
     fn join(&mut self, spec: &NodeSpec<'_>) {
         let mut points = self.ring.points().to_vec();
         points.retain(|(_, node)| *node != spec.node);
-        let configured = self.points.iter().filter(|(name, _)| **name == *spec.name);
+        let configured = self.configured_points.iter().filter(|(name, _)| **name == *spec.name);
         let before = points.len();
         points.extend(configured.map(|(_, position)| (*position, spec.node)));
         if points.len() == before {

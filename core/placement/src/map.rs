@@ -89,7 +89,7 @@ impl PlacementMap {
     #[must_use]
     pub fn prefers_batch_join(&self, count: usize) -> bool {
         match self {
-            Self::Ring(ring) => ring.builds_within_frame(count),
+            Self::Ring(ring) => ring.builds_within_ui_frame(count),
             _ => matches!(self, Self::Maglev(_) | Self::Preset(_)),
         }
     }
@@ -201,9 +201,9 @@ impl PlacementMap {
     #[must_use]
     pub fn shares_ppm(&self, nodes: &[NodeId]) -> Vec<u32> {
         // Tables can have millions of slots, so count in one pass.
-        let width = nodes.iter().map(|node| node.index() + 1).max().unwrap_or(0);
+        let node_index_limit = nodes.iter().map(|node| node.index() + 1).max().unwrap_or(0);
         let shares_by_count = |owners: &mut dyn Iterator<Item = NodeId>| -> Vec<u32> {
-            let mut counts = alloc::vec![0_u64; width];
+            let mut counts = alloc::vec![0_u64; node_index_limit];
             let mut total = 0;
             for owner in owners {
                 if let Some(count) = counts.get_mut(owner.index()) {

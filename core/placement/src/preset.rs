@@ -16,13 +16,16 @@ use shardlab_base::hash::md5;
 pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
     let memory: u128 = servers.iter().map(|(_, memory)| u128::from(*memory)).sum();
     let mut points = Vec::new();
-    for (number, (address, server_memory)) in servers.iter().enumerate() {
+    for (server_index, (address, server_memory)) in servers.iter().enumerate() {
         let share = *server_memory as f32 / memory.max(1) as f32;
         let digests = (f64::from(share) * 40.0 * servers.len() as f64) as f32 as u32;
         for digest in 0..digests {
             let bytes = md5(format!("{address}-{digest}").as_bytes());
             for chunk in bytes.chunks_exact(4) {
-                points.push((u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]), number));
+                points.push((
+                    u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]),
+                    server_index,
+                ));
             }
         }
     }

@@ -277,7 +277,7 @@ mod tests {
         ]
     }
 
-    fn touched(text: &str) -> (u32, u32) {
+    fn touched_and_total(text: &str) -> (u32, u32) {
         let found = prune(&levels(), &parse_conditions(text).expect("conditions should parse"));
         (found.touched, found.total)
     }
@@ -299,7 +299,7 @@ mod tests {
             ("region in ()", 0),
             ("color = red", 128),
         ] {
-            assert_eq!(touched(text), (expected, 128), "{text}");
+            assert_eq!(touched_and_total(text), (expected, 128), "{text}");
         }
         let tree =
             prune(&levels(), &parse_conditions("region = eu").expect("conditions should parse"))

@@ -63,11 +63,11 @@ impl Range {
     fn find_all<'k>(
         &'k self,
         keys: &'k KeySet,
-        range: core::ops::Range<usize>,
+        key_indexes: core::ops::Range<usize>,
     ) -> impl Iterator<Item = usize> + 'k {
         let prefixes: Vec<u64> =
             self.partitions.iter().map(|partition| key_prefix(&partition.start)).collect();
-        range.map(move |index| {
+        key_indexes.map(move |index| {
             let key = keys.key(index);
             let target = key_prefix(key);
             let from = prefixes.partition_point(|prefix| *prefix < target);
@@ -266,12 +266,12 @@ impl Placement for Range {
     fn place_keys(
         &self,
         keys: &KeySet,
-        range: core::ops::Range<usize>,
+        key_indexes: core::ops::Range<usize>,
         assignments: &mut Vec<NodeId>,
     ) {
         let node =
             |index: usize| self.partitions.get(index).map_or(NO_OWNER, |partition| partition.node);
-        assignments.extend(self.find_all(keys, range).map(node));
+        assignments.extend(self.find_all(keys, key_indexes).map(node));
     }
 
     fn share_ppm(&self, node: NodeId) -> u32 {

@@ -23,7 +23,7 @@ pub struct Member<G> {
 #[derive(Clone, Copy, Debug)]
 struct Quota<G> {
     group: G,
-    current: u64,
+    owned_shards: u64,
     /// The group's proportional share, rounded down.
     floor: u64,
     remainder: u64,
@@ -37,20 +37,20 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
         .iter()
         .filter(|member| member.capacity > 0)
         .map(|member| {
-            let share = count * u64::from(member.capacity);
-            let current =
+            let share_numerator = count * u64::from(member.capacity);
+            let owned_shards =
                 owners.iter().filter(|owner| **owner == Some(member.group)).count() as u64;
             Quota {
                 group: member.group,
-                current,
-                floor: share / total_capacity,
-                remainder: share % total_capacity,
+                owned_shards,
+                floor: share_numerator / total_capacity,
+                remainder: share_numerator % total_capacity,
             }
         })
         .collect();
     // Round up groups above their share first, then by largest remainder.
     entries.sort_by_key(|quota| {
-        (quota.current <= quota.floor, u64::MAX - quota.remainder, quota.group)
+        (quota.owned_shards <= quota.floor, u64::MAX - quota.remainder, quota.group)
     });
     let mut leftover = count - entries.iter().map(|quota| quota.floor).sum::<u64>().min(count);
     let mut quotas = BTreeMap::new();

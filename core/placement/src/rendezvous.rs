@@ -70,7 +70,7 @@ struct SeededNode {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rendezvous {
     nodes: Vec<SeededNode>,
-    weighted: bool,
+    has_unequal_weights: bool,
 }
 
 impl Rendezvous {
@@ -84,10 +84,10 @@ impl Rendezvous {
         }
         for candidate in &self.nodes {
             let hash = mix(position ^ candidate.seed);
-            if self.weighted && !may_reach(hash, candidate.weight, best[wanted - 1].0) {
+            if self.has_unequal_weights && !may_reach(hash, candidate.weight, best[wanted - 1].0) {
                 continue;
             }
-            let score = if self.weighted { score(hash, candidate.weight) } else { 0.0 };
+            let score = if self.has_unequal_weights { score(hash, candidate.weight) } else { 0.0 };
             let mut rank = wanted;
             while rank > 0 && (best[rank - 1].0, best[rank - 1].1) < (score, hash) {
                 rank -= 1;
@@ -111,7 +111,7 @@ impl Placement for Rendezvous {
     }
 
     fn owner(&self, hashed: HashedKey<'_>) -> Option<NodeId> {
-        if self.weighted {
+        if self.has_unequal_weights {
             return self.top_nodes(hashed.position, 1).as_slice().first().copied();
         }
         // Branch-free maximum, since the comparison is unpredictable.
@@ -132,7 +132,7 @@ impl Placement for Rendezvous {
         assignments: &mut Vec<NodeId>,
     ) {
         for positions in keys.positions()[range].chunks(BATCH_SIZE) {
-            if self.weighted {
+            if self.has_unequal_weights {
                 let hashed_keys =
                     positions.iter().map(|position| HashedKey { position: *position, key: &[] });
                 assignments
@@ -167,12 +167,14 @@ impl Placement for Rendezvous {
         let candidate = SeededNode { seed, node: spec.node, weight: spec.weight.max(1) };
         let at = self.nodes.partition_point(|other| other.node < spec.node);
         self.nodes.insert(at, candidate);
-        self.weighted = self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
+        self.has_unequal_weights =
+            self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
     }
 
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|candidate| candidate.node != node);
-        self.weighted = self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
+        self.has_unequal_weights =
+            self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
     }
 }
 

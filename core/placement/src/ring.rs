@@ -65,10 +65,10 @@ impl HashSpace {
         }
     }
 
-    fn point(self, name: &str, number: u32) -> u64 {
+    fn point(self, name: &str, vnode: u32) -> u64 {
         let text = match self {
-            Self::Md5 => format!("{name}:{number}"),
-            _ => format!("{name}#{number}"),
+            Self::Md5 => format!("{name}:{vnode}"),
+            _ => format!("{name}#{vnode}"),
         };
         self.position(HashedKey::new(text.as_bytes()))
     }
@@ -95,7 +95,7 @@ impl Ring {
     }
 
     /// Whether a ring of `count` default-weight nodes can be built within one UI frame.
-    pub(super) fn builds_within_frame(&self, count: usize) -> bool {
+    pub(super) fn builds_within_ui_frame(&self, count: usize) -> bool {
         count as u64 * u64::from(self.vnodes) <= 10_000
     }
 
@@ -278,22 +278,22 @@ impl Ring {
         let sentinel = self.entries[old_len];
         self.entries.resize(old_len + points.len() + 1, sentinel);
         let mut end = old_len;
-        for (number, point) in points.iter().enumerate().rev() {
+        for (point_index, point) in points.iter().enumerate().rev() {
             let mut from = self.index[(point.0 >> self.shift) as usize] as usize;
             while from < end && self.entries[from] < *point {
                 from += 1;
             }
-            self.entries.copy_within(from..end, from + number + 1);
-            self.entries[from + number] = *point;
+            self.entries.copy_within(from..end, from + point_index + 1);
+            self.entries[from + point_index] = *point;
             end = from;
         }
         // Shift each bucket by the number of new points before it.
-        for (number, point) in points.iter().enumerate() {
+        for (point_index, point) in points.iter().enumerate() {
             let from = (point.0 >> self.shift) as usize + 1;
-            let next = points.get(number + 1);
+            let next = points.get(point_index + 1);
             let to = next.map_or(self.index.len(), |next| (next.0 >> self.shift) as usize + 1);
             for entry in &mut self.index[from..to] {
-                *entry += number as u32 + 1;
+                *entry += point_index as u32 + 1;
             }
         }
         let len = self.entries.len() - 1;

@@ -44,27 +44,27 @@ impl Skeleton {
         if len == 0 {
             return None;
         }
-        let mut width = 1;
-        while width < len {
-            width *= self.fanout;
+        let mut subtree_leaves = 1;
+        while subtree_leaves < len {
+            subtree_leaves *= self.fanout;
         }
-        let mut first = 0;
-        while width > 1 {
-            width /= self.fanout;
+        let mut first_leaf = 0;
+        while subtree_leaves > 1 {
+            subtree_leaves /= self.fanout;
             // Hash, weight and first leaf of the best child so far.
             let mut best: Option<(u64, u32, usize)> = None;
             for child in 0..self.fanout {
-                let from = first + child * width;
+                let from = first_leaf + child * subtree_leaves;
                 if from >= len {
                     break;
                 }
-                let to = (from + width).min(len);
+                let to = (from + subtree_leaves).min(len);
                 let weight =
                     (prefix_weights[to] - prefix_weights[from]).min(u64::from(u32::MAX)) as u32;
                 // Branches are seeded by position, leaves by node name.
-                let seed = match width {
+                let seed = match subtree_leaves {
                     1 => nodes[from].1,
-                    _ => mix((from as u64) << 32 | width as u64),
+                    _ => mix((from as u64) << 32 | subtree_leaves as u64),
                 };
                 let hash = mix(key ^ seed);
                 // Avoid `score`, which takes a logarithm, if one child dominates in hash and weight.
@@ -81,9 +81,9 @@ impl Skeleton {
                     best = Some((hash, weight, from));
                 }
             }
-            first = best.map_or(first, |(.., from)| from);
+            first_leaf = best.map_or(first_leaf, |(.., from)| from);
         }
-        self.nodes.get(first).map(|(node, ..)| *node)
+        self.nodes.get(first_leaf).map(|(node, ..)| *node)
     }
 }
 

@@ -6,7 +6,7 @@ use shardlab_base::NodeId;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionTable {
-    partitions: Vec<NodeId>,
+    partition_owners: Vec<NodeId>,
     /// (node, weight) pairs, in join order.
     nodes: Vec<(NodeId, u32)>,
 }
@@ -14,18 +14,21 @@ pub struct PartitionTable {
 impl PartitionTable {
     #[must_use]
     pub fn new(partitions: u32) -> Self {
-        Self { partitions: alloc::vec![NO_OWNER; partitions.max(1) as usize], nodes: Vec::new() }
+        Self {
+            partition_owners: alloc::vec![NO_OWNER; partitions.max(1) as usize],
+            nodes: Vec::new(),
+        }
     }
 
     /// The owner of each partition.
     #[must_use]
     pub fn partitions(&self) -> &[NodeId] {
-        &self.partitions
+        &self.partition_owners
     }
 
     #[must_use]
     pub fn node(&self, partition: usize) -> Option<NodeId> {
-        self.partitions.get(partition).copied().filter(|node| *node != NO_OWNER)
+        self.partition_owners.get(partition).copied().filter(|node| *node != NO_OWNER)
     }
 
     /// The partition's owner, followed by the next nodes in join order as replicas.
@@ -48,18 +51,18 @@ impl PartitionTable {
     /// The node's share of partitions, in millionths.
     #[must_use]
     pub fn share_ppm(&self, node: NodeId) -> u32 {
-        let owned = self.partitions.iter().filter(|owner| **owner == node).count() as u64;
-        (owned * 1_000_000 / self.partitions.len() as u64) as u32
+        let owned = self.partition_owners.iter().filter(|owner| **owner == node).count() as u64;
+        (owned * 1_000_000 / self.partition_owners.len() as u64) as u32
     }
 
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {
         // Assumes 2 bytes per partition owner and 8 per (node, weight) pair.
-        2 * self.partitions.len() as u64 + 8 * self.nodes.len() as u64
+        2 * self.partition_owners.len() as u64 + 8 * self.nodes.len() as u64
     }
 
     pub fn assign(&mut self, partition: usize, node: NodeId) {
-        if let Some(owner) = self.partitions.get_mut(partition) {
+        if let Some(owner) = self.partition_owners.get_mut(partition) {
             *owner = node;
         }
     }
@@ -79,45 +82,46 @@ impl PartitionTable {
 
     /// Brings each node to its weighted quota, moving only surplus partitions.
     fn rebalance(&mut self) {
-        let len = self.partitions.len() as u64;
+        let len = self.partition_owners.len() as u64;
         let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
         if total_weight == 0 {
-            self.partitions.fill(NO_OWNER);
+            self.partition_owners.fill(NO_OWNER);
             return;
         }
         // Largest remainder method; ties go to the earlier node.
         let quota = |weight: u32| len * u64::from(weight) / total_weight;
-        let mut remaining: Vec<u64> = self.nodes.iter().map(|(_, weight)| quota(*weight)).collect();
-        let mut order: Vec<usize> = (0..remaining.len()).collect();
+        let mut remaining_quotas: Vec<u64> =
+            self.nodes.iter().map(|(_, weight)| quota(*weight)).collect();
+        let mut order: Vec<usize> = (0..remaining_quotas.len()).collect();
         let remainder = |index: usize| len * u64::from(self.nodes[index].1) % total_weight;
         order.sort_by(|a, b| (remainder(*b), *a).cmp(&(remainder(*a), *b)));
-        let leftover = len - remaining.iter().sum::<u64>();
+        let leftover = len - remaining_quotas.iter().sum::<u64>();
         for index in order.into_iter().take(leftover as usize) {
-            remaining[index] += 1;
+            remaining_quotas[index] += 1;
         }
         // Sorted for binary search, since every partition needs a lookup.
         let mut node_indexes: Vec<(NodeId, usize)> =
             self.nodes.iter().enumerate().map(|(index, (node, _))| (*node, index)).collect();
         node_indexes.sort();
         let mut unassigned = Vec::new();
-        let mut last: Option<(NodeId, usize)> = None;
-        for (partition, owner) in self.partitions.iter().enumerate() {
-            if last.is_none_or(|(node, _)| node != *owner) {
+        let mut cached_lookup: Option<(NodeId, usize)> = None;
+        for (partition, owner) in self.partition_owners.iter().enumerate() {
+            if cached_lookup.is_none_or(|(node, _)| node != *owner) {
                 let row = node_indexes.binary_search_by_key(owner, |(node, _)| *node);
-                last = row.ok().map(|row| node_indexes[row]);
+                cached_lookup = row.ok().map(|row| node_indexes[row]);
             }
-            match last {
-                Some((_, index)) if remaining[index] > 0 => remaining[index] -= 1,
+            match cached_lookup {
+                Some((_, index)) if remaining_quotas[index] > 0 => remaining_quotas[index] -= 1,
                 _ => unassigned.push(partition),
             }
         }
         let mut index = 0;
         for partition in unassigned {
-            while index + 1 < remaining.len() && remaining[index] == 0 {
+            while index + 1 < remaining_quotas.len() && remaining_quotas[index] == 0 {
                 index += 1;
             }
-            self.partitions[partition] = self.nodes[index].0;
-            remaining[index] = remaining[index].saturating_sub(1);
+            self.partition_owners[partition] = self.nodes[index].0;
+            remaining_quotas[index] = remaining_quotas[index].saturating_sub(1);
         }
     }
 }

@@ -217,40 +217,45 @@ mod tests {
             // Each client has a causal context and, for the model, the set of writes it has seen.
             let mut clients = alloc::vec![(VersionVector::default(), BTreeSet::new()); 3];
             for write in 0..40 {
-                let (index, client) = (rng.below(3) as usize, rng.below(3) as usize);
+                let (replica_index, client) = (rng.below(3) as usize, rng.below(3) as usize);
                 // Write, merge from the next replica, or read.
                 match rng.below(3) {
                     0 => {
                         let (context, history) = &clients[client];
                         let dot =
                             Dot { actor: Actor(client as u64), counter: u64::from(write) + 1 };
-                        assert!(replicas[index].apply(context, dot, write));
+                        assert!(replicas[replica_index].apply(context, dot, write));
                         histories.insert(write, history.clone());
                         clients[client].0.observe(dot);
                         clients[client].1.insert(write);
-                        model[index].insert(write);
-                        let surviving = maximal_writes(&model[index], &histories);
-                        superseded += model[index].len() - surviving.len();
-                        model[index] = surviving;
+                        model[replica_index].insert(write);
+                        let surviving = maximal_writes(&model[replica_index], &histories);
+                        superseded += model[replica_index].len() - surviving.len();
+                        model[replica_index] = surviving;
                     }
                     1 => {
-                        let other = replicas[(index + 1) % 3].clone();
-                        replicas[index].merge(&other);
-                        let combined: BTreeSet<u32> =
-                            model[index].union(&model[(index + 1) % 3]).copied().collect();
-                        model[index] = maximal_writes(&combined, &histories);
+                        let other = replicas[(replica_index + 1) % 3].clone();
+                        replicas[replica_index].merge(&other);
+                        let combined: BTreeSet<u32> = model[replica_index]
+                            .union(&model[(replica_index + 1) % 3])
+                            .copied()
+                            .collect();
+                        model[replica_index] = maximal_writes(&combined, &histories);
                     }
                     _ => {
                         // A read extends the client's context.
-                        clients[client].0.join(replicas[index].context());
-                        clients[client].1.extend(causal_past(&model[index], &histories));
+                        clients[client].0.join(replicas[replica_index].context());
+                        clients[client].1.extend(causal_past(&model[replica_index], &histories));
                     }
                 }
                 assert!(
-                    model[index].iter().copied().eq(replicas[index].sorted_values()),
+                    model[replica_index]
+                        .iter()
+                        .copied()
+                        .eq(replicas[replica_index].sorted_values()),
                     "seed {seed}"
                 );
-                max_siblings = max_siblings.max(replicas[index].values().len());
+                max_siblings = max_siblings.max(replicas[replica_index].values().len());
             }
         }
         assert!(

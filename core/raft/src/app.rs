@@ -73,7 +73,7 @@ impl<A: App> Replica<A> {
     }
 
     /// Restores the state from a newly installed snapshot. Returns whether there was one.
-    pub fn restore(&mut self) -> bool {
+    pub fn restore_from_snapshot(&mut self) -> bool {
         let Some(snapshot) = self.node.take_unapplied_snapshot() else { return false };
         self.state.clone_from(&snapshot.state);
         self.applied = snapshot.last_included.index;

@@ -6,7 +6,7 @@ pub enum Bug {
     /// Commits an entry from an earlier term by counting replicas (Figure 8 of the Raft paper).
     CommitOldTerms = 0,
     /// Skips the check that the candidate's log is up to date.
-    VoteBlindly = 1,
+    SkipUpToDateCheck = 1,
     /// Does not persist the vote.
     ForgetVote = 2,
     /// Acknowledges an append before it is durable.
@@ -20,7 +20,7 @@ pub enum Bug {
     /// Stores the initial membership in snapshots instead of the one at the snapshot index.
     ForgetMembers = 7,
     /// Changes several voters at once without joint consensus.
-    OneStep = 8,
+    SkipJointConsensus = 8,
     /// Accepts appends from an earlier term.
     StaleAppend = 9,
     /// Counts learners toward the commit quorum.

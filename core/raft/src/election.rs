@@ -125,7 +125,7 @@ impl<P: Payload> Node<P> {
     ) {
         // Leader stickiness: only a leadership transfer may depose an active leader.
         let no_active_leader = forced || !self.has_active_leader(ctx.now);
-        let up_to_date = last >= self.log.last() || self.has_bug(Bug::VoteBlindly);
+        let up_to_date = last >= self.log.last() || self.has_bug(Bug::SkipUpToDateCheck);
         let can_vote = match pre_vote {
             true => term > self.term,
             false => self.vote == Some(from) || (self.vote.is_none() && self.leader.is_none()),

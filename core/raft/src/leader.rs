@@ -302,7 +302,7 @@ impl<P: Payload> Node<P> {
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(ctx.now);
         progress.on_heartbeat_reply(max_appends, max_bytes, last);
-        if round <= progress.round && self.has_bug(Bug::ReusedRead) {
+        if round <= progress.acked_heartbeat_round && self.has_bug(Bug::ReusedRead) {
             self.confirm_by_client_token(from, round, ctx);
         }
         // Ignore replies to rounds that have not started. The planted bug `ReusedRead` numbers
@@ -312,8 +312,8 @@ impl<P: Payload> Node<P> {
         // Common case: nothing to send.
         let caught_up =
             progress.matched >= last && matches!(progress.state, ProgressState::Replicate);
-        if valid_round && round > progress.round {
-            progress.round = round;
+        if valid_round && round > progress.acked_heartbeat_round {
+            progress.acked_heartbeat_round = round;
             self.confirm_leadership(ctx);
         }
         if caught_up {
@@ -392,7 +392,7 @@ impl<P: Payload> Node<P> {
     /// Sends the commit index to peers that lack it, without waiting for the next heartbeat.
     fn broadcast_commit(&mut self, ctx: &mut NodeContext<'_, P>) {
         for peer_index in 0..self.leader_state.progress.len() {
-            self.send_commit_at(peer_index, ctx);
+            self.send_commit_to_peer_index(peer_index, ctx);
         }
     }
 
@@ -401,11 +401,11 @@ impl<P: Payload> Node<P> {
         if let Ok(peer_index) =
             self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
         {
-            self.send_commit_at(peer_index, ctx);
+            self.send_commit_to_peer_index(peer_index, ctx);
         }
     }
 
-    fn send_commit_at(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
+    fn send_commit_to_peer_index(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let commit = self.commit_for_peer(peer_index);
         let Some((node, progress)) = self.leader_state.progress.get_mut(peer_index) else { return };
         if commit.index > progress.sent_commit

@@ -189,7 +189,11 @@ impl Membership {
     /// # Errors
     ///
     /// Fails if the membership is joint or `voters` is empty.
-    pub fn prepare(&self, voters: &[NodeId], learners: &[NodeId]) -> Result<Self, MembershipError> {
+    pub fn with_target(
+        &self,
+        voters: &[NodeId],
+        learners: &[NodeId],
+    ) -> Result<Self, MembershipError> {
         if self.is_joint() {
             return Err(MembershipError::AlreadyJoint);
         }

@@ -146,11 +146,11 @@ impl<P: Payload> Node<P> {
         let replica =
             if data_lost { super::readmit::new_replica_id(stored_id, ctx.rng) } else { stored_id };
         let id_changed = durable.replica.replace(replica) != Some(replica);
-        let base = match &durable.snapshot {
+        let base_membership = match &durable.snapshot {
             Some(snapshot) => (snapshot.last_included.index, snapshot.members.clone()),
             None => (Index(0), config.members.clone()),
         };
-        let snapshot_index = base.0;
+        let snapshot_index = base_membership.0;
         let log = durable.log.clone();
         let mut node = Self {
             id: ctx.id,
@@ -162,7 +162,7 @@ impl<P: Payload> Node<P> {
             leader: None,
             log,
             snapshot: durable.snapshot.clone(),
-            memberships: SmallVec::from([base.clone()]),
+            memberships: SmallVec::from([base_membership.clone()]),
             commit: snapshot_index,
             applied: snapshot_index,
             votes: Vec::new(),
@@ -175,7 +175,8 @@ impl<P: Payload> Node<P> {
             reads: PendingReads::new(ctx.rng),
             safe_time: None,
         };
-        let changes: Vec<_> = node.log.iter_from(snapshot_index.next()).filter_map(membership_at).collect();
+        let changes: Vec<_> =
+            node.log.iter_from(snapshot_index.next()).filter_map(membership_at).collect();
         node.memberships.extend(changes);
         // A lease granted before the crash may still be valid.
         node.last_leader_contact =
@@ -242,7 +243,7 @@ impl<P: Payload> Node<P> {
         ctx.trace(RaftEvent::Compacted { last_included: entry_id, bytes: snapshot.bytes() });
         self.log.compact(new_base);
         for (_, progress) in &mut self.leader_state.progress {
-            progress.catching_up = false;
+            progress.snapshot_sent = false;
         }
         self.compact_memberships(new_base);
         self.snapshot = Some(snapshot.clone());
@@ -305,7 +306,7 @@ impl<P: Payload> Node<P> {
             Body::Rejected { prev, hint, prev_acked } => {
                 self.on_rejected(from, prev, hint, prev_acked, ctx)
             }
-            Body::DataLost => self.on_data_lost(from, ctx),
+            Body::DataLost => self.on_data_loss_notice(from, ctx),
             Body::HeartbeatReply { round } => self.on_heartbeat_reply(from, replica, round, ctx),
             Body::SnapshotAck { index, offset, chunk_offset } => {
                 self.on_snapshot_ack(from, index, offset, chunk_offset, ctx);

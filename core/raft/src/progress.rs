@@ -42,7 +42,7 @@ pub struct Progress<P: Payload> {
     /// The last catch-up round finished within an election timeout.
     last_round_in_time: bool,
     /// The last heartbeat round acknowledged.
-    pub round: u64,
+    pub acked_heartbeat_round: u64,
     pub sent_commit: Index,
     /// Identifies the follower's persistent state. A follower that loses data takes a new id.
     pub replica: ReplicaId,
@@ -51,7 +51,7 @@ pub struct Progress<P: Payload> {
     /// The replica lost acknowledged entries. Replication pauses until a new replica id responds.
     pub data_lost: bool,
     /// A snapshot was sent since the last compaction.
-    pub(super) catching_up: bool,
+    pub(super) snapshot_sent: bool,
     /// Unacknowledged appends: last index and size in bytes.
     inflight: VecDeque<(Index, u64)>,
     inflight_bytes: u64,
@@ -71,12 +71,12 @@ impl<P: Payload> Progress<P> {
             last_contact: None,
             catch_up_round: None,
             last_round_in_time: false,
-            round: 0,
+            acked_heartbeat_round: 0,
             sent_commit: Index(0),
             replica,
             first_seen_round: 0,
             data_lost: false,
-            catching_up: false,
+            snapshot_sent: false,
             inflight: VecDeque::new(),
             inflight_bytes: 0,
         }
@@ -93,11 +93,11 @@ impl<P: Payload> Progress<P> {
 
     /// Tracks catch-up rounds (dissertation §4.2.1). A round ends when the follower has everything
     /// that the log held at its start.
-    pub fn update_catch_up(&mut self, last: Index, now: Time, timeout: Duration) {
+    pub fn update_catch_up(&mut self, leader_last_index: Index, now: Time, timeout: Duration) {
         if self.catch_up_round.is_none_or(|(end, _)| self.matched >= end) {
             self.last_round_in_time =
                 self.catch_up_round.is_some_and(|(_, since)| now.since(since) <= timeout);
-            self.catch_up_round = Some((last, now));
+            self.catch_up_round = Some((leader_last_index, now));
         }
     }
 
@@ -191,20 +191,20 @@ impl<P: Payload> Progress<P> {
 
     /// Backs off after a rejected append; the logs may match up to `hint`. Returns false for a
     /// stale rejection.
-    pub fn on_reject(&mut self, prev: Index, hint: Index) -> bool {
+    pub fn on_reject(&mut self, prev_log_index: Index, hint: Index) -> bool {
         match self.state {
             ProgressState::Replicate => {
-                if prev <= self.matched {
+                if prev_log_index <= self.matched {
                     return false;
                 }
                 self.become_probe(self.matched.next());
                 true
             }
             ProgressState::Probe { .. } => {
-                if self.next.prev() != prev {
+                if self.next.prev() != prev_log_index {
                     return false;
                 }
-                self.next = prev.min(hint.next()).max(self.matched.next());
+                self.next = prev_log_index.min(hint.next()).max(self.matched.next());
                 self.state = ProgressState::Probe { paused: false };
                 true
             }
@@ -214,11 +214,16 @@ impl<P: Payload> Progress<P> {
 
     /// Allows one more append, in case one was lost. A follower that matches `last` stops being
     /// probed.
-    pub fn on_heartbeat_reply(&mut self, max_appends: u32, max_bytes: u64, last: Index) {
+    pub fn on_heartbeat_reply(
+        &mut self,
+        max_appends: u32,
+        max_bytes: u64,
+        leader_last_index: Index,
+    ) {
         let full = self.is_paused(max_appends, max_bytes);
         match &mut self.state {
-            ProgressState::Probe { .. } if self.matched == last => {
-                self.on_ack(last);
+            ProgressState::Probe { .. } if self.matched == leader_last_index => {
+                self.on_ack(leader_last_index);
             }
             ProgressState::Probe { paused } => *paused = false,
             ProgressState::Replicate if full => {

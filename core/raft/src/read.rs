@@ -196,7 +196,7 @@ impl<P: Payload> Node<P> {
             }
             let peer = leader_state.progress.iter().find(|(id, _)| *id == node);
             peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
-                .map_or(0, |(_, progress)| progress.round)
+                .map_or(0, |(_, progress)| progress.acked_heartbeat_round)
         };
         // The highest round acknowledged by a quorum, computed like a commit index.
         let confirmed =

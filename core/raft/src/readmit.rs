@@ -79,14 +79,15 @@ impl<P: Payload> Node<P> {
         ctx: &mut NodeContext<'_, P>,
     ) {
         let next = self.log.last().index.next();
-        let latest = self.leader_state.round;
+        let latest_round = self.leader_state.round;
         let Some(progress) = self.progress_mut(from) else { return };
-        if progress.replica == replica || round <= progress.first_seen_round || round > latest {
+        if progress.replica == replica || round <= progress.first_seen_round || round > latest_round
+        {
             return;
         }
         let matched = progress.matched;
         let already_reported = progress.data_lost;
-        progress.reset_for_replica(replica, next, latest);
+        progress.reset_for_replica(replica, next, latest_round);
         if !already_reported {
             ctx.trace(RaftEvent::FollowerLostData { node: from, upto: matched });
         }
@@ -114,7 +115,7 @@ impl<P: Payload> Node<P> {
     /// between were based on an incomplete log. The id is not announced until durable, so the
     /// leader still knows of the loss if a crash reverts it.
     #[cold]
-    pub(super) fn on_data_lost(&mut self, from: NodeId, ctx: &mut NodeContext<'_, P>) {
+    pub(super) fn on_data_loss_notice(&mut self, from: NodeId, ctx: &mut NodeContext<'_, P>) {
         let from_leader = self.leader == Some(from) && self.role == Role::Follower;
         if !from_leader || self.has_bug(Bug::Amnesia) {
             return;

@@ -33,10 +33,10 @@ impl<P: Payload> Node<P> {
         self.ensure_can_reconfigure()?;
         let current = self.members();
         let adds_voters = voters.iter().any(|node| !current.voters.contains(node));
-        if !adds_voters || current.is_joint() || self.has_bug(Bug::OneStep) {
+        if !adds_voters || current.is_joint() || self.has_bug(Bug::SkipJointConsensus) {
             return self.reconfigure_now(voters, learners, ctx);
         }
-        let next = current.prepare(voters, learners).map_err(RaftError::Members)?;
+        let next = current.with_target(voters, learners).map_err(RaftError::Members)?;
         if next == **current {
             return Ok(self.membership_index());
         }
@@ -113,7 +113,7 @@ impl<P: Payload> Node<P> {
     ) -> Result<Index, RaftError> {
         self.ensure_can_reconfigure()?;
         let next = match current.simple_change(changes) {
-            Err(MembershipError::RequiresJoint) if self.has_bug(Bug::OneStep) => {
+            Err(MembershipError::RequiresJoint) if self.has_bug(Bug::SkipJointConsensus) => {
                 current.enter_joint(changes, false).and_then(|joint| joint.leave_joint())
             }
             Err(MembershipError::RequiresJoint) => current.enter_joint(changes, auto_leave),

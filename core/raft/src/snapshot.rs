@@ -43,7 +43,7 @@ impl<P: Payload> Node<P> {
             bytes: snapshot.bytes(),
         });
         progress.state = ProgressState::Snapshot { snapshot, offset: 0, chunk_sent_at: ctx.now };
-        progress.catching_up = true;
+        progress.snapshot_sent = true;
         self.send_snapshot_chunk(node, ctx);
     }
 
@@ -59,7 +59,7 @@ impl<P: Payload> Node<P> {
         let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
         self.log.bytes() <= max_bytes
             && self.leader_state.progress.iter().any(|(_, progress)| {
-                progress.catching_up
+                progress.snapshot_sent
                     && progress.matched.0 + self.config.retained_entries < self.applied.0
                     && progress.last_contact.is_some_and(|at| now.since(at) <= max_silence)
             })
@@ -95,7 +95,7 @@ impl<P: Payload> Node<P> {
     pub(super) fn on_snapshot_ack(
         &mut self,
         from: NodeId,
-        index: Index,
+        snapshot_index: Index,
         received: u64,
         chunk_offset: u64,
         ctx: &mut NodeContext<'_, P>,
@@ -104,7 +104,7 @@ impl<P: Payload> Node<P> {
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(now);
         if let ProgressState::Snapshot { snapshot, offset, chunk_sent_at } = &mut progress.state
-            && snapshot.last_included.index == index
+            && snapshot.last_included.index == snapshot_index
         {
             // Only the reply to the latest chunk counts. The offset may decrease if the follower
             // restarted.

@@ -179,7 +179,7 @@ pub struct Network {
     partitions: Vec<NetworkPartition>,
     /// Shared between clones; rarely changes after startup.
     side_names: Rc<Vec<NamedSides>>,
-    stream_ids: Vec<u64>,
+    rng_stream_ids: Vec<u64>,
     /// One-based index into `links` by sender and receiver; 0 if absent. Rows are shared between
     /// clones, as the size is quadratic.
     link_index: Vec<Rc<[u32]>>,
@@ -201,7 +201,7 @@ impl Network {
             rules: Vec::new(),
             partitions: Vec::new(),
             side_names: Rc::default(),
-            stream_ids: Vec::new(),
+            rng_stream_ids: Vec::new(),
             link_index: Vec::new(),
             links: Vec::new(),
             nics: Vec::new(),
@@ -210,7 +210,7 @@ impl Network {
 
     /// Adds a node; `stream_id` seeds the RNGs of its links.
     pub fn add_node(&mut self, stream_id: u64) {
-        self.stream_ids.push(stream_id);
+        self.rng_stream_ids.push(stream_id);
         self.link_index.push(Rc::default());
     }
 
@@ -443,7 +443,7 @@ impl Network {
         }
         Rc::make_mut(row)[to.index()] = self.links.len() as u32 + 1;
         let stream_id =
-            mix(self.stream_ids[from.index()]).wrapping_add(self.stream_ids[to.index()]);
+            mix(self.rng_stream_ids[from.index()]).wrapping_add(self.rng_stream_ids[to.index()]);
         let link = Link {
             rng: Rng::derive(self.seed, mix(stream_id)),
             profile: self.profile(from, to),

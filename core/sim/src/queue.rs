@@ -19,7 +19,7 @@ pub struct EventQueue<T> {
     /// Items due before this time may go into `near`.
     horizon: Time,
     slab: Vec<Option<T>>,
-    free: Vec<u32>,
+    free_slots: Vec<u32>,
     next_seq: u32,
 }
 
@@ -36,7 +36,7 @@ impl<T> Default for EventQueue<T> {
             near: Vec::new(),
             horizon: Time::ZERO,
             slab: Vec::new(),
-            free: Vec::new(),
+            free_slots: Vec::new(),
             next_seq: 0,
         }
     }
@@ -45,7 +45,7 @@ impl<T> Default for EventQueue<T> {
 impl<T> EventQueue<T> {
     #[inline]
     pub fn push(&mut self, due: Time, item: T) {
-        let slot = self.free.pop().unwrap_or_else(|| {
+        let slot = self.free_slots.pop().unwrap_or_else(|| {
             self.slab.push(None);
             (self.slab.len() - 1) as u32
         });
@@ -90,7 +90,7 @@ impl<T> EventQueue<T> {
         };
         self.horizon = Time((key >> 64) as u64) + NEAR_WINDOW;
         let slot = key as u32;
-        self.free.push(slot);
+        self.free_slots.push(slot);
         let item = self.slab.as_mut_slice()[slot as usize].take()?;
         Some((Time((key >> 64) as u64), item))
     }
@@ -130,7 +130,7 @@ impl<T> EventQueue<T> {
                 .is_some_and(|item| predicate(Time((key >> 64) as u64), item))
         })?;
         let key = self.heap.remove(index);
-        self.free.push(key as u32);
+        self.free_slots.push(key as u32);
         let item = self.slab[key as u32 as usize].take()?;
         Some((Time((key >> 64) as u64), item))
     }

@@ -515,9 +515,13 @@ impl<M: Machine> World<M> {
                     let deferred = self.defer_effects();
                     let slot = &mut self.nodes[node.index()];
                     let bytes = M::write_bytes(&write);
-                    let size = (bytes, M::write_seeks(&write));
-                    let timing =
-                        slot.disk.write(self.now, size, slot.slowdown_percent, &mut slot.rng);
+                    let bytes_and_seeks = (bytes, M::write_seeks(&write));
+                    let timing = slot.disk.write(
+                        self.now,
+                        bytes_and_seeks,
+                        slot.slowdown_percent,
+                        &mut slot.rng,
+                    );
                     // Stay below `ALL_WRITES`.
                     slot.write_seq = slot.write_seq.wrapping_add(1) & (u32::MAX >> 1);
                     let delayed_sync = slot

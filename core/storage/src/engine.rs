@@ -43,7 +43,7 @@ mod tests {
     use core::ops::Bound;
     use shardlab_base::Rng;
 
-    fn bound<K>(rng: &mut Rng, key: &'static K) -> Bound<&'static K> {
+    fn random_bound<K>(rng: &mut Rng, key: &'static K) -> Bound<&'static K> {
         match rng.below(3) {
             0 => Bound::Included(key),
             1 => Bound::Excluded(key),
@@ -63,30 +63,30 @@ mod tests {
         E::Entry: core::fmt::Debug,
     {
         let mut rng = Rng::derive(seed, 5);
-        let keys = 1 + rng.below(400);
+        let key_count = 1 + rng.below(400);
         let mut store = E::default();
         let mut model: BTreeMap<E::Key, u32> = BTreeMap::new();
         let mut snapshots: Vec<(E, BTreeMap<E::Key, u32>)> = Vec::new();
         for step in 0..2_000_u32 {
-            let number = rng.below(keys);
+            let key_number = rng.below(key_count);
             // Alternate between growing and shrinking.
             let grows = step / 400 % 2 == 0;
             match rng.below(10) {
                 0..4 => {
-                    let old = store.put(entry(number, step)).map(|old| write_id_of(&old));
-                    assert_eq!(old, model.insert(key(number), step));
+                    let old = store.put(entry(key_number, step)).map(|old| write_id_of(&old));
+                    assert_eq!(old, model.insert(key(key_number), step));
                 }
                 4..7 if grows => {
-                    store.put(entry(number, step));
-                    model.insert(key(number), step);
+                    store.put(entry(key_number, step));
+                    model.insert(key(key_number), step);
                 }
                 4..8 => {
-                    let old = store.delete(&key(number)).map(|old| write_id_of(&old));
-                    assert_eq!(old, model.remove(&key(number)));
+                    let old = store.delete(&key(key_number)).map(|old| write_id_of(&old));
+                    assert_eq!(old, model.remove(&key(key_number)));
                 }
                 8 => {
-                    let found = store.get(&key(number)).map(&write_id_of);
-                    assert_eq!(found.as_ref(), model.get(&key(number)));
+                    let found = store.get(&key(key_number)).map(&write_id_of);
+                    assert_eq!(found.as_ref(), model.get(&key(key_number)));
                 }
                 _ if step % 7 == 0 => snapshots.push((store.snapshot(), model.clone())),
                 _ => {}
@@ -96,12 +96,13 @@ mod tests {
         snapshots.push((store, model));
         for (store, model) in &snapshots {
             for _ in 0..8 {
-                let (first, second) = (key(rng.below(keys)), key(rng.below(keys)));
+                let (first, second) = (key(rng.below(key_count)), key(rng.below(key_count)));
                 let (low, high) = (first.clone().min(second.clone()), first.max(second));
                 let (low, high) = (alloc::boxed::Box::new(low), alloc::boxed::Box::new(high));
                 let (low, high): (&'static E::Key, &'static E::Key) =
                     (alloc::boxed::Box::leak(low), alloc::boxed::Box::leak(high));
-                let bounds: Bounds<'_, E::Key> = (bound(&mut rng, low), bound(&mut rng, high));
+                let bounds: Bounds<'_, E::Key> =
+                    (random_bound(&mut rng, low), random_bound(&mut rng, high));
                 // `BTreeMap::range` panics on equal excluded bounds.
                 let is_empty =
                     low == high && matches!(bounds, (Bound::Excluded(_), Bound::Excluded(_)));

@@ -29,7 +29,7 @@ pub struct CowMap<T> {
     buckets: Rc<[Rc<[T]>]>,
     bucket_bits: u32,
     len: u64,
-    /// The keys in lexicographic order, possibly including removed ones. Built by `by_text`.
+    /// The keys in lexicographic order, possibly including removed ones. Built by `iter_in_text_order`.
     text_index: Option<Rc<TextIndex>>,
 }
 
@@ -216,7 +216,7 @@ impl<T: Keyed> CowMap<T> {
     }
 
     /// Iterates in lexicographic order, starting at `from`.
-    pub fn by_text(&mut self, from: &str) -> impl Iterator<Item = &T> + use<'_, T> {
+    pub fn iter_in_text_order(&mut self, from: &str) -> impl Iterator<Item = &T> + use<'_, T> {
         let Self { buckets, bucket_bits, text_index, .. } = self;
         let (buckets, bits) = (&*buckets, *bucket_bits);
         let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|it| it.key().clone());

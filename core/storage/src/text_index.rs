@@ -58,7 +58,7 @@ mod tests {
         let (mut map, mut model) = (CowMap::<Item>::default(), BTreeSet::new());
         for step in 0..6_000 {
             let text = format!("k{}", rng.below(1_500));
-            let scanned = map.by_text(&text).take(40).map(|item| item.key.text());
+            let scanned = map.iter_in_text_order(&text).take(40).map(|item| item.key.text());
             assert!(scanned.eq(model.range(text.clone()..).take(40)), "step {step}");
             let item = Item::preloaded(&text, Value::Tombstone);
             model.insert(text.clone());

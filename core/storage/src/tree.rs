@@ -38,7 +38,7 @@ impl<K, V> Default for CowTree<K, V> {
     }
 }
 
-fn child_of<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
+fn child_index_for<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
     children.partition_point(|child| child.min_key <= *key).saturating_sub(1)
 }
 
@@ -95,7 +95,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 }
             }
             Self::Inner(children) => {
-                let index = child_of(children, &key);
+                let index = child_index_for(children, &key);
                 let child = &mut children[index];
                 if key < child.min_key {
                     child.min_key = key.clone();
@@ -118,7 +118,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 Some(entries.remove(index).1)
             }
             Self::Inner(children) => {
-                let index = child_of(children, key);
+                let index = child_index_for(children, key);
                 let child = &mut children[index];
                 let node = Rc::make_mut(&mut child.node);
                 let old = node.delete(key)?;
@@ -163,7 +163,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                     return rank + entries.partition_point(precedes_key) as u64;
                 }
                 Self::Inner(children) => {
-                    let index = child_of(children, key);
+                    let index = child_index_for(children, key);
                     rank += children[..index].iter().map(|child| child.count).sum::<u64>();
                     node = &children[index].node;
                 }
@@ -220,7 +220,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
                     let index = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
                     return entries.get(index);
                 }
-                Node::Inner(children) => node = &children[child_of(children, key)].node,
+                Node::Inner(children) => node = &children[child_index_for(children, key)].node,
             }
         }
     }
@@ -350,7 +350,7 @@ mod tests {
     use shardlab_base::Rng;
 
     /// Asserts the tree invariants and returns the depth of the leaves.
-    fn depth(node: &Node<u64, u64>, is_root: bool) -> u32 {
+    fn checked_leaf_depth(node: &Node<u64, u64>, is_root: bool) -> u32 {
         assert!(
             node.fanout() <= MAX_FANOUT && (is_root || node.fanout() >= MIN_FANOUT),
             "{}",
@@ -366,7 +366,7 @@ mod tests {
                 let depths = children.iter().map(|child| {
                     assert_eq!(child.node.min_key(), Some(&child.min_key));
                     assert_eq!(child.node.count(), child.count);
-                    depth(&child.node, false)
+                    checked_leaf_depth(&child.node, false)
                 });
                 let depths: Vec<u32> = depths.collect();
                 assert!(depths.iter().all(|depth| *depth == depths[0]));
@@ -389,14 +389,14 @@ mod tests {
                 tree.delete(&key);
             }
             if step % 50 == 0 {
-                max_depth = max_depth.max(depth(&tree.root, true));
+                max_depth = max_depth.max(checked_leaf_depth(&tree.root, true));
             }
         }
         assert!(max_depth >= 2, "expected a leaf depth of at least 2, found {max_depth}");
         for key in 0..4_000 {
             tree.delete(&key);
         }
-        assert_eq!((depth(&tree.root, true), tree.len()), (0, 0));
+        assert_eq!((checked_leaf_depth(&tree.root, true), tree.len()), (0, 0));
     }
 
     #[test]

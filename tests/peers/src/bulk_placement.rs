@@ -24,22 +24,22 @@ fn scenario() -> String {
 }
 
 /// Returns the time for key generation and for each strategy.
-fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
+fn time_round(text: &str) -> (Duration, Vec<(String, Duration)>) {
     let started = Instant::now();
     let mut session = Session::open_incremental(LABS, text);
     let mut keygen_time = started.elapsed();
     let mut times = vec![Duration::ZERO; session.clusters_of::<placement::Process>().len()];
-    let mut placed = 0;
+    let mut current_cluster = 0;
     while session.has_pending_work() {
         let started = Instant::now();
         session.compute(STEP_BUDGET);
         let progress = session.startup_progress();
         let clusters_done = progress.map_or(times.len(), |progress| progress.clusters_done);
         let placing =
-            clusters_done > placed || progress.is_some_and(|progress| progress.is_placing_keys);
-        let time = if placing { &mut times[placed] } else { &mut keygen_time };
+            clusters_done > current_cluster || progress.is_some_and(|progress| progress.is_placing_keys);
+        let time = if placing { &mut times[current_cluster] } else { &mut keygen_time };
         *time += started.elapsed();
-        placed = clusters_done;
+        current_cluster = clusters_done;
     }
     let rows = session.clusters_of::<placement::Process>().into_iter().zip(times).filter_map(
         |(cluster, time)| {
@@ -58,7 +58,7 @@ pub(crate) fn bulk_placement() -> bool {
     let sum = |(keygen_time, strategy_times): &(Duration, Vec<(String, Duration)>)| {
         *keygen_time + strategy_times.iter().map(|(_, time)| *time).sum::<Duration>()
     };
-    let Some(best) = (0..ROUNDS).map(|_| round(&text)).min_by_key(sum) else { return false };
+    let Some(best) = (0..ROUNDS).map(|_| time_round(&text)).min_by_key(sum) else { return false };
     let (keygen_time, strategy_times) = &best;
     println!("bulk placement: 1,000,000 keys on 10 nodes, then one join and one leave");
     println!("  {:<42} {:>13.1} ms", "key generation and hashing", keygen_time.as_secs_f64() * 1e3);

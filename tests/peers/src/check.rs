@@ -63,7 +63,7 @@ pub(crate) fn check() -> bool {
         Ok(peer) => Some(peer),
         Err(error) => {
             println!("  skipped: Porcupine is unavailable: {error}");
-            if let Some(source) = porcupine::source() {
+            if let Some(source) = porcupine::local_checkout() {
                 println!("  configured source: {}", source.display());
             }
             println!("  comparing with recorded baselines instead");

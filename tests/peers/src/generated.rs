@@ -78,7 +78,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
     let mut pending: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
     let mut names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
     let (mut invoked, mut step, mut injected) = (0, 0, false);
-    let mut indeterminate = Vec::new();
+    let mut possibly_written_values = Vec::new();
     while invoked < OPERATIONS || pending.iter().any(Option::is_some) {
         step += 1;
         let client = rng.below(CLIENTS) as usize;
@@ -154,7 +154,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
                 .expect("the client has a pending operation");
             // The lost operation stays open, so the client continues under a new name.
             names[client].push('\'');
-            indeterminate.extend([operand, cas_value]);
+            possibly_written_values.extend([operand, cas_value]);
             continue;
         }
         let output = match result {
@@ -165,7 +165,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
                 // Pick a value overwritten long before this read that cannot have been rewritten.
                 let cutoff = versions.iter().rposition(|(_, at)| at + MIN_STALENESS_STEPS < started).unwrap_or(0);
                 let stale = versions[..cutoff].iter().rev().find(|(text, _)| {
-                    !indeterminate.contains(text)
+                    !possibly_written_values.contains(text)
                         && versions[cutoff..].iter().all(|(other, _)| other != text)
                 });
                 if stale_read_after

@@ -86,12 +86,12 @@ fn advance(
     world: &mut HostWorld,
     span: Duration,
     out: &mut Events,
-    mut count: impl FnMut(&Events),
+    mut on_events: impl FnMut(&Events),
 ) {
     let until = world.now() + span;
     while world.next_due().is_some_and(|due| due <= until) {
         world.step(out);
-        count(out);
+        on_events(out);
         out.clear();
     }
     world.advance_to(until);
@@ -118,7 +118,7 @@ struct LoadStats {
 
 fn leader(world: &HostWorld, group: u32) -> Option<NodeId> {
     (0..HOSTS).map(NodeId).find(|host| {
-        let member = world.machine(*host).and_then(|it| it.member(GroupId(group)));
+        let member = world.machine(*host).and_then(|it| it.replica(GroupId(group)));
         member.is_some_and(|member| member.node().role() == Role::Leader)
     })
 }
@@ -132,29 +132,29 @@ fn measure_load(groups: u32) -> LoadStats {
         let leaders: Vec<_> = (0..groups).map(|group| leader(&world, group)).collect();
         let (mut messages, mut writes) = (0_u64, 0_u64);
         let started = cpu_time();
-        let mut count = |out: &Events| {
+        let mut count_io = |out: &Events| {
             for event in out {
                 messages += u64::from(matches!(event.kind, SimEventKind::Sent { .. }));
                 writes += u64::from(matches!(event.kind, SimEventKind::WriteCompleted { .. }));
             }
         };
-        for number in 0..LOAD_MILLIS * PROPOSALS_PER_MILLI {
-            let group = (number % u64::from(groups)) as u32;
+        for proposal_index in 0..LOAD_MILLIS * PROPOSALS_PER_MILLI {
+            let group = (proposal_index % u64::from(groups)) as u32;
             if let Some(leader) = leaders[group as usize] {
-                let request = RaftRequest::Propose(vec![[number, number]]);
+                let request = RaftRequest::Propose(vec![[proposal_index, proposal_index]]);
                 world.request(leader, Request::Group(GroupId(group), request), &mut out);
-                count(&out);
+                count_io(&out);
                 out.clear();
             }
-            if number % PROPOSALS_PER_MILLI == PROPOSALS_PER_MILLI - 1 {
-                advance(&mut world, Duration::millis(1), &mut out, &mut count);
+            if proposal_index % PROPOSALS_PER_MILLI == PROPOSALS_PER_MILLI - 1 {
+                advance(&mut world, Duration::millis(1), &mut out, &mut count_io);
             }
         }
-        advance(&mut world, Duration::millis(200), &mut out, &mut count);
+        advance(&mut world, Duration::millis(200), &mut out, &mut count_io);
         let spent = cpu_time().checked_sub(started).unwrap_or_default().as_secs_f64();
         let proposals = (LOAD_MILLIS * PROPOSALS_PER_MILLI) as f64;
         let applied: u64 = (0..groups)
-            .filter_map(|group| world.machine(NodeId(0)).and_then(|it| it.member(GroupId(group))))
+            .filter_map(|group| world.machine(NodeId(0)).and_then(|it| it.replica(GroupId(group))))
             .map(|member| *member.state())
             .sum();
         if proposals / spent > best.rate {

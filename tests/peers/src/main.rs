@@ -33,13 +33,13 @@ fn main() {
     let names: Vec<String> = std::env::args().skip(1).collect();
     const NODE_COUNT: u32 = 5;
     // Native baselines for the browser benchmarks.
-    for (name, rate) in [
+    for (name, measure_baseline) in [
         ("kernel-rate", (|| kernel::event_rate(NODE_COUNT)) as fn() -> f64),
         ("session-rate", raft::session_rate),
         ("sql-time", sql::mean_query_ms),
     ] {
         if names.iter().any(|it| it == name) {
-            println!("{}", rate());
+            println!("{}", measure_baseline());
             return;
         }
     }
@@ -73,7 +73,7 @@ fn main() {
         passed &= isolation::isolation();
     }
     if selected("store") {
-        passed &= store::store();
+        passed &= store::compare_storage_engines();
     }
     if selected("txn") {
         passed &= txn::txn();

@@ -169,15 +169,15 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
     let replica_reference = sorted.clone();
     let ring = with_nodes(Ring::new(VNODES), nodes);
     let replica_ring = ring.clone();
-    let mut sip: hashring::HashRing<Vnode> = hashring::HashRing::new();
-    let mut fast: hashring::HashRing<Vnode, BuildMix> = hashring::HashRing::with_hasher(BuildMix);
+    let mut hashring_default: hashring::HashRing<Vnode> = hashring::HashRing::new();
+    let mut hashring_mix: hashring::HashRing<Vnode, BuildMix> = hashring::HashRing::with_hasher(BuildMix);
     let vnodes = || (0..nodes).flat_map(|node| (0..VNODES).map(move |number| Vnode(node, number)));
-    sip.batch_add(vnodes().collect());
-    fast.batch_add(vnodes().collect());
+    hashring_default.batch_add(vnodes().collect());
+    hashring_mix.batch_add(vnodes().collect());
     let ids: Vec<u32> = (0..nodes).collect();
-    let fnv =
+    let consistent_ring_default =
         consistent_hash_ring::RingBuilder::default().vnodes(VNODES as usize).nodes(&ids).build();
-    let mixed = consistent_hash_ring::RingBuilder::new(BuildMix)
+    let consistent_ring_mix = consistent_hash_ring::RingBuilder::new(BuildMix)
         .vnodes(VNODES as usize)
         .nodes(&ids)
         .build();
@@ -185,13 +185,13 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
     for node in 0..nodes {
         conhash_ring.add(&NamedNode(format!("n{node}")), VNODES as usize);
     }
-    let mut tree = hash_rings::consistent::Ring::with_hasher(BuildMix);
+    let mut hash_rings_mix = hash_rings::consistent::Ring::with_hasher(BuildMix);
     let all: &'static [u32] = ids.clone().leak();
     for node in all {
-        tree.insert_node(node, VNODES as usize);
+        hash_rings_mix.insert_node(node, VNODES as usize);
     }
     let jumper = jumphash::JumpHasher::new();
-    let table = maglev::Maglev::with_hasher(ids, BuildMix);
+    let published_maglev = maglev::Maglev::with_hasher(ids, BuildMix);
     vec![
         (
             "reference: sorted array, binary search",
@@ -200,21 +200,21 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
         ("ring", batch_lookup(move |key| ring.owner_at(mix(key)).map_or(0, |node| node.0.into()))),
         (
             "hashring 0.3.6, as shipped",
-            batch_lookup(move |key| node_or_zero(sip.get(&key).map(|node| node.0))),
+            batch_lookup(move |key| node_or_zero(hashring_default.get(&key).map(|node| node.0))),
         ),
         (
             "hashring 0.3.6, mix",
-            batch_lookup(move |key| node_or_zero(fast.get(&key).map(|node| node.0))),
+            batch_lookup(move |key| node_or_zero(hashring_mix.get(&key).map(|node| node.0))),
         ),
-        ("consistent_hash_ring 0.8.0, as shipped", batch_lookup(move |key| (*fnv.get(key)).into())),
-        ("consistent_hash_ring 0.8.0, mix", batch_lookup(move |key| (*mixed.get(key)).into())),
+        ("consistent_hash_ring 0.8.0, as shipped", batch_lookup(move |key| (*consistent_ring_default.get(key)).into())),
+        ("consistent_hash_ring 0.8.0, mix", batch_lookup(move |key| (*consistent_ring_mix.get(key)).into())),
         (
             "conhash 0.5.1",
             batch_lookup(move |key| {
                 conhash_ring.get(&key.to_le_bytes()).map_or(0, |node| node.0.len() as u64)
             }),
         ),
-        ("hash-rings 1.1.0, mix", batch_lookup(move |key| (*tree.get_node(&key)).into())),
+        ("hash-rings 1.1.0, mix", batch_lookup(move |key| (*hash_rings_mix.get_node(&key)).into())),
         (
             "three replicas: reference",
             batch_lookup(move |key| replica_reference.three_replicas(mix(key))[2].into()),
@@ -246,7 +246,7 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
                 table
             }),
         ),
-        ("maglev 0.2.1, mix", batch_lookup(move |key| node_or_zero(table.get(&key).copied()))),
+        ("maglev 0.2.1, mix", batch_lookup(move |key| node_or_zero(published_maglev.get(&key).copied()))),
         ("anchor", owner_lookup(with_nodes(Anchor::new(nodes * 2), nodes))),
         ("rendezvous", owner_lookup(with_nodes(Rendezvous::default(), nodes))),
     ]
@@ -301,9 +301,9 @@ fn ratio(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64, f64) {
         let middle = cpu_time();
         baseline();
         let end = cpu_time();
-        let first = (middle - start).as_secs_f64();
-        ratios.push(first / (end - middle).as_secs_f64().max(1e-9));
-        micros.push(first * 1e6);
+        let subject_seconds = (middle - start).as_secs_f64();
+        ratios.push(subject_seconds / (end - middle).as_secs_f64().max(1e-9));
+        micros.push(subject_seconds * 1e6);
     }
     (median(&mut ratios), median(&mut micros))
 }

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use shardlab::check::{ABSENT, History, Input, OPEN, Output, Symbol, Verdict};
 
 /// Environment variable for a local Porcupine checkout.
-const SOURCE: &str = "PORCUPINE_SOURCE";
+const SOURCE_ENV_VAR: &str = "PORCUPINE_SOURCE";
 const MODULE: &str = "github.com/anishathalye/porcupine";
 
 /// Porcupine, built and waiting for histories.
@@ -51,7 +51,7 @@ impl Porcupine {
         limit: f64,
     ) -> Result<(f64, Verdict), String> {
         let io_error = |error: std::io::Error| format!("Porcupine: {error}");
-        self.stdin.write_all(dump(history, limit)?.as_bytes()).map_err(io_error)?;
+        self.stdin.write_all(serialize_history(history, limit)?.as_bytes()).map_err(io_error)?;
         let mut line = String::new();
         self.stdout.read_line(&mut line).map_err(io_error)?;
         let response: Response =
@@ -72,25 +72,25 @@ impl Drop for Porcupine {
     }
 }
 
-pub(crate) fn source() -> Option<PathBuf> {
-    std::env::var_os(SOURCE).map(PathBuf::from)
+pub(crate) fn local_checkout() -> Option<PathBuf> {
+    std::env::var_os(SOURCE_ENV_VAR).map(PathBuf::from)
 }
 
 /// Builds the driver in `scratch` and returns the executable's path.
 fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
     std::fs::create_dir_all(scratch).map_err(|error| error.to_string())?;
     let go_mod = driver.join("go.mod");
-    let mut module = std::fs::read_to_string(go_mod).map_err(|error| error.to_string())?;
-    if let Some(source) = source() {
+    let mut go_mod_text = std::fs::read_to_string(go_mod).map_err(|error| error.to_string())?;
+    if let Some(source) = local_checkout() {
         let source = source.canonicalize();
-        let source = source.map_err(|error| format!("invalid {SOURCE}: {error}"))?;
-        let _ = write!(module, "\nreplace {MODULE} => {}\n", source.display());
+        let source = source.map_err(|error| format!("invalid {SOURCE_ENV_VAR}: {error}"))?;
+        let _ = write!(go_mod_text, "\nreplace {MODULE} => {}\n", source.display());
     }
-    let modules = scratch.join("go.mod");
+    let scratch_go_mod = scratch.join("go.mod");
     let program = scratch.join("porcupine");
-    std::fs::write(&modules, module).map_err(|error| error.to_string())?;
+    std::fs::write(&scratch_go_mod, go_mod_text).map_err(|error| error.to_string())?;
     let mut go = Command::new("go");
-    go.args(["build", "-mod=mod", "-modfile"]).arg(&modules).arg("-o").arg(&program).arg(".");
+    go.args(["build", "-mod=mod", "-modfile"]).arg(&scratch_go_mod).arg("-o").arg(&program).arg(".");
     let built = go.current_dir(driver).output().map_err(|error| format!("go: {error}"))?;
     if built.status.success() {
         return Ok(program);
@@ -104,9 +104,9 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
 ///
 /// Omits unobservable operations. Pending operations, whose return time is `OPEN`, return at the
 /// end, as Porcupine cannot represent them otherwise.
-fn dump(history: &History, limit: f64) -> Result<String, String> {
+fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
     let mut events: Vec<(u32, String)> = Vec::new();
-    let mut appends = false;
+    let mut has_appends = false;
     for (id, operation) in history.operations.iter().enumerate() {
         let (opcode, operand, cas_value) = match operation.input {
             Input::Get if operation.output == Output::Unknown => continue,
@@ -120,7 +120,7 @@ fn dump(history: &History, limit: f64) -> Result<String, String> {
                 return Err("the Porcupine driver supports only single-key operations".to_owned());
             }
         };
-        appends |= opcode == 'a';
+        has_appends |= opcode == 'a';
         let (kind, symbol) = match operation.output {
             Output::Done => ('d', ABSENT),
             Output::Found(symbol) | Output::FoundVersioned { value: symbol, .. } => ('f', symbol),
@@ -135,9 +135,9 @@ fn dump(history: &History, limit: f64) -> Result<String, String> {
     // Timestamps are unique except for pending returns.
     events.sort_by_key(|(time, _)| (*time == OPEN, *time));
     let (symbol_count, initial_value) = (history.symbols.len() as u32, history.initial_value.0);
-    let (count, appends) = (events.len(), u8::from(appends));
-    let limit = (limit * 1e3) as u64;
-    let mut text = format!("history {limit} {symbol_count} {count} {initial_value} {appends}\n");
+    let (count, has_appends) = (events.len(), u8::from(has_appends));
+    let limit_ms = (limit * 1e3) as u64;
+    let mut text = format!("history {limit_ms} {symbol_count} {count} {initial_value} {has_appends}\n");
     for symbol in (0..symbol_count).map(Symbol) {
         for byte in history.symbols.text(symbol).bytes() {
             let _ = write!(text, "{byte:02x}");

@@ -49,7 +49,7 @@ struct RaftRsCluster {
 }
 
 impl RaftRsCluster {
-    fn new(batch: bool) -> Result<Self, raft::Error> {
+    fn new(batch_append: bool) -> Result<Self, raft::Error> {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let nodes = (1..=3)
             .map(|id| {
@@ -61,7 +61,7 @@ impl RaftRsCluster {
                     max_size_per_msg: 1 << 20,
                     check_quorum: true,
                     pre_vote: true,
-                    batch_append: batch,
+                    batch_append: batch_append,
                     ..raft::Config::default()
                 };
                 let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
@@ -71,7 +71,7 @@ impl RaftRsCluster {
         Ok(Self { nodes, committed: [0; 3], queue: VecDeque::new(), messages: 0 })
     }
 
-    fn count(committed: &mut usize, entries: &[Entry]) {
+    fn add_committed(committed: &mut usize, entries: &[Entry]) {
         *committed += entries.iter().filter(|entry| !entry.data.is_empty()).count();
     }
 
@@ -85,7 +85,7 @@ impl RaftRsCluster {
                 idle = false;
                 let mut ready = node.ready();
                 self.queue.extend(ready.take_messages());
-                Self::count(&mut self.committed[index], &ready.take_committed_entries());
+                Self::add_committed(&mut self.committed[index], &ready.take_committed_entries());
                 let store = node.raft.raft_log.store.clone();
                 if !ready.entries().is_empty() {
                     store.wl().append(ready.entries())?;
@@ -96,7 +96,7 @@ impl RaftRsCluster {
                 self.queue.extend(ready.take_persisted_messages());
                 let mut light = node.advance(ready);
                 self.queue.extend(light.take_messages());
-                Self::count(&mut self.committed[index], &light.take_committed_entries());
+                Self::add_committed(&mut self.committed[index], &light.take_committed_entries());
                 node.advance_apply();
             }
             while let Some(message) = self.queue.pop_front() {
@@ -110,17 +110,17 @@ impl RaftRsCluster {
         }
     }
 
-    fn run(batch: usize) -> Result<Cost, raft::Error> {
-        let mut cluster = Self::new(batch > 1)?;
+    fn run(batch_size: usize) -> Result<Cost, raft::Error> {
+        let mut cluster = Self::new(batch_size > 1)?;
         cluster.nodes[0].campaign()?;
         cluster.run_until_idle()?;
         cluster.messages = 0;
         let started = cpu_time();
         let mut done = 0;
         while done < PROPOSALS {
-            let batch_len = batch.min(PROPOSALS - done);
+            let batch_len = batch_size.min(PROPOSALS - done);
             for number in 0..batch_len {
-                cluster.nodes[0].propose(vec![], data(done + number))?;
+                cluster.nodes[0].propose(vec![], entry_payload(done + number))?;
             }
             done += batch_len;
             cluster.run_until_idle()?;
@@ -138,7 +138,7 @@ impl RaftRsCluster {
     }
 }
 
-fn data(number: usize) -> Vec<u8> {
+fn entry_payload(number: usize) -> Vec<u8> {
     let mut data = vec![0; ENTRY_BYTES];
     data[..8].copy_from_slice(&(number as u64 + 1).to_le_bytes());
     data
@@ -235,7 +235,7 @@ impl ShardlabCluster {
         }
     }
 
-    fn run(batch: usize) -> Cost {
+    fn run(batch_size: usize) -> Cost {
         let mut cluster = Self::new();
         cluster.with_node(0, |node, ctx| node.campaign(ctx));
         cluster.run_until_idle();
@@ -243,8 +243,8 @@ impl ShardlabCluster {
         let started = cpu_time();
         let mut done = 0;
         while done < PROPOSALS {
-            let batch_len = batch.min(PROPOSALS - done);
-            let commands = (done..done + batch_len).map(data).collect();
+            let batch_len = batch_size.min(PROPOSALS - done);
+            let commands = (done..done + batch_len).map(entry_payload).collect();
             cluster.with_node(0, |node, ctx| assert!(node.propose(commands, ctx).is_ok()));
             done += batch_len;
             cluster.run_until_idle();
@@ -262,7 +262,7 @@ impl ShardlabCluster {
 // --- Side by side --------------------------------------------------------------------------------
 
 /// Best and median nanoseconds per proposal.
-fn nanos(costs: &mut [Cost]) -> (f64, f64) {
+fn nanos_per_proposal(costs: &mut [Cost]) -> (f64, f64) {
     costs.sort_by_key(|cost| cost.time);
     let per_proposal = |cost: &Cost| cost.time.as_nanos() as f64 / PROPOSALS as f64;
     (per_proposal(&costs[0]), per_proposal(&costs[costs.len() / 2]))
@@ -298,7 +298,7 @@ fn simulate_cluster(proposals: u64) -> u64 {
     let Some(leader) = (0..5).map(NodeId).find(is_leader) else { return 0 };
     let mut events = Vec::new();
     for number in 0..proposals {
-        let command = data(number as usize);
+        let command = entry_payload(number as usize);
         world.request(leader, ours::machine::Request::Propose(vec![command]), &mut events);
         events.clear();
         run(&mut world, Duration::micros(200));
@@ -316,7 +316,7 @@ fn simulate_cluster(proposals: u64) -> u64 {
 pub(crate) fn raft() -> bool {
     println!("raft: three nodes in memory, 16-byte entries, 100,000 proposals, vs raft-rs 0.7.0");
     let mut passed = true;
-    for (batch, max_ratio, max_messages) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
+    for (batch, max_cpu_ratio, max_messages_per_proposal) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
         let (mut peer_costs, mut our_costs) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
             match RaftRsCluster::run(batch) {
@@ -328,18 +328,18 @@ pub(crate) fn raft() -> bool {
             }
             our_costs.push(ShardlabCluster::run(batch));
         }
-        let (our_best, our_median) = nanos(&mut our_costs);
-        let (peer_best, peer_median) = nanos(&mut peer_costs);
+        let (our_best, our_median) = nanos_per_proposal(&mut our_costs);
+        let (peer_best, peer_median) = nanos_per_proposal(&mut peer_costs);
         let ratio = our_best / peer_best;
         let target = format!(
-            "at most {max_ratio}: best {:.0} ns per proposal against {:.0}, median {:.0} against {:.0}",
+            "at most {max_cpu_ratio}: best {:.0} ns per proposal against {:.0}, median {:.0} against {:.0}",
             our_best, peer_best, our_median, peer_median
         );
         let name = format!("  {batch} at a time, CPU against raft-rs");
-        passed &= report_target(&name, &format!("{ratio:.2}"), &target, ratio <= max_ratio);
+        passed &= report_target(&name, &format!("{ratio:.2}"), &target, ratio <= max_cpu_ratio);
         let per_proposal = our_costs[0].messages as f64 / PROPOSALS as f64;
         let peer = peer_costs[0].messages as f64 / PROPOSALS as f64;
-        let target = format!("at most {max_messages}; raft-rs {peer:.4}");
+        let target = format!("at most {max_messages_per_proposal}; raft-rs {peer:.4}");
         let name = format!("  {batch} at a time, messages per proposal");
         // The last batch is partial but still costs a full batch's eight messages.
         let slack = 8.0 / PROPOSALS as f64;
@@ -347,7 +347,7 @@ pub(crate) fn raft() -> bool {
             &name,
             &format!("{per_proposal:.4}"),
             &target,
-            per_proposal <= max_messages + slack,
+            per_proposal <= max_messages_per_proposal + slack,
         );
     }
     let rate = rate(|| simulate_cluster(20_000));

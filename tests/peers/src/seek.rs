@@ -34,11 +34,11 @@ pub(crate) fn seek() -> bool {
 
 /// Seeks to random times and returns whether all met the target.
 pub(crate) fn measure_seeks(session: &mut Session) -> bool {
-    let frontier = session.frontier_time();
+    let simulated_until = session.frontier_time();
     let mut rng = Rng::derive(7, 7);
     let mut times_ms: Vec<f64> = Vec::new();
     for _ in 0..SEEKS {
-        let seek_time = Time(rng.below(frontier.0));
+        let seek_time = Time(rng.below(simulated_until.0));
         let started = Instant::now();
         session.seek(seek_time);
         times_ms.push(started.elapsed().as_secs_f64() * 1e3);

@@ -133,11 +133,11 @@ pub(crate) fn sql() -> bool {
     copy_tables(&mut single, &sqlite, &mut duck);
     println!("SQL vs SQLite {}, single-thread CPU time", rusqlite::version());
     let mut passed = true;
-    let mut compare = |label: &str, ours: &[f64], peer: &[f64], max: f64| {
+    let mut compare = |label: &str, ours: &[f64], peer: &[f64], max_ratio: f64| {
         let (ratio, expected) =
-            (ratio(ours, peer), format!("{max:.2}x at most; {:.1} ms", median(peer)));
+            (ratio(ours, peer), format!("{max_ratio:.2}x at most; {:.1} ms", median(peer)));
         passed &=
-            report_target(&format!("  {label}"), &format!("{ratio:.2}x"), &expected, ratio <= max);
+            report_target(&format!("  {label}"), &format!("{ratio:.2}x"), &expected, ratio <= max_ratio);
     };
     for (label, query) in QUERIES {
         let [mut sqlite_ms, mut single_ms, mut sharded_ms, mut duckdb_ms] =
@@ -162,7 +162,7 @@ pub(crate) fn sql() -> bool {
         }
         compare("eight shards vs one", &sharded_ms, &single_ms, 1.2);
     }
-    for (label, column, max) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
+    for (label, column, max_ratio) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
         // A prime stride scatters the lookups over the key range.
         let keys = || (0..LOOKUPS).map(|index| 1 + index * 7_919 % USERS);
         let text = format!("select * from orders where {column} = $1");
@@ -172,7 +172,7 @@ pub(crate) fn sql() -> bool {
             sqlite.prepare(&text).expect("failed to prepare the query"),
             single.prepare(&text).expect("failed to prepare the query"),
         );
-        let read = |mut rows: rusqlite::Rows<'_>| {
+        let count_complete_rows = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
             while let Some(row) = rows.next().expect("row access failed") {
                 count += (0..ORDER_COLUMNS).filter(|index| row.get_ref(*index).is_ok()).count() / ORDER_COLUMNS;
@@ -182,9 +182,9 @@ pub(crate) fn sql() -> bool {
         let mut times = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
             // Each variant yields its milliseconds and row count.
-            let all: [(f64, usize); 4] = [
+            let variants: [(f64, usize); 4] = [
                 time_ms(|| {
-                    keys().map(|it| read(sqlite_prepared.query([it]).expect("query failed"))).sum()
+                    keys().map(|it| count_complete_rows(sqlite_prepared.query([it]).expect("query failed"))).sum()
                 }),
                 time_ms(|| {
                     keys()
@@ -195,7 +195,7 @@ pub(crate) fn sql() -> bool {
                     literal_queries
                         .iter()
                         .map(|it| {
-                            read(
+                            count_complete_rows(
                                 sqlite
                                     .prepare(it)
                                     .expect("failed to prepare the query")
@@ -212,8 +212,8 @@ pub(crate) fn sql() -> bool {
                         .sum()
                 }),
             ];
-            assert!(all.iter().all(|it| it.1 == all[0].1), "{label}: {all:?}");
-            times.iter_mut().zip(all).for_each(|(series, (ms, _))| series.push(ms));
+            assert!(variants.iter().all(|it| it.1 == variants[0].1), "{label}: {variants:?}");
+            times.iter_mut().zip(variants).for_each(|(series, (ms, _))| series.push(ms));
         }
         let [sqlite_prepared_ms, prepared_ms, sqlite_unprepared_ms, unprepared_ms] = times;
         let unprepared_ratio = ratio(&unprepared_ms, &sqlite_unprepared_ms);
@@ -221,7 +221,7 @@ pub(crate) fn sql() -> bool {
             "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {unprepared_ratio:.2}x of SQLite's",
             median(&prepared_ms)
         );
-        compare("prepared, vs SQLite", &prepared_ms, &sqlite_prepared_ms, max);
+        compare("prepared, vs SQLite", &prepared_ms, &sqlite_prepared_ms, max_ratio);
     }
     passed
 }

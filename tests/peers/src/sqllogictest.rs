@@ -75,11 +75,11 @@ fn parenthesize(text: &str) -> Option<String> {
 fn normalized_ast(text: &str) -> Option<String> {
     let statements = parse(text, Dialect::Sqlite).ok()?;
     let debug_text = format!("{statements:?}");
-    let is_position = |word: &&str| ["start:", "end:", "height:"].contains(word);
+    let is_ignored_field = |word: &&str| ["start:", "end:", "height:"].contains(word);
     let mut previous = "";
     let words = debug_text.split(' ').filter(|word| {
         let is_number = word.starts_with(|it: char| it.is_ascii_digit());
-        !(is_position(&std::mem::replace(&mut previous, word)) && is_number)
+        !(is_ignored_field(&std::mem::replace(&mut previous, word)) && is_number)
     });
     Some(words.collect())
 }

@@ -42,7 +42,7 @@ const FIFTY_PERCENT: u32 = 500_000;
 pub(crate) fn txn() -> bool {
     println!("txn: {ROWS} rows in memory; {STATEMENTS_PER_TXN} statements in each transaction");
     let mut passed = true;
-    for (label, max_ratio, subject, baseline) in [
+    for (label, max_ratio, measured, baseline) in [
         ("reads of a row vs a BTreeMap", 2.5, reads as fn() -> f64, map_reads as fn() -> f64),
         ("writes of a row vs a BTreeMap", 2.5, writes, map_writes),
         ("scans of 100 rows vs a BTreeMap", 2.0, scans, map_scans),
@@ -61,7 +61,7 @@ pub(crate) fn txn() -> bool {
         ),
     ] {
         let rounds = if max_ratio < 1.5 { TIGHT_TARGET_ROUNDS } else { ROUNDS };
-        let ratio = median((0..rounds).map(|_| subject() / baseline()).collect());
+        let ratio = median((0..rounds).map(|_| measured() / baseline()).collect());
         passed &= report_target(
             label,
             &format!("{ratio:.3}"),
@@ -102,18 +102,18 @@ fn timed<T>(mut state: T, work: impl FnOnce(&mut T)) -> f64 {
     elapsed
 }
 
-fn table() -> Engine {
+fn preloaded_engine() -> Engine {
     Engine::new((0..ROWS).map(|key| (key, key)))
 }
 
-fn map() -> BTreeMap<i64, i64> {
+fn preloaded_map() -> BTreeMap<i64, i64> {
     (0..ROWS).map(|key| (key, key)).collect()
 }
 
 /// Runs transactions serially, drawing statements from `next`.
 fn run(engine: &mut Engine, transactions: u64, mut next: impl FnMut(&mut Rng) -> Statement) {
     let mut rng = Rng::derive(15, 60);
-    for number in 0..transactions {
+    for txn_index in 0..transactions {
         let id = engine.begin(IsolationLevel::RepeatableRead);
         for _ in 0..STATEMENTS_PER_TXN {
             let status = engine.execute(id, next(&mut rng));
@@ -121,7 +121,7 @@ fn run(engine: &mut Engine, transactions: u64, mut next: impl FnMut(&mut Rng) ->
             black_box(status);
         }
         engine.commit(id);
-        if number % 1_000 == 999 {
+        if txn_index % 1_000 == 999 {
             engine.collect_garbage();
         }
     }
@@ -132,14 +132,14 @@ fn random_key(rng: &mut Rng) -> i64 {
 }
 
 fn reads() -> f64 {
-    timed(table(), |engine| {
+    timed(preloaded_engine(), |engine| {
         run(engine, TRANSACTIONS, |rng| Statement::Read(Filter::Key(random_key(rng))))
     })
 }
 
 fn map_reads() -> f64 {
     let mut rng = Rng::derive(15, 60);
-    timed(map(), |map| {
+    timed(preloaded_map(), |map| {
         for _ in 0..TRANSACTIONS * STATEMENTS_PER_TXN {
             black_box(map.get(&random_key(&mut rng)));
         }
@@ -147,7 +147,7 @@ fn map_reads() -> f64 {
 }
 
 fn writes() -> f64 {
-    timed(table(), |engine| {
+    timed(preloaded_engine(), |engine| {
         run(engine, TRANSACTIONS, |rng| {
             Statement::Update(Filter::Key(random_key(rng)), Assignment::By(1))
         });
@@ -156,7 +156,7 @@ fn writes() -> f64 {
 
 fn map_writes() -> f64 {
     let mut rng = Rng::derive(15, 60);
-    timed(map(), |map| {
+    timed(preloaded_map(), |map| {
         for _ in 0..TRANSACTIONS * STATEMENTS_PER_TXN {
             let key = random_key(&mut rng);
             let value = map.get(&key).copied().unwrap_or_default();
@@ -167,7 +167,7 @@ fn map_writes() -> f64 {
 
 /// Range reads of 100 rows from a random key.
 fn ranges() -> f64 {
-    timed(table(), |engine| {
+    timed(preloaded_engine(), |engine| {
         run(engine, TRANSACTIONS / 10, |rng| {
             Statement::Read(Filter::Range { first: random_key(rng), count: 100 })
         });
@@ -176,7 +176,7 @@ fn ranges() -> f64 {
 
 fn map_ranges() -> f64 {
     let mut rng = Rng::derive(15, 60);
-    timed(map(), |map| {
+    timed(preloaded_map(), |map| {
         for _ in 0..TRANSACTIONS / 10 * STATEMENTS_PER_TXN {
             let (first, mut rows) = (random_key(&mut rng), Vec::with_capacity(100));
             rows.extend(map.range(first..first + 100).map(|(key, value)| (*key, *value)));
@@ -281,14 +281,14 @@ fn time_checker(count: u32) -> f64 {
     let (mut versions, mut reads, mut newest) = (Vec::new(), Vec::new(), BTreeMap::new());
     let value = symbols.intern("1");
     let matches_all = |_: Symbol, _: Symbol| true;
-    let mut number = 0;
+    let mut version_number = 0;
     for txn in 0..count {
         for _ in 0..ACCESSES_PER_TXN {
             let key = symbols.intern(&format!("k{}", rng.below(1_000)));
             if rng.bernoulli(FIFTY_PERCENT) {
-                number += 1;
-                versions.push(Version { writer: Some(txn), key, number, value, is_retained: true });
-                newest.insert(key, number);
+                version_number += 1;
+                versions.push(Version { writer: Some(txn), key, number: version_number, value, is_retained: true });
+                newest.insert(key, version_number);
             } else {
                 let visible = newest.get(&key).map(|number| (key, *number)).into_iter().collect();
                 reads.push(StatementRead {
@@ -300,16 +300,16 @@ fn time_checker(count: u32) -> f64 {
             }
         }
     }
-    let transactions = (0..count).map(|call| {
+    let transactions = (0..count).map(|txn_index| {
         // Without a client or a return time, transactions have no session or real-time order.
         let (client, return_time, outcome) = (ABSENT, OPEN, TxnOutcome::Committed);
         Transaction {
             client,
-            call_time: call,
+            call_time: txn_index,
             return_time: return_time,
             outcome: outcome,
             accesses: Vec::new(),
-            display_id: call + 1,
+            display_id: txn_index + 1,
         }
     });
     let history = TxnHistory { transactions: transactions.collect(), symbols };

@@ -14,21 +14,21 @@ use super::report_target;
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
-const EVENTS: u64 = 2_000_000;
+const KERNEL_EVENTS: u64 = 2_000_000;
 const KERNEL_NODES: u32 = 5;
 /// Events simulated before the first seek.
 const SEEK_EVENTS: u64 = 1_000_000;
 const SEEKS: u32 = 200;
 const SESSION_EVENTS: u64 = 500_000;
-const MIN_SESSION_RATE: f64 = 5e5;
+const MIN_SESSION_EVENTS_PER_SECOND: f64 = 5e5;
 /// The fastest round is reported.
 const ROUNDS: u64 = 5;
 const PLACEMENT_ROUNDS: u64 = 3;
 
 /// Compares simulator throughput in wasm with a fresh native measurement.
 pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
-    let native = native("kernel-rate")?;
-    let rate = rate(dist, "bench_kernel", &[KERNEL_NODES.into(), EVENTS.into()])?;
+    let native = measure_native("kernel-rate")?;
+    let rate = wasm_event_rate(dist, "bench_kernel", &[KERNEL_NODES.into(), KERNEL_EVENTS.into()])?;
     let ratio = rate / native;
     let measured = format!("{:.2} M events/s", rate / 1e6);
     let target = format!("0.65 of native at least; it is {ratio:.2} of {:.2} M/s", native / 1e6);
@@ -37,13 +37,14 @@ pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
 
 /// Measures a full Raft session in wasm and natively.
 pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
-    let native = native("session-rate")?;
-    let rate = rate(dist, "bench_session", &[RAFT_SCENARIO.into(), SESSION_EVENTS.into()])?;
-    let (ratio, passed) = (rate / native, rate >= MIN_SESSION_RATE);
+    let native = measure_native("session-rate")?;
+    let rate =
+        wasm_event_rate(dist, "bench_session", &[RAFT_SCENARIO.into(), SESSION_EVENTS.into()])?;
+    let (ratio, passed) = (rate / native, rate >= MIN_SESSION_EVENTS_PER_SECOND);
     let measured = format!("{:.2} M events/s", rate / 1e6);
     let target = format!(
         "{:.1} M/s at least; it is {ratio:.2} of {:.2} M/s natively",
-        MIN_SESSION_RATE / 1e6,
+        MIN_SESSION_EVENTS_PER_SECOND / 1e6,
         native / 1e6
     );
     Ok(report_target("  a session of five nodes, wasm in Chromium", &measured, &target, passed))
@@ -51,8 +52,8 @@ pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
 
 /// Compares four SQL queries in wasm with a fresh native measurement.
 pub(super) fn sql(dist: &Path) -> Result<bool, String> {
-    let native = native("sql-time")?;
-    let (_server, window) = release_page(dist)?;
+    let native = measure_native("sql-time")?;
+    let (_server, window) = open_release_page(dist)?;
     // Each query's best time of 15 rounds, in milliseconds.
     let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
     let times: Vec<f64> =
@@ -68,8 +69,8 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
 }
 
 /// Events per second of a wasm export that returns its event count.
-fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
-    let (_server, window) = release_page(dist)?;
+fn wasm_event_rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
+    let (_server, window) = open_release_page(dist)?;
     let script = "const [name, args, rounds] = arguments;
         let best = 0;
         for (let round = 0; round < rounds; round += 1) {
@@ -84,7 +85,7 @@ fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String>
 
 /// Measures seek latency and memory use over a million events.
 pub(super) fn seek(dist: &Path) -> Result<bool, String> {
-    let (_server, window) = release_page(dist)?;
+    let (_server, window) = open_release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
     let seek_fractions: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
     // Returns the event count, the wasm memory size in bytes, then each seek time in milliseconds.
@@ -177,14 +178,18 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
         text += &format!("place {name}: {strategy}, 10 nodes\n");
     }
     text += "load 1000000 keys \"{tenant}:{n}\"\n";
-    let (_server, window) = release_page(dist)?;
+    let (_server, window) = open_release_page(dist)?;
     let result = window.run_async(
         &format!("{WORKER}{COMPARE_PLACEMENTS}"),
         &[text.into(), PLACEMENT_ROUNDS.into()],
     )?;
     let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
     println!("bulk placement in a Chromium worker, including lookup timing");
-    println!("  {:<42} {:>13.1} ms", "key generation and hashing", number(&result["keyGenerationMs"]));
+    println!(
+        "  {:<42} {:>13.1} ms",
+        "key generation and hashing",
+        number(&result["keyGenerationMs"])
+    );
     for row in result["rows"].as_array().into_iter().flatten() {
         let (strategy, moved) = (row[0].as_str().unwrap_or(""), row[2].as_str().unwrap_or(""));
         println!("  {strategy:<42} {:>13.1} ms   one more node moves {moved}", number(&row[1]));
@@ -221,7 +226,7 @@ const CHECK_HISTORY: &str = "
 
 /// Checks 100,000 transactions in the worker.
 pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
-    let (_server, window) = release_page(dist)?;
+    let (_server, window) = open_release_page(dist)?;
     let result = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
     let elapsed_ms = result["took"].as_f64().filter(|_| result["holds"] == true);
     let elapsed_ms = elapsed_ms
@@ -235,7 +240,7 @@ pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
     ))
 }
 
-pub(super) fn release_page(dist: &Path) -> Result<(StaticServer, Window), String> {
+pub(super) fn open_release_page(dist: &Path) -> Result<(StaticServer, Window), String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.navigate(&server.address())?;
@@ -244,7 +249,7 @@ pub(super) fn release_page(dist: &Path) -> Result<(StaticServer, Window), String
 }
 
 /// Runs the named native measurement from `tests/peers`.
-fn native(name: &str) -> Result<f64, String> {
+fn measure_native(name: &str) -> Result<f64, String> {
     let output = xtask::shell::cargo("run --release --manifest-path tests/peers/Cargo.toml --")
         .arg(name)
         .output();

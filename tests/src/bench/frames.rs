@@ -6,7 +6,7 @@ use serde_json::json;
 use shardlab::session::benchmark::RING_SCENARIO;
 use shardlab::session::encode_link;
 
-use super::browser::release_page;
+use super::browser::open_release_page;
 use super::report_target;
 use crate::webdriver::Window;
 
@@ -77,9 +77,10 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
 
 fn measure_responsiveness(window: &Window, label: &str) -> Result<bool, String> {
     window.run_async(PLAY, &[])?;
-    let pause = window.run_async(PAUSE, &[])?.as_f64().unwrap_or(f64::NAN);
+    let pause_latency_ms = window.run_async(PAUSE, &[])?.as_f64().unwrap_or(f64::NAN);
     // Browsers do not report tasks under 50 ms.
-    let max = window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
+    let longest_task_ms =
+        window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
     let elements = window.run("return document.querySelectorAll('*').length", &[])?;
     let report_latency = |suffix: &str, elapsed_ms: f64, details: &str| {
         let target = format!("100 ms at most{details}");
@@ -90,9 +91,12 @@ fn measure_responsiveness(window: &Window, label: &str) -> Result<bool, String> 
             elapsed_ms <= 100.0,
         )
     };
-    let task_ok =
-        report_latency(", one joins: longest task", max, &format!("; {elements} elements"));
-    Ok(task_ok & report_latency(": pause", pause, ""))
+    let task_ok = report_latency(
+        ", one joins: longest task",
+        longest_task_ms,
+        &format!("; {elements} elements"),
+    );
+    Ok(task_ok & report_latency(": pause", pause_latency_ms, ""))
 }
 
 /// Opens a link in a new window, paused after its first second, and measures.
@@ -101,7 +105,7 @@ fn with_page(
     link: &str,
     measure: impl Fn(&Window) -> Result<bool, String>,
 ) -> Result<bool, String> {
-    let (_server, window) = release_page(dist)?;
+    let (_server, window) = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
     window.find(".theme:last-child .card")?;
@@ -112,7 +116,14 @@ fn with_page(
 
 fn measure_frame_rate(window: &Window, label: &str) -> Result<bool, String> {
     let played = window.run_async(PLAY, &[])?;
-    let [rate, p95, seconds] = [0, 1, 2].map(|index| played[index].as_f64().unwrap_or_default());
-    let target = format!("58 at least; p95 {p95:.1} ms a frame, {seconds:.1} s of the run");
-    Ok(report_target(label, &format!("{rate:.1} frames/s"), &target, rate >= 58.0 && seconds > 0.0))
+    let [rate, p95, simulated_seconds] =
+        [0, 1, 2].map(|index| played[index].as_f64().unwrap_or_default());
+    let target =
+        format!("58 at least; p95 {p95:.1} ms a frame, {simulated_seconds:.1} s of the run");
+    Ok(report_target(
+        label,
+        &format!("{rate:.1} frames/s"),
+        &target,
+        rate >= 58.0 && simulated_seconds > 0.0,
+    ))
 }

@@ -24,7 +24,7 @@ const FIRST_PAINT_SCRIPT: &str = "
     return paint().startTime - performance.getEntriesByType('navigation')[0].responseEnd;";
 
 /// Target for the median time from the first request until the start page is interactive.
-const INTERACTIVE_MS: f64 = 2_500.0;
+const MAX_INTERACTIVE_MS: f64 = 2_500.0;
 const THROTTLED_LOADS: usize = 5;
 /// 10 Mbit/s.
 const BYTES_PER_SECOND: f64 = 1.25e6;
@@ -62,8 +62,8 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
             let window = Window::open(Engine::Chromium)?;
             window.resize(1440, 900)?;
             window.navigate(&site.address())?;
-            let span = window.run_async(FIRST_PAINT_SCRIPT, &[])?;
-            samples.push(span.as_f64().ok_or("the browser reported no paint timing")?);
+            let first_paint_ms = window.run_async(FIRST_PAINT_SCRIPT, &[])?;
+            samples.push(first_paint_ms.as_f64().ok_or("the browser reported no paint timing")?);
         }
     }
     let [plain, page] = samples.map(SampleStats::new);
@@ -75,31 +75,33 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
     );
     let measured = format!("{:.0} ms", page.median);
     let target = format!("under {MAX_FIRST_PAINT_MS:.0} ms; {page}");
-    let painted = report_target(
+    let paint_target_met = report_target(
         "  the page, first paint after HTML",
         &measured,
         &target,
         page.median < MAX_FIRST_PAINT_MS,
     );
     println!("  at 10 Mbit/s with {LATENCY_MS} ms latency:");
-    Ok(painted & interactive(dist, Encoding::Gzip)? & interactive(dist, Encoding::Brotli)?)
+    Ok(paint_target_met
+        & report_time_to_interactive(dist, Encoding::Gzip)?
+        & report_time_to_interactive(dist, Encoding::Brotli)?)
 }
 
 /// Reports the time to interactive from a host that compresses with `encoding`.
 /// Returns whether the target was met.
-fn interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
+fn report_time_to_interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
     let site = StaticServer::compressed(dist, encoding)?;
     let [time, longest_task, kilobytes] = throttled_loads(&site, 1)?;
     let label = format!("  interactive, {encoding:?} ({:.0} kB)", kilobytes.median);
     let target = format!(
-        "{INTERACTIVE_MS:.0} ms at most; {time}; longest task {:.0} ms",
+        "{MAX_INTERACTIVE_MS:.0} ms at most; {time}; longest task {:.0} ms",
         longest_task.median
     );
     let met = report_target(
         &label,
         &format!("{:.0} ms", time.median),
         &target,
-        time.median <= INTERACTIVE_MS,
+        time.median <= MAX_INTERACTIVE_MS,
     );
 
     let [time, ..] = throttled_loads(&site, CPU_SLOWDOWN)?;

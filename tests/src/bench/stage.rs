@@ -57,23 +57,23 @@ const FRAME_STATS: &str = "
             document.querySelector('.speed output').textContent];";
 
 pub(super) fn stage(dist: &Path) -> Result<bool, String> {
-    let site = StaticServer::open(dist)?;
+    let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
     window
         .devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": INSTRUMENTATION }))?;
-    window.navigate(&format!("{}#{}&at=2000000", site.address(), encode_link(BUSY_SCENARIO)))?;
+    window.navigate(&format!("{}#{}&at=2000000", server.address(), encode_link(BUSY_SCENARIO)))?;
     window.find("[data-role='play']")?;
     // Let the simulation finish first, so that only playback is measured. Until then, an overlay
     // covers the part of the timeline that has not been computed.
     window.wait_until("!document.querySelector('.unknown') || document.querySelector('.unknown').style.display === 'none'").ok();
     window.click("[data-role='play']")?;
-    let frames = window.run_async(FRAME_STATS, &[])?;
-    let number = |index: usize| frames[index].as_f64().unwrap_or_default();
-    let speed = frames[6].as_str().unwrap_or_default();
+    let stats = window.run_async(FRAME_STATS, &[])?;
+    let stat = |index: usize| stats[index].as_f64().unwrap_or_default();
+    let speed = stats[6].as_str().unwrap_or_default();
     println!("stage: six seconds of a busy scenario at {speed} speed in Chromium");
-    let (rate, median, p99, max) = (number(0), number(1), number(2), number(3));
-    let (nodes, min_messages) = (number(4), number(5));
+    let (rate, median, p99, max) = (stat(0), stat(1), stat(2), stat(3));
+    let (nodes, min_messages) = (stat(4), stat(5));
     let nodes_ok = report_target("  nodes on the stage", &format!("{nodes}"), "50", nodes >= 50.0);
     let target = "1000 at least in every frame, as painted";
     let messages_ok = report_target(

@@ -183,13 +183,13 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
     // Controls that do not fit the playback bar must work in their new position.
-    let choose = "const select = document.querySelector('[data-role=course]');
+    let select_last_metric = "const select = document.querySelector('[data-role=course]');
         const box = select.getBoundingClientRect();
         if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== select) return 'covered';
         select.value = select.options[select.options.length - 1].value;
         select.dispatchEvent(new Event('change', { bubbles: true }));
         return select.value;";
-    let chosen = lab.0.window.run(choose, &[])?;
+    let chosen = lab.0.window.run(select_last_metric, &[])?;
     ensure(chosen != "covered" && chosen != "", format!("the metric selector is {chosen}"))?;
     let is_above_chart =
         "const box = selector => document.querySelector(selector).getBoundingClientRect();

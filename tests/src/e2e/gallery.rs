@@ -5,7 +5,7 @@
 
 use super::lab::LabPage;
 use super::{TestContext, ensure};
-use crate::scenario::traced::{self, TracedScenario};
+use crate::scenario::trace_hashes::{self, TracedScenario};
 
 pub(super) fn hero_controls_work(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
@@ -73,9 +73,9 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
     let lab = LabPage(ctx);
     lab.wait_until_open()?;
     lab.0.window.find("[data-role='history-intake'][open]")?;
-    let others =
+    let history_results =
         lab.0.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;
-    ensure(others.is_empty(), "a history is shown above the import form")?;
+    ensure(history_results.is_empty(), "a history is shown above the import form")?;
     lab.0.window.click("[data-role='history-intake'] summary")?;
     lab.0.window.find("[data-role='history-verdict']")?;
     // The active view is stored in the URL.
@@ -92,7 +92,7 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
 pub(super) fn trace_hashes_match_native(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let mut different = Vec::new();
-    for TracedScenario { name, text, hash } in traced::gallery()? {
+    for TracedScenario { name, text, hash } in trace_hashes::gallery()? {
         let script = "return window.wasmBindings.run(arguments[0]).hash";
         let actual = ctx.window.run_async(script, &[text.as_str().into()]);
         let actual = actual.map_err(|error| format!("{name}: {error}"))?;

@@ -13,12 +13,12 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     ctx.open("")?;
     ctx.window.click("[data-role='gallery-find']")?;
     ctx.window.type_text("clock lease")?;
-    let shown = "[...document.querySelectorAll('.card')].filter(card => card.offsetParent)";
-    ctx.window.wait_until(&format!("{shown}.length > 0 && {shown}.length < 10"))?;
+    let visible_cards = "[...document.querySelectorAll('.card')].filter(card => card.offsetParent)";
+    ctx.window.wait_until(&format!("{visible_cards}.length > 0 && {visible_cards}.length < 10"))?;
     let count = text_of(ctx, "[data-role='gallery-count']")?;
     ensure(count.contains(" of "), format!("the count says {count:?}"))?;
     ctx.window.type_text(" nothing at all")?;
-    ctx.window.wait_until(&format!("{shown}.length == 0"))?;
+    ctx.window.wait_until(&format!("{visible_cards}.length == 0"))?;
     ctx.window.click(".path li a[href='#gallery=raft-election']")?;
     let lab = LabPage(ctx);
     lab.wait_until_open()?;
@@ -69,15 +69,15 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
     })?;
     // The query mix determines the recommendation; unknown columns are reported.
     let field = "[data-role='choose-queries']";
-    let write = |content: &str| {
+    let set_query_mix = |content: &str| {
         ctx.window.run(&format!("document.querySelector(\"{field}\").select()"), &[])?;
         ctx.window.type_text(content)
     };
-    write("tenant 90%, order 10%")?;
+    set_query_mix("tenant 90%, order 10%")?;
     ctx.window.wait("`tenant` to be recommended", || {
         Ok((text_of(ctx, recommendation)? == "Shard by tenant.").then_some(()))
     })?;
-    write("tenant 10%, order 90%")?;
+    set_query_mix("tenant 10%, order 90%")?;
     ctx.window.wait("`order` to be recommended", || {
         Ok((text_of(ctx, recommendation)? == "Shard by order.").then_some(()))
     })?;
@@ -87,7 +87,7 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
     ctx.window.wait_until(
         "document.querySelector('.chosen tbody').textContent.includes('order + tenant')",
     )?;
-    write("shop 10%")?;
+    set_query_mix("shop 10%")?;
     ctx.window.wait("the error message", || {
         Ok(text_of(ctx, ".choose [role='alert']")?.contains("unknown column `shop`").then_some(()))
     })?;

@@ -40,12 +40,15 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let count = |lab: &lab::LabPage<'_, '_>| {
         Ok::<_, String>(lab.0.window.find_all("[data-role='operation']")?.len())
     };
-    let witness_count = count(&lab)?;
+    let counterexample_len = count(&lab)?;
     ensure(
-        witness_count == 3,
-        format!("expected a counterexample of 3 operations, found {witness_count}"),
+        counterexample_len == 3,
+        format!("expected a counterexample of 3 operations, found {counterexample_len}"),
     )?;
-    ensure(lab.0.window.find_all(".operation.culprit")?.len() == 1, "exactly one operation should be marked as the culprit")?;
+    ensure(
+        lab.0.window.find_all(".operation.culprit")?.len() == 1,
+        "exactly one operation should be marked as the culprit",
+    )?;
     ensure(
         !lab.0.window.find_all(".history-fault")?.is_empty(),
         "the partition is not marked on the time axis",

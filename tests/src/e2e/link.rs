@@ -46,13 +46,13 @@ pub(super) fn reports_damaged_link(ctx: &mut TestContext<'_>) -> Result<(), Stri
         ("9.what-is-this", "a newer version of Shardlab. Ask the sender"),
         ("what-is-this", "not a Shardlab link. Ask the sender"),
     ];
-    for (broken, content) in cases {
-        ctx.open(&format!("#{broken}"))?;
+    for (damaged_link, expected_notice) in cases {
+        ctx.open(&format!("#{damaged_link}"))?;
         ctx.window.find("[data-role='notice'] p")?;
         let lab = LabPage(ctx);
         ensure(
-            lab.notice_contains(content)?,
-            format!("the notice for {broken:?} does not contain {content:?}"),
+            lab.notice_contains(expected_notice)?,
+            format!("the notice for {damaged_link:?} does not contain {expected_notice:?}"),
         )?;
     }
     Ok(())

@@ -35,15 +35,16 @@ impl TestContext<'_> {
     pub(super) fn open_with_fault(
         &mut self,
         fault: &str,
-        files: &str,
+        file_suffix: &str,
         url_suffix: &str,
     ) -> Result<(), String> {
         self.reset()?;
-        self.window.navigate(&self.host_url(&format!("{FAULT_PREFIX}{fault}/{files}/{url_suffix}")))
+        self.window
+            .navigate(&self.host_url(&format!("{FAULT_PREFIX}{fault}/{file_suffix}/{url_suffix}")))
     }
 
-    pub(super) fn wait_for_status(&self, content: &str) -> Result<(), String> {
-        let expression = format!("({LOADER_STATUS}).includes({content:?})");
+    pub(super) fn wait_for_status(&self, expected_status: &str) -> Result<(), String> {
+        let expression = format!("({LOADER_STATUS}).includes({expected_status:?})");
         self.window.wait_until(&expression).map_err(|error| {
             let output =
                 self.window.run(&format!("return {LOADER_STATUS}"), &[]).unwrap_or_default();
@@ -85,7 +86,7 @@ pub(super) fn every_lab_plays(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // WebKit ends the stream without an error when the connection drops.
-    let dropped = if ctx.window.engine == Engine::WebKit {
+    let dropped_status = if ctx.window.engine == Engine::WebKit {
         "incomplete or damaged"
     } else {
         "could not be loaded"
@@ -95,13 +96,14 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
         ("missing", "js", "could not be loaded"),
         ("truncated", "wasm", "incomplete or damaged"),
         ("wrong-build", "js", "different builds"),
-        ("dropped", "wasm", dropped),
+        ("dropped", "wasm", dropped_status),
         ("delayed", "js", "No data received"),
     ];
     let link = encode_link(RING_SCENARIO);
-    for (fault, files, content) in cases {
-        ctx.open_with_fault(fault, files, &format!("#{link}"))?;
-        ctx.wait_for_status(content).map_err(|error| format!("{fault} {files}: {error}"))?;
+    for (fault, file_suffix, expected_status) in cases {
+        ctx.open_with_fault(fault, file_suffix, &format!("#{link}"))?;
+        ctx.wait_for_status(expected_status)
+            .map_err(|error| format!("{fault} {file_suffix}: {error}"))?;
         if fault == "delayed" {
             // A delayed download still completes.
             LabPage(ctx).wait_until_open()?;
@@ -112,7 +114,7 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
         let recovered = ctx.window.run(recovered, &[])?;
         ensure(
             recovered == RING_SCENARIO,
-            format!("{fault} {files}: wrong scenario recovered from the link: {recovered}"),
+            format!("{fault} {file_suffix}: wrong scenario recovered from the link: {recovered}"),
         )?;
     }
     Ok(())
@@ -129,8 +131,8 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     let host = |path: &str| ctx.host_url(path);
     let (go_offline, go_online, redeploy) = (host(GO_OFFLINE), host(GO_ONLINE), host(REDEPLOY));
     let fetch = "await fetch(arguments[0])";
-    let build = "return document.querySelector('link[rel=engine]').dataset.build";
-    let first = ctx.window.run(build, &[])?;
+    let read_build_id = "return document.querySelector('link[rel=engine]').dataset.build";
+    let old_build = ctx.window.run(read_build_id, &[])?;
     ctx.window.run_async(fetch, &[go_offline.into()])?;
     let link = encode_link(RING_SCENARIO);
     let offline = ctx.window.navigate(&format!("{}?x#{link}", ctx.address)).and_then(|()| {
@@ -143,8 +145,8 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     // The next load must switch to the new build atomically.
     ctx.window.run_async(fetch, &[redeploy.into()])?;
     let updated = ctx.reopen("").and_then(|()| {
-        let second = ctx.window.run(build, &[])?;
-        ensure(first != second, format!("the page still runs build {first}"))?;
+        let new_build = ctx.window.run(read_build_id, &[])?;
+        ensure(old_build != new_build, format!("the page still runs build {old_build}"))?;
         ctx.window.find(".hero [data-role=storage]").map(drop)
     });
     ctx.window.run_async(fetch, &[go_online.into()])?;

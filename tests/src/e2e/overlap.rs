@@ -50,8 +50,8 @@ const CROSS_BROWSER_SAMPLES: [&str; 5] =
 
 /// Set `ALL_WIDTHS` to check every scenario at every width.
 pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let all = std::env::var_os("ALL_WIDTHS").is_some();
-    let width_count = if all { WIDTHS.len() } else { WIDTHS_PER_SCENARIO };
+    let is_exhaustive = std::env::var_os("ALL_WIDTHS").is_some();
+    let width_count = if is_exhaustive { WIDTHS.len() } else { WIDTHS_PER_SCENARIO };
     let samples: &[&str] = match ctx.window.engine {
         Engine::Chromium => &SAMPLES,
         Engine::Firefox | Engine::WebKit => &CROSS_BROWSER_SAMPLES,
@@ -60,8 +60,8 @@ pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), Str
     let mut overlaps = Vec::new();
     let mut files = paths::files(&paths::root().join("static/scenarios"));
     let name = |file: &Path| file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    files.retain(|file| all || samples.contains(&&*name(file)));
-    ensure(all || files.len() == samples.len(), "a sampled scenario no longer exists")?;
+    files.retain(|file| is_exhaustive || samples.contains(&&*name(file)));
+    ensure(is_exhaustive || files.len() == samples.len(), "a sampled scenario no longer exists")?;
     for (index, file) in files.iter().enumerate() {
         let name = name(file);
         let (scenario, _diagnostics) = parse(LABS, &paths::read(file)?);

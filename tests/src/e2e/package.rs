@@ -9,7 +9,7 @@ use xtask::tools::NpmPackage;
 use super::ensure;
 use super::report::Report;
 use crate::paths;
-use crate::scenario::traced;
+use crate::scenario::trace_hashes;
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
@@ -36,13 +36,13 @@ pub fn run(dist: &Path) -> Result<bool, String> {
         }
     };
     with_tool(NpmPackage::TYPESCRIPT, "tsc", type_checks);
-    with_tool(NpmPackage::VITE, "vite", bundles);
+    with_tool(NpmPackage::VITE, "vite", bundles_with_vite);
     Ok(report.finish())
 }
 
 /// Runs the API tests, which also compare every gallery scenario with its native trace hash.
 fn runs_in_node(node: &Path, project: &Path) -> Result<(), String> {
-    let scenarios = traced::gallery()?.iter();
+    let scenarios = trace_hashes::gallery()?.iter();
     let scenarios =
         scenarios.map(|it| json!({ "name": it.name, "text": it.text, "hash": it.hash }));
     paths::write(
@@ -58,12 +58,12 @@ fn type_checks(tsc: &Path, project: &Path) -> Result<(), String> {
 }
 
 /// An unconfigured bundler produces a page that computes the native trace hash.
-fn bundles(vite: &Path, project: &Path) -> Result<(), String> {
+fn bundles_with_vite(vite: &Path, project: &Path) -> Result<(), String> {
     const SCENARIO: &str = "raft 3 nodes\nat 1s c1: put x 1\nend 2s\n";
     execute(vite, "build --base ./", project)?;
-    let site = StaticServer::open(&project.join("dist"))?;
+    let server = StaticServer::open(&project.join("dist"))?;
     let window = Window::open(Engine::Chromium)?;
-    window.navigate(&site.address())?;
+    window.navigate(&server.address())?;
     window.wait_until("window.hashOf")?;
     let actual = window.run_async("return await hashOf(arguments[0])", &[SCENARIO.into()])?;
     let native = shardlab_cli::scenario::report::run_scenario("bundle", SCENARIO);

@@ -139,10 +139,10 @@ pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), Strin
     })?;
     let filled = "return [...document.querySelectorAll('.compare-table td')].every((cell) => cell.textContent)";
     ensure(lab.0.window.run(filled, &[])? == true, "a cell is empty")?;
-    let first = "document.querySelector('.compare-table tbody tr').dataset.survey";
+    let first_row_name = "document.querySelector('.compare-table tbody tr').dataset.survey";
     lab.0.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
     lab.wait_for("the rows to sort by memory", |lab| {
-        Ok(lab.0.window.run(&format!("return {first}"), &[])? == "d")
+        Ok(lab.0.window.run(&format!("return {first_row_name}"), &[])? == "d")
     })?;
     let export_markdown = "
         const create = URL.createObjectURL;
@@ -220,14 +220,14 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
     )?;
     // Each case is a button's position, its column, and how the displayed peak-to-mean load starts.
     // All rows share one tenant, so that load is 4 once n5 has joined the three-node variant.
-    for (position, column, balance) in [(2, "tenant", "4"), (1, "id", "1.")] {
+    for (position, column, load_prefix) in [(2, "tenant", "4"), (1, "id", "1.")] {
         let button = format!("[data-role='columns'] button:nth-of-type({position})");
         window.find(&button)?;
         window.run("document.querySelector(arguments[0]).click()", &[button.as_str().into()])?;
         lab.wait_for_scenario_text(&format!("column \"{column}\""))?;
         window.find(&format!("{button}[aria-pressed='true']"))?;
         let cell = "document.querySelector('[data-role=curves] [data-value=\"3\"] td')";
-        window.wait_until(&format!("{cell}?.textContent.startsWith('{balance}')"))?;
+        window.wait_until(&format!("{cell}?.textContent.startsWith('{load_prefix}')"))?;
     }
     // Key movements are shown regardless of the playhead.
     lab.rewind()?;

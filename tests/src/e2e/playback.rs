@@ -34,7 +34,7 @@ pub(super) fn seeks_by_mouse_and_keyboard(ctx: &mut TestContext<'_>) -> Result<(
     let lab = lab::open(ctx, RING_SCENARIO)?;
     // Click the middle of the timeline.
     lab.0.window.click_center(".lanes")?;
-    lab.wait_for("the middle of the run", |lab| near(lab, 2_500_000))?;
+    lab.wait_for("the middle of the run", |lab| is_playhead_near(lab, 2_500_000))?;
     // Move the playhead with the keyboard.
     let focus = "document.querySelector('[data-role=playhead]').focus()";
     lab.0.window.run(focus, &[])?;
@@ -80,9 +80,9 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
         Ok(lab.0.window.find_all("[data-role='verdicts'] [data-verdict='good'] .link")?.len() == 2)
     })?;
     // The links read "Decided at …" and, for the verdict that an event supports, "Show evidence …".
-    let content = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
+    let first_words_script = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
         .map(one => one.textContent.split(' ')[0]).join(' ')";
-    let output = lab.0.window.run(content, &[])?;
+    let output = lab.0.window.run(first_words_script, &[])?;
     ensure(output == "Decided Show", format!("unexpected verdict links: {output}"))?;
     lab.0.window.click("[data-verdict]:last-child .link")?;
     let chain = lab.0.window.find("[data-role='event-panel'] .chain .event:last-child")?;
@@ -90,8 +90,8 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     ensure(last.contains("n5 has joined"), format!("the causes end with {last:?}"))
 }
 
-fn near(lab: &LabPage<'_, '_>, at: u64) -> Result<bool, String> {
-    Ok(lab.time_micros()?.abs_diff(at) < 300_000)
+fn is_playhead_near(lab: &LabPage<'_, '_>, target_micros: u64) -> Result<bool, String> {
+    Ok(lab.time_micros()?.abs_diff(target_micros) < 300_000)
 }
 
 /// Under load, messages are painted on a canvas. They become selectable again on pause.

@@ -55,7 +55,7 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
     // Not every driver supports printing.
     match lab.0.window.print() {
         Ok(pdf) => {
-            let pages = pages(&pdf);
+            let pages = count_pdf_pages(&pdf);
             ensure(pages == 1, format!("expected 1 printed page, found {pages}"))
         }
         Err(error) => {
@@ -66,7 +66,7 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
 }
 
 /// Counts PDF pages, including those in compressed object streams.
-fn pages(pdf: &[u8]) -> usize {
+fn count_pdf_pages(pdf: &[u8]) -> usize {
     let mut text = String::from_utf8_lossy(pdf).into_owned();
     let mut at = 0;
     while let Some(found) = find(&pdf[at..], b"stream") {
@@ -79,12 +79,12 @@ fn pages(pdf: &[u8]) -> usize {
         }
     }
     // A following `s` makes it `/Pages`, an inner node of the page tree.
-    let pages = |needle: &str| {
+    let count_matches = |needle: &str| {
         text.match_indices(needle)
             .filter(|(at, _)| !text[at + needle.len()..].starts_with('s'))
             .count()
     };
-    pages("/Type /Page") + pages("/Type/Page")
+    count_matches("/Type /Page") + count_matches("/Type/Page")
 }
 
 fn find(bytes: &[u8], needle: &[u8]) -> Option<usize> {

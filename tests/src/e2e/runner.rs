@@ -79,12 +79,12 @@ impl Runner<'_> {
                 let mut retried = false;
                 loop {
                     // A failed flow may leave any state behind, so its session is not reused.
-                    let (window, site) = session.take().map_or_else(|| self.open(engine), Ok)?;
-                    let mut ctx = TestContext::new(&window, site.address());
+                    let (window, server) = session.take().map_or_else(|| self.open(engine), Ok)?;
+                    let mut ctx = TestContext::new(&window, server.address());
                     let result = flow(&mut ctx);
                     ctx.notes.iter().for_each(|remark| println!("note: {name}: {remark}"));
                     let Err(error) = result else {
-                        session = Some((window, site));
+                        session = Some((window, server));
                         return Ok(());
                     };
                     let hung = !ctx.page_started || !window.is_rendering(FRAME_TIMEOUT);

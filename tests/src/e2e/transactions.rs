@@ -55,17 +55,17 @@ pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), Stri
 }
 
 fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    for (text, role) in [
+    for (text, data_role) in [
         (NON_REPEATABLE_READ_SCENARIO, "versions"),
         (LSM_SCENARIO, "engine-costs"),
         (CONTENDED_SCENARIO, "rows"),
     ] {
         let lab = lab::open(ctx, text)?;
         lab.focus_and_press("[data-role=to-start]", "End")?;
-        lab.0.window.find(&format!("[data-role={role}]"))?;
+        lab.0.window.find(&format!("[data-role={data_role}]"))?;
         let fits =
             lab.0.window.run("return document.documentElement.scrollWidth <= innerWidth", &[])?;
-        ensure(fits == true, format!("with {role} the lab scrolls horizontally"))?;
+        ensure(fits == true, format!("with {data_role} the lab scrolls horizontally"))?;
         accessibility::audit(lab.0)?;
     }
     let lab = lab::LabPage(ctx);

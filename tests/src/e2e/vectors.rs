@@ -27,7 +27,8 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<bool, String> {
     let mut paths = options.paths.clone();
     paths.push(paths::root().join("tests/golden/vectors"));
-    let files = shardlab_cli::vectors::files(&paths).map_err(|error| error.to_string())?;
+    let files =
+        shardlab_cli::vectors::expand_vector_paths(&paths).map_err(|error| error.to_string())?;
     let report = Report::default();
     let mut histories = KnownHistory::golden();
     match KnownHistory::external() {

@@ -1,3 +1,3 @@
 //! Reference results of scenarios: hashes of their event traces in native (not wasm) runs.
 
-pub mod traced;
+pub mod trace_hashes;

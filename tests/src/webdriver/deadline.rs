@@ -12,12 +12,12 @@ pub(super) struct ProgressDeadline {
     started: Instant,
     last_poll: Instant,
     last_change: Instant,
-    state: Option<String>,
+    last_fingerprint: Option<String>,
 }
 
 impl ProgressDeadline {
     pub(super) fn new(now: Instant) -> Self {
-        Self { started: now, last_poll: now, last_change: now, state: None }
+        Self { started: now, last_poll: now, last_change: now, last_fingerprint: None }
     }
 
     /// Returns the reason if the deadline has expired. `fingerprint` summarizes the page's current
@@ -35,8 +35,10 @@ impl ProgressDeadline {
         }
         self.last_poll = now;
         // An unresponsive page counts as idle: the browser may have crashed.
-        if let Some(state) = fingerprint().filter(|state| self.state.as_ref() != Some(state)) {
-            self.state = Some(state);
+        if let Some(state) =
+            fingerprint().filter(|state| self.last_fingerprint.as_ref() != Some(state))
+        {
+            self.last_fingerprint = Some(state);
             self.last_change = now;
         }
         let idle = now.duration_since(self.last_change) >= IDLE_TIMEOUT;

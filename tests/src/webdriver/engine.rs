@@ -14,7 +14,7 @@ use super::process::Process;
 pub(super) struct Driver {
     port: u16,
     process: Process,
-    _screen: Option<Process>,
+    _xvfb: Option<Process>,
 }
 
 impl Driver {
@@ -34,7 +34,7 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
     })?;
     let port = free_port()?;
     let mut command = Command::new(&installed.driver);
-    let mut screen = None;
+    let mut xvfb = None;
     match engine {
         Engine::Chromium => {
             command.arg(format!("--port={port}"));
@@ -45,7 +45,7 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
         }
         Engine::WebKit => {
             let (process, display) = start_xvfb()?;
-            screen = Some(process);
+            xvfb = Some(process);
             command.arg(format!("--port={port}"));
             command.env("DISPLAY", display);
             // Concurrent JIT in WebKitGTK 2.50 on x86-64 can corrupt the locals of large wasm
@@ -57,7 +57,7 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
         }
     }
     let process = Process::start(&mut command)?;
-    Ok((Driver { port, process, _screen: screen }, installed.capabilities()))
+    Ok((Driver { port, process, _xvfb: xvfb }, installed.capabilities()))
 }
 
 /// Asks the OS for an unused port. Another process may take it before the driver binds it.

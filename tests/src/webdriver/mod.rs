@@ -78,14 +78,14 @@ const CLICK_MISSED: &str = "for (let poll = 0; poll < 20 && window.pressMissed; 
     return window.pressMissed === true;";
 
 /// The W3C web element identifier key.
-const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
+const ELEMENT_ID_KEY: &str = "element-6066-11e4-a52e-4f735466cecf";
 
 /// A browser session. Dropping it closes the browser and its driver.
 #[derive(Debug)]
 pub struct Window {
     pub engine: Engine,
     agent: Agent,
-    session: String,
+    session_url: String,
     _driver: engine::Driver,
 }
 
@@ -103,8 +103,8 @@ impl Window {
         let body = json!({ "capabilities": { "alwaysMatch": capabilities } });
         let response = call(&agent, "POST", &format!("{address}/session"), &body)?;
         let id = response["sessionId"].as_str().ok_or("the driver opened no session")?;
-        let session = format!("{address}/session/{id}");
-        let window = Self { engine, agent, session, _driver: driver };
+        let session_url = format!("{address}/session/{id}");
+        let window = Self { engine, agent, session_url, _driver: driver };
         let limit = COMMAND_TIMEOUT.as_millis() as u64;
         let limits = json!({ "script": limit, "pageLoad": limit, "implicit": 0 });
         window.post("/timeouts", &limits)?;
@@ -168,7 +168,8 @@ impl Window {
     pub fn find_all(&self, selector: &str) -> Result<Vec<Element>, String> {
         let body = json!({ "using": "css selector", "value": selector });
         let found = self.post("/elements", &body)?;
-        let ids = found.as_array().into_iter().flatten().filter_map(|item| item[ELEMENT].as_str());
+        let ids =
+            found.as_array().into_iter().flatten().filter_map(|item| item[ELEMENT_ID_KEY].as_str());
         Ok(ids.map(|id| Element(id.to_owned())).collect())
     }
 
@@ -230,7 +231,7 @@ impl Window {
     /// Moves the mouse over the first element that matches `selector`.
     pub fn hover(&self, selector: &str) -> Result<(), String> {
         let Element(id) = self.find(selector)?;
-        let origin = json!({ ELEMENT: id });
+        let origin = json!({ ELEMENT_ID_KEY: id });
         let step =
             json!({ "type": "pointerMove", "duration": 0, "origin": origin, "x": 0, "y": 0 });
         let mouse = json!({ "type": "pointer", "id": "mouse", "actions": [step] });
@@ -241,7 +242,7 @@ impl Window {
     /// SVG shapes, where WebDriver rejects an element click.
     pub fn click_center(&self, selector: &str) -> Result<(), String> {
         let Element(id) = self.find(selector)?;
-        let origin = json!({ ELEMENT: id });
+        let origin = json!({ ELEMENT_ID_KEY: id });
         let steps = json!([
             { "type": "pointerMove", "duration": 0, "origin": origin, "x": 0, "y": 0 },
             { "type": "pointerDown", "button": 0 },
@@ -359,22 +360,22 @@ impl Window {
     }
 
     fn diagnostic_call(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
-        call(&agent(DIAGNOSTIC_TIMEOUT), method, &format!("{}{path}", self.session), body)
+        call(&agent(DIAGNOSTIC_TIMEOUT), method, &format!("{}{path}", self.session_url), body)
     }
 
     fn get(&self, path: &str) -> Result<Value, String> {
-        call(&self.agent, "GET", &format!("{}{path}", self.session), &Value::Null)
+        call(&self.agent, "GET", &format!("{}{path}", self.session_url), &Value::Null)
     }
 
     fn post(&self, path: &str, body: &Value) -> Result<Value, String> {
-        call(&self.agent, "POST", &format!("{}{path}", self.session), body)
+        call(&self.agent, "POST", &format!("{}{path}", self.session_url), body)
     }
 }
 
 impl Drop for Window {
     fn drop(&mut self) {
         // Closes the browser. The driver process is terminated by its own `Drop`.
-        drop(call(&agent(Duration::from_secs(10)), "DELETE", &self.session, &Value::Null));
+        drop(call(&agent(Duration::from_secs(10)), "DELETE", &self.session_url, &Value::Null));
     }
 }
 

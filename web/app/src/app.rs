@@ -121,14 +121,14 @@ fn LabRoute(url_state: ReadSignal<UrlState>) -> impl IntoView {
 #[component]
 fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>) -> impl IntoView {
     let initial = url_state.get_untracked();
-    let embed = initial.embed;
-    let (text, notice) = resolve(&initial.encoded_scenario);
+    let is_embedded = initial.embed;
+    let (text, notice) = resolve_link(&initial.encoded_scenario);
     let started = wall_clock_ms();
     let player = lab::open(use_labs(), &text, &initial);
     let ready = RwSignal::new(wall_clock_ms() - started < SLOW_OPEN_MS);
     set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
     scroll_to(0.0, 0);
-    if !embed && initial.time_micros.is_none() {
+    if !is_embedded && initial.time_micros.is_none() {
         player.play();
     }
     Effect::new(move || {
@@ -142,8 +142,8 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         if Route::of(url_state) != Route::Lab {
             return;
         }
-        let (text, notice) = resolve(&url_state.encoded_scenario);
-        if url_state.embed == embed
+        let (text, notice) = resolve_link(&url_state.encoded_scenario);
+        if url_state.embed == is_embedded
             && notice.is_none()
             && same_scenario(&player.text.read_untracked(), &text)
         {
@@ -155,11 +155,14 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     };
     let run_immediately = false;
     Effect::watch(move || url_state.get(), move |state, _, _| navigate(state), run_immediately);
-    use_interval_fn(move || write_url(&lab::url_state_of(player, embed), synced_link), URL_SYNC_MS);
+    use_interval_fn(
+        move || write_url(&lab::url_state_of(player, is_embedded), synced_link),
+        URL_SYNC_MS,
+    );
 
     view! {
         <Show when=move || ready.get() fallback=|| view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }>
-            <Lab player=player initial_notice=notice.clone() embed=embed />
+            <Lab player=player initial_notice=notice.clone() embed=is_embedded />
         </Show>
     }
 }
@@ -199,7 +202,7 @@ fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
 }
 
 /// The scenario text of a link, with a notice if the link is damaged or unknown.
-fn resolve(link: &str) -> (String, Option<Notice>) {
+fn resolve_link(link: &str) -> (String, Option<Notice>) {
     if let Some(name) = url::gallery_name(link) {
         let text = scenarios::source_of(name);
         let not_found = || format!("Scenario “{name}” was not found in the gallery.");

@@ -6,7 +6,7 @@ use super::unit;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct PeriodSummary {
     pub duration: f64,
-    pub completed: f64,
+    pub succeeded: f64,
     pub failed: f64,
     /// Mean latency.
     pub mean: f64,
@@ -44,7 +44,7 @@ const METRICS: [MetricSpec; 6] = [
     MetricSpec {
         name: "throughput",
         unit_name: "/s",
-        extract: |period| (period.duration > 0.0).then(|| period.completed * 1e6 / period.duration),
+        extract: |period| (period.duration > 0.0).then(|| period.succeeded * 1e6 / period.duration),
         worse_when: None,
         min_samples: 0.0,
     },
@@ -86,8 +86,8 @@ const METRICS: [MetricSpec; 6] = [
 ];
 
 fn success_rate(period: &PeriodSummary) -> Option<f64> {
-    let total = period.completed + period.failed;
-    (total > 0.0).then(|| period.completed / total)
+    let total = period.succeeded + period.failed;
+    (total > 0.0).then(|| period.succeeded / total)
 }
 
 fn format_change(before: f64, after: f64) -> String {
@@ -112,7 +112,7 @@ pub fn compare(before: &PeriodSummary, after: &PeriodSummary) -> Vec<ChangeRow> 
         };
         let both = old.zip(new);
         let too_few_samples =
-            (before.completed + before.failed).min(after.completed + after.failed) < *min_samples;
+            (before.succeeded + before.failed).min(after.succeeded + after.failed) < *min_samples;
         let is_worse = both.zip(*worse_when).filter(|_| !too_few_samples).and_then(
             |((old, new), worse_when)| {
                 let tolerance = if *unit_name == "%" { 0.001 } else { old * 0.05 };
@@ -137,7 +137,7 @@ mod tests {
 
     const BASELINE: PeriodSummary = PeriodSummary {
         duration: 2e6,
-        completed: 400.0,
+        succeeded: 400.0,
         failed: 0.0,
         mean: 1_500.0,
         quantiles: Some([1_000.0, 4_000.0, 5_000.0]),
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn reports_regressions() {
         let after = PeriodSummary {
-            completed: 300.0,
+            succeeded: 300.0,
             failed: 100.0,
             quantiles: Some([1_020.0, 3_000.0, 50_000.0]),
             ..BASELINE

@@ -21,7 +21,7 @@ pub struct Axis {
 
 /// The largest of 1, 2 or 5 times a power of ten that is not above `value`.
 fn round_down(value: f64) -> f64 {
-    let power = crate::decade(value);
+    let power = crate::floor_power_of_ten(value);
     let below = [5.0, 2.0].into_iter().find(|factor| factor * power <= value * 1.000_001);
     power * below.unwrap_or(1.0)
 }
@@ -105,7 +105,7 @@ fn round_up(value: f64) -> f64 {
     if below >= value * 0.999_999 {
         return below;
     }
-    let power = crate::decade(below * 1.000_001);
+    let power = crate::floor_power_of_ten(below * 1.000_001);
     let next =
         [2.0, 5.0, 10.0].into_iter().map(|factor| factor * power).find(|next| *next > below * 1.01);
     next.unwrap_or(power * 10.0)
@@ -373,7 +373,8 @@ pub fn place_scatter_labels(
         points.iter().map(|(x, y)| (x - POINT_SIZE / 2.0, *y, POINT_SIZE)).collect();
     let position = |((x, y), label_width): (&(f64, f64), &f64)| {
         let vertical_offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
-        let sides = vertical_offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
+        let sides =
+            vertical_offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
         let free = sides.map(|(dx, dy)| (x + dx, y + dy)).find(|(left, middle)| {
             let is_clear = |(other_left, other_middle, width): &(f64, f64, f64)| {
                 (middle - other_middle).abs() >= LABEL_HEIGHT - 2.0

@@ -12,13 +12,19 @@ pub struct Chord {
 
 impl Chord {
     #[must_use]
-    pub fn between(from: Point, from_radius: f64, to: Point, to_radius: f64, shift: f64) -> Self {
+    pub fn between(
+        from: Point,
+        from_radius: f64,
+        to: Point,
+        to_radius: f64,
+        right_offset: f64,
+    ) -> Self {
         let length = from.distance(to);
         if length < 1.0 {
             return Self { start: from, end: to };
         }
         let (unit_x, unit_y) = ((to.x - from.x) / length, (to.y - from.y) / length);
-        let (shift_x, shift_y) = (-unit_y * shift, unit_x * shift);
+        let (shift_x, shift_y) = (-unit_y * right_offset, unit_x * right_offset);
         let trimmed_length = (length - from_radius - to_radius).max(0.0);
         let start = Point::new(
             from.x + unit_x * from_radius + shift_x,

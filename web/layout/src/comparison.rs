@@ -34,7 +34,7 @@ pub struct ComparedMetric {
 pub struct Measurement<'m> {
     pub name: &'m str,
     /// Index of the cluster in the scenario.
-    pub column: usize,
+    pub cluster: usize,
     pub formatted: &'m str,
     /// In millionths of the base unit.
     pub value: i64,
@@ -58,7 +58,7 @@ pub fn compare_clusters<'m>(
     primary_names
         .extend(spec.primary.iter().map(|(name, _)| *name).filter(|name| !is_expected(name)));
     let mut compared: Vec<ComparedMetric> = Vec::new();
-    for Measurement { name, column, formatted, value, description } in metrics {
+    for Measurement { name, cluster, formatted, value, description } in metrics {
         let index = compared.iter().position(|metric| metric.name == name).unwrap_or_else(|| {
             let cells = vec![
                 MetricCell { formatted: "–".to_owned(), ..MetricCell::default() };
@@ -73,7 +73,7 @@ pub fn compare_clusters<'m>(
             compared.len() - 1
         });
         let formatted = formatted.to_owned();
-        compared[index].cells[column] =
+        compared[index].cells[cluster] =
             MetricCell { formatted, value, is_present: true, ..MetricCell::default() };
     }
     let all_zero = |metric: &ComparedMetric| metric.cells.iter().all(|cell| cell.value == 0);
@@ -102,7 +102,7 @@ pub fn compare_clusters<'m>(
         let higher_is_better = metric.name == "throughput";
         rank_cells(&mut metric.cells, higher_is_better);
     }
-    super::placement_comparison::rank_movement(&mut primary);
+    super::placement_comparison::rank_by_keys_moved(&mut primary);
     // For unlisted metrics it is unknown whether higher or lower is better.
     for metric in primary.iter_mut().filter(|metric| metric.header.is_empty()) {
         metric.cells.iter_mut().for_each(|cell| cell.rank = None);
@@ -235,9 +235,9 @@ mod tests {
     ];
 
     fn measurements() -> impl Iterator<Item = Measurement<'static>> {
-        let to_measurement = |(name, column, formatted, value)| Measurement {
+        let to_measurement = |(name, cluster, formatted, value)| Measurement {
             name,
-            column,
+            cluster,
             formatted,
             value,
             description: "",
@@ -246,12 +246,7 @@ mod tests {
     }
 
     fn comparison(spec: &ComparisonSpec) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
-        compare_clusters(
-            measurements(),
-            3,
-            spec,
-            &[],
-        )
+        compare_clusters(measurements(), 3, spec, &[])
     }
 
     #[test]

@@ -37,10 +37,10 @@ pub struct CurveSpec {
 pub struct SummaryInput<'a> {
     pub primary: &'a [ComparedMetric],
     /// Cluster names.
-    pub names: &'a [String],
+    pub cluster_names: &'a [String],
     /// Names of the metrics in the scenario's expectations.
-    pub expected: &'a [String],
-    /// A sentence about the `expected` metrics already says how the clusters differ.
+    pub expectation_metrics: &'a [String],
+    /// A sentence about the `expectation_metrics` metrics already says how the clusters differ.
     pub has_expectation_summary: bool,
     /// Another run is overlaid for comparison.
     pub has_overlay: bool,

@@ -16,17 +16,17 @@ pub struct OperationBar {
     /// Invocation time.
     pub from: u64,
     /// Completion time; `None` if the operation never returned.
-    pub to: Option<u64>,
+    pub returned_at: Option<u64>,
     /// The trace event or input line of the call.
     pub call_id: u32,
     /// The trace event or input line of the return.
     pub return_id: u32,
     /// Position in the linearization.
-    pub order: Option<u32>,
+    pub linearization_position: Option<u32>,
     /// The key's value after the operation.
     pub state: String,
     /// The operation cannot be linearized.
-    pub culprit: bool,
+    pub is_unlinearizable: bool,
     pub in_counterexample: bool,
     pub is_read: bool,
 }
@@ -47,7 +47,7 @@ pub struct HistoryReport {
     /// The displayed key. Keys that share an atomic batch are checked and displayed together.
     pub key: String,
     /// Number of keys in `key`.
-    pub joined_keys: u32,
+    pub displayed_key_count: u32,
     /// Number of operations on `key`.
     pub key_operations: u32,
     pub counterexample_len: u32,
@@ -101,13 +101,14 @@ const RESERVED_LABEL_CHARS: usize = 12;
 #[must_use]
 pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
     let start = bars.iter().map(|bar| bar.from).min().unwrap_or(0);
-    let last = bars.iter().map(|bar| bar.to.unwrap_or(bar.from)).max().unwrap_or(start + 1);
+    let last =
+        bars.iter().map(|bar| bar.returned_at.unwrap_or(bar.from)).max().unwrap_or(start + 1);
     let margin = ((last - start) / 24).max(1);
     let scale = TimeScale::new(start.saturating_sub(margin), last + margin, width);
     let edges = |bar: &OperationBar| {
         // Keep bars at the right edge fully visible.
         let x = scale.x(bar.from).min(scale.width - MIN_BAR_WIDTH - 2.0).max(0.0);
-        let end = bar.to.map_or(scale.width, |to| scale.x(to));
+        let end = bar.returned_at.map_or(scale.width, |to| scale.x(to));
         (x, end.max(x + MIN_BAR_WIDTH))
     };
     let mut clients: Vec<&str> = bars.iter().map(|bar| bar.client.as_str()).collect();
@@ -134,7 +135,7 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
             let (mut x, mut end) = edges(bar);
             // Compare times, not pixels, or widened short operations would look concurrent.
             let free_lane = lane_ends.iter().position(|(lane_end, _)| *lane_end <= bar.from);
-            let until = bar.to.unwrap_or(u64::MAX);
+            let until = bar.returned_at.unwrap_or(u64::MAX);
             let lane = free_lane.unwrap_or(lane_ends.len());
             match free_lane {
                 Some(lane) => {
@@ -157,7 +158,9 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
                 .zip(bars)
                 .filter(|(position, other)| other.client == *client && position.y == y)
                 .map(|(position, _)| {
-                    position.x + position.width + position.max_chars.min(RESERVED_LABEL_CHARS) as f64 * CHAR_WIDTH
+                    position.x
+                        + position.width
+                        + position.max_chars.min(RESERVED_LABEL_CHARS) as f64 * CHAR_WIDTH
                 })
                 .fold(0.0, f64::max);
             let chars_to_left = ((end - previous_end_x).max(0.0) / BOLD_CHAR_WIDTH) as usize;
@@ -170,12 +173,12 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
         lanes += lane_ends.len();
     }
     let mut ordered: Vec<usize> =
-        (0..bars.len()).filter(|index| bars[*index].order.is_some()).collect();
-    ordered.sort_by_key(|index| bars[*index].order);
+        (0..bars.len()).filter(|index| bars[*index].linearization_position.is_some()).collect();
+    ordered.sort_by_key(|index| bars[*index].linearization_position);
     let mut time = 0;
     for index in ordered {
         // Use the earliest linearization point that the order allows; it is never after the return.
-        time = bars[index].from.max(time).min(bars[index].to.unwrap_or(u64::MAX));
+        time = bars[index].from.max(time).min(bars[index].returned_at.unwrap_or(u64::MAX));
         let position = &mut positions[index];
         let edge = (position.width / 2.0).min(POINT_RADIUS);
         position.point =
@@ -213,12 +216,17 @@ pub fn truncate(text: &str, max_chars: usize) -> String {
 mod tests {
     use super::*;
 
-    fn bar(client: &str, from: u64, to: Option<u64>, order: Option<u32>) -> OperationBar {
+    fn bar(
+        client: &str,
+        from: u64,
+        returned_at: Option<u64>,
+        linearization_position: Option<u32>,
+    ) -> OperationBar {
         OperationBar {
             client: client.into(),
             from,
-            to,
-            order,
+            returned_at,
+            linearization_position,
             label: "put 1".into(),
             ..OperationBar::default()
         }

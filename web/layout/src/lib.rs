@@ -26,6 +26,6 @@ pub mod timeline;
 pub mod unit;
 
 /// The largest power of ten that does not exceed a positive `value`.
-fn decade(value: f64) -> f64 {
+fn floor_power_of_ten(value: f64) -> f64 {
     10_f64.powi(value.log10().floor() as i32)
 }

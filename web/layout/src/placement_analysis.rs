@@ -123,10 +123,10 @@ pub fn circle_fraction(point: Point, center: Point) -> f64 {
     let (x, y) = (point.x - center.x, point.y - center.y);
     // Bisect within the half circle that contains the point.
     let (mut low, mut high) = (0.0, 1.0);
-    let side = if x >= 0.0 { 0.0 } else { 0.5 };
+    let half_start = if x >= 0.0 { 0.0 } else { 0.5 };
     for _ in 0..40 {
         let middle = (low + high) / 2.0;
-        let ray = Point::default().polar((side + middle / 2.0) * std::f64::consts::TAU, 1.0);
+        let ray = Point::default().polar((half_start + middle / 2.0) * std::f64::consts::TAU, 1.0);
         // The cross product is positive until the ray passes the point.
         if ray.x * y - ray.y * x > 0.0 {
             low = middle;
@@ -134,7 +134,7 @@ pub fn circle_fraction(point: Point, center: Point) -> f64 {
             high = middle;
         }
     }
-    side + low / 2.0
+    half_start + low / 2.0
 }
 
 /// Index of the nearest position on the 64-bit ring. The input need not be sorted.

@@ -27,7 +27,7 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         // Omit the summary if a sentence about the scenario's expectations already compares the
         // clusters, unless another run is overlaid.
         (!input.has_expectation_summary || input.has_overlay)
-            .then(|| summarize_placements(input.primary, input.names))
+            .then(|| summarize_placements(input.primary, input.cluster_names))
     },
     ..REQUEST_COMPARISON
 };
@@ -55,7 +55,7 @@ const MAX_RANKED_IMBALANCE: i64 = 2_000_000;
 
 /// Ranks placements by keys moved. Excludes badly imbalanced ones, because leaving all keys on one
 /// node moves none.
-pub(super) fn rank_movement(primary: &mut [ComparedMetric]) {
+pub(super) fn rank_by_keys_moved(primary: &mut [ComparedMetric]) {
     let balance = find_cells(primary, "balance").to_vec();
     let moved = primary.iter_mut().find(|metric| metric.name == "moved" && !balance.is_empty());
     let Some(ComparedMetric { cells, .. }) = moved else { return };
@@ -120,11 +120,17 @@ mod tests {
 
     fn ranks(moved: [i64; 3], balance: [i64; 3]) -> Vec<Option<Rank>> {
         let formatted = moved.map(|it| it.to_string());
-        let metrics = (0..3).flat_map(|column| {
-            let formatted = &formatted[column];
-            [("moved", moved[column]), ("balance", balance[column])].map(|(metric_name, value)| {
-                Measurement { name: metric_name, column, formatted, value, description: "" }
-            })
+        let metrics = (0..3).flat_map(|cluster| {
+            let formatted = &formatted[cluster];
+            [("moved", moved[cluster]), ("balance", balance[cluster])].map(
+                |(metric_name, value)| Measurement {
+                    name: metric_name,
+                    cluster,
+                    formatted,
+                    value,
+                    description: "",
+                },
+            )
         });
         let (primary, _) = compare_clusters(metrics, 3, &PLACEMENT_COMPARISON, &[]);
         find_cells(&primary, "moved").iter().map(|it| it.rank).collect()

@@ -18,22 +18,22 @@ const CROWN_HEIGHT: f64 = 8.0;
 /// Returns the ring and log areas. Logs go below the ring, beside it in a wide and short frame, or
 /// get zero height if they do not fit.
 #[must_use]
-pub fn split_frame(frame: Rect, rows: usize) -> (Rect, Rect) {
-    let preferred = rows as f64 * LOG_ROW_HEIGHT + LOG_CHROME_HEIGHT;
-    if frame.width >= 600.0 && frame.height < preferred + PREFERRED_RING_HEIGHT {
+pub fn split_frame(frame: Rect, log_rows: usize) -> (Rect, Rect) {
+    let preferred_log_height = log_rows as f64 * LOG_ROW_HEIGHT + LOG_CHROME_HEIGHT;
+    if frame.width >= 600.0 && frame.height < preferred_log_height + PREFERRED_RING_HEIGHT {
         let left = frame.width * 0.5;
-        let log_height = preferred.min(frame.height);
+        let log_height = preferred_log_height.min(frame.height);
         let y = frame.y + ((frame.height - log_height) / 2.0).min(40.0);
         let logs = Rect { x: frame.x + left, y, width: frame.width - left, height: log_height };
         return (Rect { width: left, ..frame }, logs);
     }
     // On a phone the legend wraps to a second line.
     let log_height = match frame.width < 480.0 {
-        true => (preferred + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
-        false => preferred.min(frame.height * 0.5),
+        true => (preferred_log_height + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
+        false => preferred_log_height.min(frame.height * 0.5),
     };
     let log_height =
-        if rows > 0 && frame.height - log_height < MIN_RING_HEIGHT { 0.0 } else { log_height };
+        if log_rows > 0 && frame.height - log_height < MIN_RING_HEIGHT { 0.0 } else { log_height };
     let ring_height = frame.height - log_height;
     let logs = Rect { y: frame.y + ring_height, height: log_height, ..frame };
     (Rect { height: ring_height, ..frame }, logs)
@@ -69,11 +69,13 @@ pub fn fit(
     let step = TAU / count.max(1) as f64;
     let show_labels = with_labels && (width >= 520.0 || count <= 3 && width >= 300.0);
     let label_margin = if show_labels { 92.0 } else { 8.0 };
-    let preferred = (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 24.0);
+    let preferred_node_radius =
+        (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 24.0);
     // Leave space for the leader's crown and the election timer arcs.
-    let radius_y = (height / 2.0 - preferred - 12.0).clamp(12.0, 190.0);
-    let radius_x =
-        (width / 2.0 - preferred - label_margin).max(18.0).min((radius_y * 1.5).max(120.0));
+    let radius_y = (height / 2.0 - preferred_node_radius - 12.0).clamp(12.0, 190.0);
+    let radius_x = (width / 2.0 - preferred_node_radius - label_margin)
+        .max(18.0)
+        .min((radius_y * 1.5).max(120.0));
     let (radius_y, radius_x) = if count == 1 { (0.0, 0.0) } else { (radius_y, radius_x) };
     let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
     let angles = angles(count);
@@ -86,19 +88,19 @@ pub fn fit(
         a.distance(b)
     });
     let spacing = spacing.fold(radius_x.max(18.0) * step, f64::min);
-    let node_radius = preferred.min((spacing * 0.36).max(5.0));
+    let node_radius = preferred_node_radius.min((spacing * 0.36).max(5.0));
     let nodes: Vec<NodePosition> = angles
         .into_iter()
         .map(|angle| {
             let center = ellipse_point(center, (radius_x, radius_y), angle);
-            let right = angle.sin() > -0.01;
-            let offset = if right { node_radius + 13.0 } else { -(node_radius + 13.0) };
+            let is_on_right = angle.sin() > -0.01;
+            let offset = if is_on_right { node_radius + 13.0 } else { -(node_radius + 13.0) };
             let label = Point::new(center.x + offset, center.y - 3.0);
             NodePosition {
                 center,
                 angle,
                 label: label,
-                anchor: if right { "start" } else { "end" },
+                anchor: if is_on_right { "start" } else { "end" },
             }
         })
         .collect();

@@ -69,9 +69,9 @@ pub fn fit(frame: Rect, title_height: f64, angles: &[f64]) -> RingGeometry {
 
 /// Whether any label overlaps another label or node.
 #[must_use]
-pub fn labels_overlap(nodes: &[NodePosition], radius: f64) -> bool {
+pub fn labels_overlap(nodes: &[NodePosition], node_radius: f64) -> bool {
     let (width, height) = LABEL_SIZE;
-    let corner = |node: &NodePosition| {
+    let label_top_left = |node: &NodePosition| {
         let anchor_offset = match node.anchor {
             "start" => 0.0,
             "end" => width,
@@ -80,12 +80,12 @@ pub fn labels_overlap(nodes: &[NodePosition], radius: f64) -> bool {
         Point::new(node.label.x - anchor_offset, node.label.y - 10.0)
     };
     let collides = |node: &NodePosition, other: &NodePosition| {
-        let (own_corner, other_corner) = (corner(node), corner(other));
+        let (own_corner, other_corner) = (label_top_left(node), label_top_left(other));
         let hits_label = (own_corner.x - other_corner.x).abs() < width
             && (own_corner.y - other_corner.y).abs() < height;
         let (x, y) = (other.center.x - own_corner.x, other.center.y - own_corner.y);
-        let hits_node =
-            (-radius..width + radius).contains(&x) && (-radius..height + radius).contains(&y);
+        let hits_node = (-node_radius..width + node_radius).contains(&x)
+            && (-node_radius..height + node_radius).contains(&y);
         hits_label || hits_node
     };
     let mut indexed = nodes.iter().enumerate();
@@ -119,10 +119,10 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>
     let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
     // Only stacked labels need space between neighbors.
     let label_gap = if stacked == Some(true) { 44.0 } else { 8.0 };
-    let gap = (node_radius * 2.0 + label_gap) / node_circle_radius;
+    let min_angle_gap = (node_radius * 2.0 + label_gap) / node_circle_radius;
     let extent = node_circle_radius + node_radius + if show_labels { 36.0 } else { 8.0 };
     let top = (center.y - extent).max(frame.y + title_height);
-    let nodes = ring::spread_angles(angles, gap)
+    let nodes = ring::spread_angles(angles, min_angle_gap)
         .into_iter()
         .map(|angle| {
             let node_center = center.polar(angle, node_circle_radius);
@@ -131,7 +131,7 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>
             NodePosition { center: node_center, angle, label, anchor }
         })
         .collect();
-    let spacing = gap.min(TAU / count) * node_circle_radius;
+    let spacing = min_angle_gap.min(TAU / count) * node_circle_radius;
     RingGeometry { center, radius, band_width, node_radius, spacing, nodes, show_labels, top }
 }
 

@@ -35,14 +35,14 @@ pub fn round_up(value: f64) -> f64 {
     if value <= 0.0 || !value.is_finite() {
         return 1.0;
     }
-    let power = crate::decade(value);
+    let power_of_ten = crate::floor_power_of_ten(value);
     for factor in [1.0, 1.5, 2.0, 3.0, 5.0, 8.0] {
         // The tolerance absorbs floating-point error.
-        if factor * power >= value * 0.999_999 {
-            return factor * power;
+        if factor * power_of_ten >= value * 0.999_999 {
+            return factor * power_of_ten;
         }
     }
-    power * 10.0
+    power_of_ten * 10.0
 }
 
 /// A step line, without interpolation. Points in one pixel column are reduced to their maximum,

@@ -28,7 +28,7 @@ const SIMILAR_RATIO: f64 = 1.1;
 pub fn join_names(names: &[&str]) -> String {
     match names {
         [] => String::new(),
-        [cluster] => (*cluster).to_owned(),
+        [name] => (*name).to_owned(),
         [rest @ .., last] => format!("{} and {last}", rest.join(", ")),
     }
 }
@@ -93,9 +93,11 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
 }
 
 fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
-    let timeout = responsive.iter().filter(|cluster| cluster.completed >= MIN_QUANTILE_SAMPLES);
-    let timeout = timeout.filter_map(|cluster| Some((cluster.name.as_str(), cluster.timeout?)));
-    let (names, timeouts): (Vec<&str>, Vec<f64>) = timeout.unzip();
+    let well_sampled =
+        responsive.iter().filter(|cluster| cluster.completed >= MIN_QUANTILE_SAMPLES);
+    let named_timeouts =
+        well_sampled.filter_map(|cluster| Some((cluster.name.as_str(), cluster.timeout?)));
+    let (names, timeouts): (Vec<&str>, Vec<f64>) = named_timeouts.unzip();
     let Some(longest) = timeouts.iter().copied().reduce(f64::max) else { return String::new() };
     let attribution =
         if responsive.len() > 1 { format!(" on {}", join_names(&names)) } else { String::new() };
@@ -179,8 +181,8 @@ pub fn summarize_violation(expectation: &str, reason: &str) -> String {
 #[must_use]
 pub fn summarize_expected(
     primary: &[ComparedMetric],
-    names: &[String],
-    expected: &[String],
+    cluster_names: &[String],
+    expected_metrics: &[String],
 ) -> String {
     const MAX_LISTED_CLUSTERS: usize = 3;
     // `summarize_requests` covers latency and throughput.
@@ -188,15 +190,15 @@ pub fn summarize_expected(
         |name: &str| matches!(name, "p50" | "p99" | "p999" | "latency" | "throughput");
     if primary
         .iter()
-        .find(|metric| expected.contains(&metric.name))
+        .find(|metric| expected_metrics.contains(&metric.name))
         .is_some_and(|it| is_performance(&it.name))
     {
         return String::new();
     }
-    let relevant = primary.iter().filter(|metric| expected.contains(&metric.name));
+    let relevant = primary.iter().filter(|metric| expected_metrics.contains(&metric.name));
     let sentence = |metric: &ComparedMetric| {
         let cells: Vec<(&MetricCell, &String)> =
-            metric.cells.iter().zip(names).filter(|(cell, _)| cell.is_present).collect();
+            metric.cells.iter().zip(cluster_names).filter(|(cell, _)| cell.is_present).collect();
         // Ignore unranked extremes: a strategy that leaves all keys on one node moves none.
         let has_rank = |rank| cells.iter().any(|(cell, _)| cell.rank == Some(rank));
         let is_ranked = has_rank(Rank::Best) && has_rank(Rank::Worst);

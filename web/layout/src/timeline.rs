@@ -83,7 +83,7 @@ pub fn ticks(scale: TimeScale, gap: f64) -> Vec<Tick> {
 #[must_use]
 pub fn round_step(min: f64) -> f64 {
     let min = min.max(1.0);
-    let power = crate::decade(min);
+    let power = crate::floor_power_of_ten(min);
     for factor in [1.0, 2.0, 5.0, 10.0] {
         // The 0.1 % tolerance absorbs floating-point error.
         if factor * power >= min * 0.999 {

@@ -28,12 +28,12 @@ pub(super) fn run(job: CompareJob) {
         if let Some(progress) = session.startup_progress() {
             respond::<CompareJob>(CompareResponse::Placing {
                 percent: (progress.done * 100 / progress.total.max(1)) as u32,
-                finished: progress.clusters_done as u32,
+                clusters_placed: progress.clusters_done as u32,
             });
         }
     }
     let clusters = session.clusters_of::<Process>();
-    respond::<CompareJob>(CompareResponse::Total(clusters.len() as u32));
+    respond::<CompareJob>(CompareResponse::RowCount(clusters.len() as u32));
     for cluster in clusters {
         let Some(row) = views::comparison_row(session.cluster_nodes(cluster)) else { continue };
         let elapsed_ms = best_time_ms(|| {

@@ -50,8 +50,9 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
     session.seek(at);
     start_progress();
     let mut last = None;
-    for view in session.views::<Process>() {
-        last = dry_run::run_on_copy(view, (&statement.client, &statement.sql), &UNLIMITED).or(last);
+    for cluster in session.views::<Process>() {
+        last =
+            dry_run::run_on_copy(cluster, (&statement.client, &statement.sql), &UNLIMITED).or(last);
     }
     match last {
         Some(result @ Ok(_)) => Outcome::Succeeded(dry_run::summarize(&result)),

@@ -71,10 +71,10 @@ impl Case {
     }
 
     async fn run(&self, interact: impl AsyncFn()) {
-        let start = self.start_ms * 1_000;
-        page::open(&format!("#gallery={}&at={start}&view=nodes", self.name)).await;
+        let start_micros = self.start_ms * 1_000;
+        page::open(&format!("#gallery={}&at={start_micros}&view=nodes", self.name)).await;
         expect_scenario(self.scenario()).await;
-        expect_clock(start).await;
+        expect_clock(start_micros).await;
         interact().await;
 
         page::set_playing(false).await;

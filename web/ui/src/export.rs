@@ -140,10 +140,10 @@ impl SvgImage {
         set("height", "100%")?;
         set("fill", &colors.get_property_value("background-color").ok()?)?;
         let text_color = colors.get_property_value("color").ok()?;
-        let line = |note: &str, y: f64, weight: u32| -> Option<web_sys::Node> {
+        let text_line = |text: &str, y: f64, font_weight: u32| -> Option<web_sys::Node> {
             let line = document().create_element_ns(Some(SVG_NAMESPACE), "text").ok()?;
-            line.set_text_content(Some(note));
-            let style = format!("fill:{text_color};font:{weight} 13px system-ui,sans-serif");
+            line.set_text_content(Some(text));
+            let style = format!("fill:{text_color};font:{font_weight} 13px system-ui,sans-serif");
             line.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&style);
             line.set_attribute("x", "8").ok()?;
             line.set_attribute("y", &format!("{}", y as i64)).ok()?;
@@ -157,20 +157,20 @@ impl SvgImage {
                 fitting_prefix.rfind(' ').map_or(rest.len(), |at| at + 1)
             });
             height += LINE_HEIGHT;
-            copy.append_child(&line(&rest[..line_end], height - 4.0, 400)?).ok()?;
+            copy.append_child(&text_line(&rest[..line_end], height - 4.0, 400)?).ok()?;
             rest = &rest[line_end..];
         }
         let link = document().create_element_ns(Some(SVG_NAMESPACE), "a").ok()?;
         link.set_attribute("href", captions.link).ok()?;
-        link.append_child(&line(captions.footer, height + LINE_HEIGHT, 400)?).ok()?;
-        copy.append_child(&line(captions.title, -9.0, 600)?).ok()?;
+        link.append_child(&text_line(captions.footer, height + LINE_HEIGHT, 400)?).ok()?;
+        copy.append_child(&text_line(captions.title, -9.0, 600)?).ok()?;
         copy.append_child(&link).ok()?;
         height += 2.0 * CAPTION_HEIGHT;
         copy.set_attribute("xmlns", SVG_NAMESPACE).ok()?;
-        let edges = [0.0, -top, width, height].map(|edge| (edge.round() as i64).to_string());
-        copy.set_attribute("viewBox", &edges.join(" ")).ok()?;
-        copy.set_attribute("width", &edges[2]).ok()?;
-        copy.set_attribute("height", &edges[3]).ok()?;
+        let view_box = [0.0, -top, width, height].map(|edge| (edge.round() as i64).to_string());
+        copy.set_attribute("viewBox", &view_box.join(" ")).ok()?;
+        copy.set_attribute("width", &view_box[2]).ok()?;
+        copy.set_attribute("height", &view_box[3]).ok()?;
         copy.prepend_with_node_1(&background).ok()?;
         let text = web_sys::XmlSerializer::new().ok()?.serialize_to_string(&copy).ok()?;
         Some(Self { text, width, height })

@@ -64,7 +64,6 @@ impl UrlState {
 /// The fragment of the shard key advisor's page.
 pub const CHOOSE_KEY_ROUTE: &str = "choose-key";
 
-
 const GALLERY_PREFIX: &str = "gallery=";
 
 /// The fragment of a gallery scenario. Once opened, it is replaced by a link with the full text.

@@ -37,10 +37,10 @@ pub enum CompareResponse {
         /// Progress over all placements.
         percent: u32,
         /// The number of placements that have all their keys.
-        finished: u32,
+        clusters_placed: u32,
     },
     /// The number of rows that will follow.
-    Total(u32),
+    RowCount(u32),
     /// The next measured placement.
     Row(Row),
     /// All placements are measured.

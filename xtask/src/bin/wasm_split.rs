@@ -31,10 +31,10 @@ fn main() -> Result<()> {
 
     let work_dir = target_dir().join("xtask/split");
     shell::recreate_dir(&work_dir)?;
-    let (input, unbound_main) = (fs::read(input)?, work_dir.join("main.wasm"));
+    let (input, main_before_bindgen) = (fs::read(input)?, work_dir.join("main.wasm"));
     let mut options = Options::new(&input);
     options.output_dir = &work_dir;
-    options.main_out_path = &unbound_main;
+    options.main_out_path = &main_before_bindgen;
     options.main_module = &bindings;
     options.link_name = &loader;
     let chunks = transform(options).map_err(|error| anyhow!("{error:#}"))?.split_modules;
@@ -49,7 +49,7 @@ fn main() -> Result<()> {
         "--out-name",
         stem,
     ]);
-    run(bindgen.arg("--out-dir").arg(&dist).arg(&unbound_main))?;
+    run(bindgen.arg("--out-dir").arg(&dist).arg(&main_before_bindgen))?;
     optimize(&dist.join(&main), &dist.join(&main))?;
     optimize(chunk, &dist.join(&labs))?;
 

@@ -103,8 +103,8 @@ pub(crate) fn package() -> Result<PathBuf> {
     Ok(dist)
 }
 
-/// Builds the `oracle` crate, a wasm module that checks test vectors and histories in a browser.
-pub(super) fn oracle() -> Result<PathBuf> {
+/// Builds the `vector_checker` crate, a wasm module that checks test vectors and histories in a browser.
+pub(super) fn vector_checker() -> Result<PathBuf> {
     install_wasm_tools()?;
     // Selecting the page too makes Cargo resolve the same features and reuse its build.
     run(cargo("build -p shardlab-web -p oracle --lib --target").arg(WASM_TARGET))?;

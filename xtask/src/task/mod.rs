@@ -55,12 +55,14 @@ pub(crate) fn setup(full: bool) -> Result<()> {
         tool.install()?;
     }
     Engine::Chromium.install()?;
-    let mut missing = vec![NpmPackage::AXE.install().err()];
+    let mut optional_install_errors = vec![NpmPackage::AXE.install().err()];
     if full {
-        missing.extend([Engine::Firefox, Engine::WebKit].map(|engine| engine.install().err()));
-        missing.extend([NpmPackage::TYPESCRIPT, NpmPackage::VITE].map(|npm| npm.install().err()));
+        optional_install_errors
+            .extend([Engine::Firefox, Engine::WebKit].map(|engine| engine.install().err()));
+        optional_install_errors
+            .extend([NpmPackage::TYPESCRIPT, NpmPackage::VITE].map(|npm| npm.install().err()));
     }
-    for error in missing.into_iter().flatten() {
+    for error in optional_install_errors.into_iter().flatten() {
         eprintln!("warning: some tests will be skipped: {error:#}");
     }
     println!(

@@ -31,32 +31,35 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     let previews_url = format!("./previews-{}.json", short_hash(&previews));
     shell::write(&dist.join(&previews_url), previews)?;
 
-    let (mut urls, mut sizes, mut fingerprint) = (Vec::new(), String::new(), html.clone());
+    let (mut urls, mut wasm_attributes, mut fingerprint) =
+        (Vec::new(), String::new(), html.clone());
     for file in shell::files(dist)?.iter().filter(|file| **file != index) {
         let url = format!("./{}", file.strip_prefix(dist)?.display());
         let size = fs::metadata(file)?.len();
         // The HTML already contains the hash of the wasm files.
         if url.ends_with("_bg.wasm") {
-            sizes += &format!(r#"data-bytes="{size}" "#);
+            wasm_attributes += &format!(r#"data-bytes="{size}" "#);
         } else if url.ends_with("_labs.wasm") {
-            sizes += &format!(r#"data-labs="{url}" data-labs-bytes="{size}" "#);
+            wasm_attributes += &format!(r#"data-labs="{url}" data-labs-bytes="{size}" "#);
         } else {
             fingerprint += &short_hash(fs::read(file)?);
         }
         urls.push(url);
     }
-    let build = short_hash(fingerprint);
+    let build_id = short_hash(fingerprint);
 
     let link = r#"<link rel="engine""#;
     let data = format!(
-        r#"{sizes}data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build}""#
+        r#"{wasm_attributes}data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build_id}""#
     );
     let html = replace_once(&html, link, &format!("{link} {data}"))?;
-    let meta =
-        format!(r#"<meta http-equiv="Content-Security-Policy" content="{}" />"#, policy(&html));
+    let meta = format!(
+        r#"<meta http-equiv="Content-Security-Policy" content="{}" />"#,
+        content_security_policy(&html)
+    );
     shell::write(&index, replace_once(&html, "<!-- Content-Security-Policy -->", &meta)?)?;
 
-    let constants = format!("const BUILD = \"{build}\";\nconst FILES = {};\n", json!(urls));
+    let constants = format!("const BUILD = \"{build_id}\";\nconst FILES = {};\n", json!(urls));
     let service_worker = shell::read(&root().join("static/offline.js"))?;
     shell::write(&dist.join("offline.js"), constants + &service_worker)
 }
@@ -73,7 +76,7 @@ fn bundle_previews() -> Result<String> {
 }
 
 /// Allows only same-origin files and the page's own inline scripts and styles.
-fn policy(html: &str) -> String {
+fn content_security_policy(html: &str) -> String {
     // `trunk serve` rewrites its live-reload script per request, so it has no fixed hash.
     let live_reload = html.contains("__TRUNK_ADDRESS__");
     let [scripts, styles] = ["script", "style"].map(|tag| {
@@ -118,7 +121,9 @@ mod tests {
 
     #[test]
     fn policy_lists_the_hashes_of_inline_elements() {
-        let policy = policy("<script>alert(1)</script><script src=a></script><style>p{}</style>");
+        let policy = content_security_policy(
+            "<script>alert(1)</script><script src=a></script><style>p{}</style>",
+        );
         // The hash that browsers report when they block `alert(1)`.
         let hash = "'wasm-unsafe-eval' 'sha256-bhHHL3z2vDgxUt0W3dWQOrprscmda2Y5pLsLg4GF+pI=';";
         assert!(policy.contains(hash) && !policy.contains("unsafe-inline"), "{policy}");
@@ -128,7 +133,7 @@ mod tests {
     #[test]
     fn policy_allows_live_reload() {
         // Browsers ignore `unsafe-inline` next to a hash.
-        let policy = policy("<script>connect('{{__TRUNK_ADDRESS__}}')</script>");
+        let policy = content_security_policy("<script>connect('{{__TRUNK_ADDRESS__}}')</script>");
         assert!(policy.contains("unsafe-inline") && !policy.contains("sha256"), "{policy}");
     }
 

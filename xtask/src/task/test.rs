@@ -121,7 +121,7 @@ impl Runner<'_> {
             }
             Part::Vectors => {
                 let engines = self.engine_args()?;
-                self.run_tests(harness("vectors")?.arg(build::oracle()?).args(engines))
+                self.run_tests(harness("vectors")?.arg(build::vector_checker()?).args(engines))
             }
             Part::Package => {
                 Engine::Chromium.install()?;
@@ -152,7 +152,7 @@ impl Runner<'_> {
     fn wasm(&mut self) -> Result<()> {
         let mut result = Ok(());
         for browser in self.browsers()? {
-            let (flags, options) = match browser.engine {
+            let (flags, browser_options_key) = match browser.engine {
                 Engine::Chromium => ("--chrome --chromedriver", "goog:chromeOptions"),
                 Engine::Firefox => ("--firefox --geckodriver", "moz:firefoxOptions"),
                 // wasm-pack cannot drive WebKitGTK.
@@ -161,7 +161,7 @@ impl Runner<'_> {
             // The driver would not find a browser in the tool cache or in CHROME_BIN.
             let mut capabilities: serde_json::Value =
                 shell::read(&root().join("web/webdriver.json"))?.parse()?;
-            capabilities[options]["binary"] = browser.binary.to_string_lossy().into();
+            capabilities[browser_options_key]["binary"] = browser.binary.to_string_lossy().into();
             let file = target_dir().join("xtask/webdriver.json");
             shell::write(&file, capabilities.to_string())?;
 

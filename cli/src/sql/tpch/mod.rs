@@ -9,7 +9,7 @@ use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Reply, Value};
 use tpchgen::{csv, generators};
 
-use super::{Engine, Placement, SqlCommandError, execute, import, settings};
+use super::{DialectArg, Placement, SqlCommandError, execute, import, settings};
 
 const SCHEMA: &str = include_str!("schema.sql");
 
@@ -125,7 +125,8 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
         eprintln!("skipped the comparison: the Python module `duckdb` is not installed");
     }
     for key in &args.key {
-        let mut cluster = Cluster::new(settings(args.shards, Engine::Postgresql, Placement::Key)?);
+        let mut cluster =
+            Cluster::new(settings(args.shards, DialectArg::Postgresql, Placement::Key)?);
         load(&mut cluster, &tables, *key)?;
         println!(
             "{} shards, by {key:?}\nquery rounds rows moved bytes moved       ms   DuckDB",

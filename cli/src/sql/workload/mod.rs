@@ -156,7 +156,7 @@ impl Client<'_> {
     }
 
     /// Checks a consistency condition, given as a query that must return no rows.
-    fn check(&mut self, sql: &str) -> WorkloadResult {
+    fn expect_no_rows(&mut self, sql: &str) -> WorkloadResult {
         self.kind = None;
         self.query(sql)?.first().map_or(Ok(()), |row| {
             Err(WorkloadError::Inconsistent { sql: sql.into(), row: row.clone() })

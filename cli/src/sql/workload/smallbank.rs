@@ -86,5 +86,5 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
         client.run(if delta.is_some() { "commit" } else { "rollback" })?;
     }
     // `check` requires an empty result, which EXCEPT yields if the totals are equal.
-    client.check(&format!("select sum(s.bal + c.bal) from savings s join checking c using (custid) except select {expected_total}"))
+    client.expect_no_rows(&format!("select sum(s.bal + c.bal) from savings s join checking c using (custid) except select {expected_total}"))
 }

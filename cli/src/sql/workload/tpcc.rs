@@ -40,8 +40,8 @@ struct Terminal<'w> {
 }
 
 pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResult {
-    let bounds: Vec<String> = (2..=args.scale + 1).map(|it| it.to_string()).collect();
-    let tables = include_str!("tpcc.sql").replace(":bounds", &bounds.join(", "));
+    let range_split_points: Vec<String> = (2..=args.scale + 1).map(|it| it.to_string()).collect();
+    let tables = include_str!("tpcc.sql").replace(":bounds", &range_split_points.join(", "));
     client.run(&tables.replace(":warehouses", &args.scale.to_string()))?;
     for second in 0..args.transactions {
         let now = format!("timestamptz '2024-01-02' + interval '{second} seconds'");
@@ -63,7 +63,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
         client.run("begin")?;
         body(client, &terminal)?;
     }
-    CONSISTENCY_CHECKS.iter().try_for_each(|sql| client.check(sql))
+    CONSISTENCY_CHECKS.iter().try_for_each(|sql| client.expect_no_rows(sql))
 }
 
 /// TPC-C's non-uniform random function NURand (clause 2.1.6) over `1..=max`.
@@ -98,9 +98,9 @@ fn pick_customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, Work
 
 fn new_order(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
     let Terminal { args, w, d, now } = terminal;
-    let (c, count) = (nurand(client, 7, CUSTOMERS_PER_DISTRICT), client.rng.between(5, 15));
+    let (c, line_count) = (nurand(client, 7, CUSTOMERS_PER_DISTRICT), client.rng.between(5, 15));
     let suppliers: Vec<u64> =
-        (0..count).map(|_| pick_warehouse(client, terminal, args.remote_lines)).collect();
+        (0..line_count).map(|_| pick_warehouse(client, terminal, args.remote_lines)).collect();
     let all_local = u8::from(suppliers.iter().all(|it| it == w));
     client.query_scalar(&format!(
         "select c_discount, c_last, c_credit, w_tax from customer, warehouse \
@@ -110,24 +110,27 @@ fn new_order(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult
         "update district set d_next_o_id = d_next_o_id + 1 where d_w_id = {w} and d_id = {d} returning d_next_o_id - 1, d_tax"
     ))?;
     client.run(&format!(
-        "insert into orders values ({w}, {d}, {o}, {c}, {now}, null, {count}, {all_local})"
+        "insert into orders values ({w}, {d}, {o}, {c}, {now}, null, {line_count}, {all_local})"
     ))?;
     client.run(&format!("insert into new_order values ({w}, {d}, {o})"))?;
     for (line, supplier) in (1..).zip(suppliers) {
         // One order in a hundred ends with an item that does not exist.
-        let item =
-            if line == count && client.percent_chance(1) { 0 } else { nurand(client, 63, ITEMS) };
+        let item = if line == line_count && client.percent_chance(1) {
+            0
+        } else {
+            nurand(client, 63, ITEMS)
+        };
         let found = client
             .query(&format!("select i_price, i_name, i_data from item where i_id = {item}"))?;
         let Some(price) = found.first().map(|it| &it[0]) else { return client.run("rollback") };
         let (quantity, remote) = (client.rng.between(1, 10), u8::from(supplier != *w));
-        let info = client.query_scalar(&format!(
+        let district_info = client.query_scalar(&format!(
             "update stock set s_quantity = s_quantity - {quantity} + case when s_quantity >= {quantity} + 10 then 0 else 91 end, \
             s_ytd = s_ytd + {quantity}, s_order_cnt = s_order_cnt + 1, s_remote_cnt = s_remote_cnt + {remote} \
             where s_w_id = {supplier} and s_i_id = {item} returning s_dist_{d:02}, s_quantity, s_data"
         ))?;
         client.run(&format!(
-            "insert into order_line values ({w}, {d}, {o}, {line}, {item}, {supplier}, null, {quantity}, {quantity} * {price}, '{info}')"
+            "insert into order_line values ({w}, {d}, {o}, {line}, {item}, {supplier}, null, {quantity}, {quantity} * {price}, '{district_info}')"
         ))?;
     }
     client.run("commit")
@@ -140,7 +143,7 @@ fn payment(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
     let warehouse_name = client.query_scalar(&format!(
         "update warehouse set w_ytd = w_ytd + {amount} where w_id = {w} returning w_name"
     ))?;
-    let district = client.query_scalar(&format!(
+    let district_name = client.query_scalar(&format!(
         "update district set d_ytd = d_ytd + {amount} where d_w_id = {w} and d_id = {d} returning d_name"
     ))?;
     let c_w = pick_warehouse(client, terminal, args.remote_payments);
@@ -152,7 +155,7 @@ fn payment(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
         c_data = case c_credit when 'BC' then substr('{c} {c_d} {c_w} {d} {w} {amount} ' || c_data, 1, 500) else c_data end \
         where c_w_id = {c_w} and c_d_id = {c_d} and c_id = {c} returning c_balance, c_data"
     ))?;
-    client.run(&format!("insert into history values ({w}, {d}, {c_w}, {c_d}, {c}, {now}, {amount}, '{warehouse_name}    {district}')"))?;
+    client.run(&format!("insert into history values ({w}, {d}, {c_w}, {c_d}, {c}, {now}, {amount}, '{warehouse_name}    {district_name}')"))?;
     client.run("commit")
 }
 

@@ -60,5 +60,5 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
             }
         }
     }
-    client.check(&format!("select count(*) from usertable except select {records}"))
+    client.expect_no_rows(&format!("select count(*) from usertable except select {records}"))
 }

@@ -52,9 +52,9 @@ impl SweepSummary {
         let warning = |((line, message), seeds): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seeds });
         json!({
             "title": self.title,
-            "text": self.digest,
+            "text": self.scenario_hash,
             "range": [self.range.start, self.range.end],
-            "seeds": self.seeds.len(),
+            "seeds": self.records_by_seed.len(),
             "repeated": self.duplicates,
             "held": self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Passed).len(),
             "failing": self.failing(),
@@ -71,9 +71,9 @@ impl SweepSummary {
 
     #[must_use]
     pub fn render_counts(&self) -> String {
-        let mut text = format!("{}: {} seeds", self.title, self.seeds.len());
+        let mut text = format!("{}: {} seeds", self.title, self.records_by_seed.len());
         let (failing, undecided, untested) = (self.failing(), self.undecided(), self.untested());
-        let passed = self.seeds.len() - failing.len() - undecided.len() - untested.len();
+        let passed = self.records_by_seed.len() - failing.len() - undecided.len() - untested.len();
         let _ = write!(text, ", {passed} passed, {} failed", failing.len());
         for (seeds, label) in [(&undecided, "undecided"), (&untested, "untested")] {
             if !seeds.is_empty() {
@@ -102,7 +102,7 @@ impl SweepSummary {
             let _ = writeln!(
                 text,
                 "  warning on line {line} ({seeds} of {}): {message}",
-                self.seeds.len()
+                self.records_by_seed.len()
             );
         }
         if let omitted @ 1.. = warnings.len().saturating_sub(MAX_LISTED_WARNINGS) {
@@ -112,10 +112,13 @@ impl SweepSummary {
         for (name, mut values) in self.metrics() {
             values.sort_by(|(left, _), (right, _)| left.total_cmp(right));
             let at_percentile = |percentile: usize| &values[(values.len() - 1) * percentile / 100];
-            let ((min_value, min), (_, median), (max_value, max)) =
+            let ((min_value, min_text), (_, median_text), (max_value, max_text)) =
                 (at_percentile(0), at_percentile(50), at_percentile(100));
             if min_value < max_value {
-                let _ = writeln!(text, "  {name}: min {min}, median {median}, max {max}");
+                let _ = writeln!(
+                    text,
+                    "  {name}: min {min_text}, median {median_text}, max {max_text}"
+                );
             } else {
                 constant_metrics += 1;
             }
@@ -136,13 +139,13 @@ impl SweepSummary {
 }
 
 /// Lists up to `MAX_LISTED_SEEDS` seeds, followed by the number omitted.
-fn format_seeds(numbers: &[u64]) -> String {
-    let listed = &numbers[..numbers.len().min(MAX_LISTED_SEEDS)];
-    format_list(listed, (numbers.len() - listed.len()) as u64)
+fn format_seeds(seeds: &[u64]) -> String {
+    let listed = &seeds[..seeds.len().min(MAX_LISTED_SEEDS)];
+    format_list(listed, (seeds.len() - listed.len()) as u64)
 }
 
-fn format_list(numbers: &[u64], omitted: u64) -> String {
-    let listed: Vec<String> = numbers.iter().map(u64::to_string).collect();
+fn format_list(seeds: &[u64], omitted: u64) -> String {
+    let listed: Vec<String> = seeds.iter().map(u64::to_string).collect();
     let rest = if omitted > 0 { format!(" and {omitted} more") } else { String::new() };
     listed.join(" ") + &rest
 }

@@ -211,8 +211,8 @@ pub fn headers(prefix: &[u8]) -> Vec<String> {
 
 /// Appends a row, quoting every non-empty cell.
 pub fn push_row<C: AsRef<[u8]>>(table: &mut Vec<u8>, row: impl IntoIterator<Item = C>) {
-    for (number, cell) in row.into_iter().enumerate() {
-        if number > 0 {
+    for (index, cell) in row.into_iter().enumerate() {
+        if index > 0 {
             table.push(b',');
         }
         let cell = cell.as_ref();
@@ -223,7 +223,8 @@ pub fn push_row<C: AsRef<[u8]>>(table: &mut Vec<u8>, row: impl IntoIterator<Item
         let start = table.len();
         table.resize(start + cell.len() * 2, 0);
         let (quote, escape, double_quotes) = (b'"', b'"', true);
-        let (.., written) = csv_core::quote(cell, &mut table[start..], quote, escape, double_quotes);
+        let (.., written) =
+            csv_core::quote(cell, &mut table[start..], quote, escape, double_quotes);
         table.truncate(start + written);
         table.push(b'"');
     }
@@ -311,8 +312,8 @@ mod tests {
         let mut table = Vec::new();
         push_row(&mut table, row);
         assert!(table.starts_with(b"\"a;b;c;d;e;f\t\",\"say \"\"a\"\"\",,"));
-        for (number, cell) in row.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
-            let found: Vec<_> = column_of(&table, &alloc::format!("{}", number + 1)).collect();
+        for (index, cell) in row.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+            let found: Vec<_> = column_of(&table, &alloc::format!("{}", index + 1)).collect();
             assert_eq!(found, [cell.as_bytes()]);
         }
     }

@@ -161,7 +161,7 @@ pub fn quote_if_needed(value: &str) -> Option<String> {
 }
 
 /// Whether a colon followed by `rest` is a separate token.
-fn ends_word(rest: &str) -> bool {
+fn colon_ends_word(rest: &str) -> bool {
     rest.chars().next().is_none_or(|next| next.is_whitespace() || next == '"')
         || leading_punct(rest).is_some()
 }
@@ -175,7 +175,7 @@ fn word_len(text: &str) -> usize {
             && (ch.is_whitespace()
                 || ch == '"'
                 || leading_punct(rest).is_some()
-                || ch == ':' && ends_word(&rest[1..]));
+                || ch == ':' && colon_ends_word(&rest[1..]));
         if ends {
             return offset;
         }

@@ -116,7 +116,7 @@ struct CycleSearch<'g> {
 
 impl<'g> CycleSearch<'g> {
     fn new(graph: &'g DependencyGraph, kinds: EdgeKinds, shape: CycleShape) -> Self {
-        let nodes = graph.nodes as usize;
+        let nodes = graph.node_count as usize;
         Self {
             graph,
             kinds,

@@ -63,14 +63,7 @@ pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[
         };
         let key = if kind == DependencyKind::Order { "" } else { key };
         let (key, value) = (String::from(key), String::from(value));
-        dependencies.push(DependencyEdge {
-            from: edge.from,
-            to,
-            kind,
-            key,
-            value,
-            premise_txn,
-        });
+        dependencies.push(DependencyEdge { from: edge.from, to, kind, key, value, premise_txn });
     }
     let format_step = |cycle_step: &CycleStep| match cycle_step.reasons.is_empty() {
         true => cycle_step.description.clone(),

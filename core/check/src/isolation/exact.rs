@@ -124,7 +124,7 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     checker.check_lost_updates(versions, statements);
     // Add session-order and real-time edges if any return time is known; `OPEN` means none.
     if history.transactions.iter().any(|it| it.return_time != OPEN) {
-        checker.graph.add_order_edges(&history.transactions, |index| {
+        checker.graph.add_session_and_real_time_edges(&history.transactions, |index| {
             history.transactions[index].outcome == TxnOutcome::Committed
         });
     }
@@ -289,8 +289,9 @@ impl ExactChecker<'_> {
             !(version.is_retained && self.has_committed(version.writer))
                 && before.is_some_and(|it| is_match(it.value))
         };
-        let foreign_version = version.filter(|it| it.writer != Some(statement.reader));
-        if let Some(version) = foreign_version.filter(|it| is_relevant(it.value) || hides_match(it))
+        let other_txn_version = version.filter(|it| it.writer != Some(statement.reader));
+        if let Some(version) =
+            other_txn_version.filter(|it| is_relevant(it.value) || hides_match(it))
         {
             self.check_dirty_read(statement.reader, &version, is_final);
         }
@@ -382,16 +383,16 @@ impl ExactChecker<'_> {
         let symbols = &self.history.symbols;
         let (key, value) = (symbols.display(version.key), symbols.display(version.value));
         let read = format!("{} read {key} = {value}", self.txn_name(reader));
-        let subject = (version.key, [writer, reader]);
+        let wr_edge = (version.key, [writer, reader]);
         let outcome = self.history.transactions.get(writer as usize).map(|it| it.outcome);
         if outcome == Some(TxnOutcome::Aborted) || !version.is_retained {
             let description =
                 format!("{}, which {} wrote and then rolled back", read, self.txn_name(writer));
-            self.report("G1a", subject, description);
+            self.report("G1a", wr_edge, description);
         } else if !is_final && self.has_committed(version.writer) {
             let description =
                 format!("{}, an intermediate write of {}", read, self.txn_name(writer));
-            self.report("G1b", subject, description);
+            self.report("G1b", wr_edge, description);
         }
     }
 

@@ -96,21 +96,21 @@ pub(super) struct Evidence {
 /// Nodes `0..transactions` are transactions; the rest are hubs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DependencyGraph {
-    pub(super) transactions: u32,
-    pub(super) nodes: u32,
+    pub(super) transaction_count: u32,
+    pub(super) node_count: u32,
     pub(super) edges: Vec<Edge>,
     /// Start of each node's edges. Valid after `build_index`.
     edge_offsets: Vec<u32>,
 }
 
 impl DependencyGraph {
-    pub(super) fn new(transactions: u32) -> Self {
-        Self { transactions, nodes: transactions, ..Self::default() }
+    pub(super) fn new(transaction_count: u32) -> Self {
+        Self { transaction_count, node_count: transaction_count, ..Self::default() }
     }
 
     pub(super) fn add_hub(&mut self) -> u32 {
-        self.nodes += 1;
-        self.nodes - 1
+        self.node_count += 1;
+        self.node_count - 1
     }
 
     pub(super) fn add_edge(
@@ -151,7 +151,7 @@ impl DependencyGraph {
     }
 
     /// Adds session and real-time edges between the included transactions.
-    pub(super) fn add_order_edges(
+    pub(super) fn add_session_and_real_time_edges(
         &mut self,
         transactions: &[Transaction],
         include: impl Fn(usize) -> bool,
@@ -198,14 +198,14 @@ impl DependencyGraph {
     }
 
     pub(super) fn is_hub(&self, node: u32) -> bool {
-        node >= self.transactions
+        node >= self.transaction_count
     }
 
     /// Counting-sorts the edges by source node.
     pub(super) fn build_index(&mut self) {
         // Counts are stored two slots to the right. After the prefix sum, slot `n + 1` is the write
         // cursor of node `n`, which ends at the start of node `n + 1`.
-        self.edge_offsets = alloc::vec![0; self.nodes as usize + 2];
+        self.edge_offsets = alloc::vec![0; self.node_count as usize + 2];
         for edge in &self.edges {
             self.edge_offsets[edge.from as usize + 2] += 1;
         }
@@ -255,7 +255,7 @@ impl DependencyGraph {
     /// Gives each node a height such that no edge of these kinds leads to a greater height. Later
     /// transactions tend to be lower.
     pub(super) fn heights(&self, kinds: EdgeKinds) -> Vec<u32> {
-        let (mut heights, mut height) = (alloc::vec![0; self.nodes as usize], 0);
+        let (mut heights, mut height) = (alloc::vec![0; self.node_count as usize], 0);
         let latest_first = true;
         self.for_each_scc(kinds, latest_first, &mut |nodes| {
             nodes.iter().for_each(|node| heights[*node as usize] = height);
@@ -267,14 +267,14 @@ impl DependencyGraph {
     /// Visits strongly connected components in reverse topological order (Tarjan, 1972; iterative).
     fn for_each_scc(&self, kinds: EdgeKinds, latest_first: bool, visit: &mut dyn FnMut(&[u32])) {
         const UNSEEN: u32 = u32::MAX;
-        let count = self.nodes as usize;
+        let count = self.node_count as usize;
         let (mut discovery, mut lowlink) = (alloc::vec![UNSEEN; count], alloc::vec![0_u32; count]);
         let mut on_stack = alloc::vec![false; count];
         let (mut stack, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
         let mut next_discovery = 0;
-        for root in 0..self.nodes {
+        for root in 0..self.node_count {
             let root = if latest_first && !self.is_hub(root) {
-                self.transactions - 1 - root
+                self.transaction_count - 1 - root
             } else {
                 root
             };

@@ -150,7 +150,7 @@ const IMPLIES: [(&str, &[&str]); 18] = [
 
 /// The more general anomalies that `anomaly` implies, nearest first.
 #[must_use]
-pub fn implied(anomaly: &str) -> Vec<String> {
+pub fn implied_anomalies(anomaly: &str) -> Vec<String> {
     let order_suffix =
         ["-process", "-realtime"].into_iter().find(|it| anomaly.ends_with(it)).unwrap_or("");
     let mut closure = Vec::from([&anomaly[..anomaly.len() - order_suffix.len()]]);

@@ -21,7 +21,7 @@ mod versions;
 
 pub use exact::{StatementRead, Version, check_exact};
 pub use history::{MicroOp, Transaction, TxnHistory, TxnOutcome};
-pub use level::{LEVELS, Level, implied, weakest};
+pub use level::{LEVELS, Level, implied_anomalies, weakest};
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -131,7 +131,7 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let inferred = versions::infer_dependencies(history);
     let mut anomalies = inferred.anomalies;
     let hit_work_limit = cycle::find(history, &inferred.graph, &mut anomalies);
-    IsolationReport { anomalies, committed: inferred.committed, hit_work_limit }
+    IsolationReport { anomalies, committed: inferred.committed_count, hit_work_limit }
 }
 
 #[cfg(test)]

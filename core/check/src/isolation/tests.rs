@@ -3,7 +3,7 @@
 //! Anomaly and level names follow Adya and Jepsen's Elle.
 
 use super::{IsolationReport, LEVELS, MicroOp, Transaction, TxnHistory, TxnOutcome, check};
-use crate::reader::transactions;
+use crate::reader::parse_transactions;
 use crate::symbol::{ABSENT, SymbolTable};
 use alloc::format;
 use alloc::string::String;
@@ -37,7 +37,7 @@ fn check_history(lines: &[&str], is_list_append: bool) -> IsolationReport {
             );
         }
     }
-    check(&transactions(text.as_bytes(), is_list_append).expect("history should parse"))
+    check(&parse_transactions(text.as_bytes(), is_list_append).expect("history should parse"))
 }
 
 fn anomaly_names(report: &IsolationReport) -> Vec<&'static str> {
@@ -263,13 +263,13 @@ fn stronger_levels_imply_weaker_ones() {
 
 #[test]
 fn an_anomaly_implies_the_more_general_ones() {
-    assert_eq!(super::implied("lost-update"), ["write-skew", "G2-item", "G2"]);
-    assert_eq!(super::implied("G0-realtime"), ["G1c-realtime", "G1-realtime"]);
+    assert_eq!(super::implied_anomalies("lost-update"), ["write-skew", "G2-item", "G2"]);
+    assert_eq!(super::implied_anomalies("G0-realtime"), ["G1c-realtime", "G1-realtime"]);
     assert_eq!(
-        super::implied("G-monotonic"),
+        super::implied_anomalies("G-monotonic"),
         ["G-MSR", "G-single", "G-nonadjacent", "G-SIb", "G2", "G-SI"]
     );
-    assert!(super::implied("G2").is_empty());
+    assert!(super::implied_anomalies("G2").is_empty());
 }
 
 #[test]

@@ -18,11 +18,11 @@ use alloc::vec::Vec;
 pub(super) struct InferredDependencies {
     pub(super) graph: DependencyGraph,
     pub(super) anomalies: Vec<Anomaly>,
-    pub(super) committed: usize,
+    pub(super) committed_count: usize,
 }
 
 /// A transaction, with evidence of the last list element it wrote or read.
-type ListPosition = (u32, Evidence);
+type EdgeSource = (u32, Evidence);
 
 /// Transaction index, statement index and the list read.
 type ListRead<'h> = (u32, usize, &'h [Symbol]);
@@ -86,12 +86,12 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
     analyzer.check_transactions();
     analyzer.infer_list_edges();
     analyzer.infer_register_edges();
-    analyzer
-        .graph
-        .add_order_edges(&history.transactions, |txn_index| analyzer.committed[txn_index]);
+    analyzer.graph.add_session_and_real_time_edges(&history.transactions, |txn_index| {
+        analyzer.committed[txn_index]
+    });
     analyzer.graph.build_index();
-    let committed = analyzer.committed.iter().filter(|it| **it).count();
-    InferredDependencies { graph: analyzer.graph, anomalies: analyzer.anomalies, committed }
+    let committed_count = analyzer.committed.iter().filter(|it| **it).count();
+    InferredDependencies { graph: analyzer.graph, anomalies: analyzer.anomalies, committed_count }
 }
 
 impl<'h> Analyzer<'h> {
@@ -111,7 +111,7 @@ impl<'h> Analyzer<'h> {
             .map(|(_, write)| *write)
     }
 
-    fn report(&mut self, name: &'static str, description: impl FnOnce(&Self) -> String) {
+    fn report_once(&mut self, name: &'static str, description: impl FnOnce(&Self) -> String) {
         if !self.anomalies.iter().any(|it| it.name == name) {
             let description = description(self);
             self.anomalies.push(Anomaly {
@@ -177,7 +177,7 @@ impl<'h> Analyzer<'h> {
                                 values.ends_with(expected)
                             };
                             if !consistent {
-                                self.report_internal(txn_index, *key);
+                                self.report_internal_inconsistency(txn_index, *key);
                             }
                         }
                         expected_by_key.insert(*key, (true, values.clone()));
@@ -188,7 +188,7 @@ impl<'h> Analyzer<'h> {
                             .get(key)
                             .is_some_and(|(_, expected)| expected.last() != Some(value))
                         {
-                            self.report_internal(txn_index, *key);
+                            self.report_internal_inconsistency(txn_index, *key);
                         }
                         expected_by_key.insert(*key, (true, Vec::from([*value])));
                         if *value != ABSENT {
@@ -210,7 +210,7 @@ impl<'h> Analyzer<'h> {
         let mut written =
             later.iter().filter(|it| it.key() == key).filter_map(MicroOp::written_value);
         if let Some(value) = written.find(|value| *value != ABSENT && values.contains(value)) {
-            self.report("future-read", |this| {
+            self.report_once("future-read", |this| {
                 let (key, value) = (this.symbol(key), this.symbol(value));
                 format!(
                     "{} read {key} = {value}, a value that it only writes later",
@@ -225,7 +225,7 @@ impl<'h> Analyzer<'h> {
         if self.history.transactions[previous_writer as usize].outcome == TxnOutcome::Aborted
             && self.committed[next_writer as usize]
         {
-            self.report("dirty-update", |this| {
+            self.report_once("dirty-update", |this| {
                 let (previous_writer, next_writer) = (this.txn_name(previous_writer), this.txn_name(next_writer));
                 format!("{next_writer} updated a version of {} written by {previous_writer}, which aborted", this.symbol(key))
             });
@@ -246,7 +246,7 @@ impl<'h> Analyzer<'h> {
                 txn_index = *next;
             }
             if reached_from.get(&(key, txn_index)) == Some(&start) {
-                return self.report("cyclic-versions", |this| {
+                return self.report_once("cyclic-versions", |this| {
                     format!(
                         "the version order of {} has a cycle through the write by {}",
                         this.symbol(key),
@@ -257,8 +257,8 @@ impl<'h> Analyzer<'h> {
         }
     }
 
-    fn report_internal(&mut self, txn_index: u32, key: Symbol) {
-        self.report("internal", |this| {
+    fn report_internal_inconsistency(&mut self, txn_index: u32, key: Symbol) {
+        self.report_once("internal", |this| {
             format!(
                 "{}'s read of {} contradicts its own earlier reads or writes",
                 this.txn_name(txn_index),
@@ -271,7 +271,7 @@ impl<'h> Analyzer<'h> {
     fn check_read(&mut self, txn_index: u32, key: Symbol, values: &[Symbol]) {
         for (index, value) in values.iter().enumerate() {
             let Some(write) = self.writer(key, *value) else {
-                self.report("unwritten-read", |this| {
+                self.report_once("unwritten-read", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
                     format!(
                         "{} read {key} = {value}, which no transaction wrote",
@@ -284,7 +284,7 @@ impl<'h> Analyzer<'h> {
                 continue;
             }
             if self.history.transactions[write.txn as usize].outcome == TxnOutcome::Aborted {
-                self.report("G1a", |this| {
+                self.report_once("G1a", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
                     let txn = this.txn_name(write.txn);
                     format!(
@@ -293,7 +293,7 @@ impl<'h> Analyzer<'h> {
                     )
                 });
             } else if write.is_intermediate && index + 1 == values.len() {
-                self.report("G1b", |this| {
+                self.report_once("G1b", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
                     let txn = this.txn_name(write.txn);
                     format!(
@@ -313,7 +313,7 @@ impl<'h> Analyzer<'h> {
         updates.dedup();
         let conflict = updates.windows(2).find(|pair| pair[0].0 == pair[1].0);
         if let Some(&[((key, _), first_txn), (_, second_txn)]) = conflict {
-            self.report("lost-update", |this| {
+            self.report_once("lost-update", |this| {
                 let (first_txn, second_txn) = (this.txn_name(first_txn), this.txn_name(second_txn));
                 format!(
                     "{first_txn} and {second_txn} both read the same version of {} and then wrote it",
@@ -343,12 +343,12 @@ impl<'h> Analyzer<'h> {
         for (key, reads) in reads {
             // The longest read of a list gives its version order.
             let longest = reads.iter().copied().max_by_key(|(.., values)| values.len());
-            let (witness, statement_index, order) = longest.unwrap_or_default();
+            let (longest_reader, statement_index, order) = longest.unwrap_or_default();
             let order_evidence =
-                |value| Evidence { key, value, statement_index, premise_txn: Some(witness) };
+                |value| Evidence { key, value, statement_index, premise_txn: Some(longest_reader) };
             let observed: BTreeSet<Symbol> = order.iter().copied().collect();
             if observed.len() < order.len() {
-                self.report("duplicate-elements", |this| {
+                self.report_once("duplicate-elements", |this| {
                     format!("list {} contains a duplicate element", this.symbol(key))
                 });
                 continue;
@@ -376,7 +376,7 @@ impl<'h> Analyzer<'h> {
             let mut last_readers = Vec::new();
             for (txn_index, statement_index, values) in reads {
                 if !order.starts_with(values) {
-                    self.report("incompatible-order", |this| {
+                    self.report_once("incompatible-order", |this| {
                         format!(
                             "{} read list {} in an order incompatible with other reads",
                             this.txn_name(txn_index),
@@ -428,7 +428,7 @@ impl<'h> Analyzer<'h> {
     fn add_unobserved_append_edges(
         &mut self,
         key: Symbol,
-        (last_writer, readers): (Option<ListPosition>, &[ListPosition]),
+        (last_writer, readers): (Option<EdgeSource>, &[EdgeSource]),
         unobserved_appenders: &[u32],
     ) {
         let sources = readers.iter().map(|(txn_index, read)| (*txn_index, *read, EdgeKind::Rw));

@@ -1,11 +1,11 @@
 //! Rewrites appends into more constrained effects before the search.
 //!
 //! If only one append can have produced an observed value, the key's prior value must have been
-//! that value without the suffix. The append is then *bound*: it becomes a `Swap` between the two,
+//! that value without the suffix. The append is then *bound*: it becomes a `CompareAndSwap` between the two,
 //! and the argument repeats for the prior value. An append whose text occurs in no observed value
 //! becomes `Set(UNOBSERVED)`. All other appends remain *unbound*.
 //!
-//! A state is a value of the key, and `space` numbers the states. `Swap` is a compare-and-set
+//! A state is a value of the key, and `space` numbers the states. `CompareAndSwap` is a compare-and-set
 //! between two states, and `UNOBSERVED` stands for every value that is no prefix of an observed one.
 //! `consumers` counts the completed operations that require each state. An *open* operation never
 //! returned. A *class* is a group of operations with the same effect.
@@ -119,11 +119,11 @@ impl KeyHistory {
         producers
     }
 
-    /// Marks the states produced by a `Set` or `Swap`.
+    /// Marks the states produced by a `Set` or `CompareAndSwap`.
     fn directly_written<'a>(&self, effects: impl Iterator<Item = &'a Effect>) -> Vec<bool> {
         let mut written = alloc::vec![false; self.space.len()];
         for effect in effects {
-            if let Effect::Set(to) | Effect::Swap { to, .. } = effect {
+            if let Effect::Set(to) | Effect::CompareAndSwap { to, .. } = effect {
                 written[*to as usize] = true;
             }
         }
@@ -193,7 +193,7 @@ impl KeyHistory {
                 else {
                     break;
                 };
-                effects[index] = Effect::Swap { from, to };
+                effects[index] = Effect::CompareAndSwap { from, to };
                 resolved.resize(self.space.len(), false);
                 to = from;
             }
@@ -270,8 +270,8 @@ mod tests {
             ["5.", "5.17.", "5.17.7."].map(|text| key_history.space.prefix_state(text, &symbols));
         let expected = [
             Effect::Set(after_put),
-            Effect::Swap { from: after_first_append, to: after_second_append },
-            Effect::Swap { from: after_put, to: after_first_append },
+            Effect::CompareAndSwap { from: after_first_append, to: after_second_append },
+            Effect::CompareAndSwap { from: after_put, to: after_first_append },
             Effect::Set(UNOBSERVED),
         ];
         assert_eq!(key_history.effects[..4], expected);

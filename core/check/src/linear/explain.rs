@@ -21,7 +21,7 @@ pub struct Violation {
     pub culprit: u32,
     /// A linearization of everything that returned before the culprit, with open operations where
     /// needed.
-    pub order: Vec<u32>,
+    pub prefix_linearization: Vec<u32>,
     /// A small non-linearizable subset that includes the culprit, in call order.
     pub counterexample: Vec<u32>,
     /// Whether dropping any further removable operation makes the counterexample linearizable.
@@ -81,7 +81,7 @@ impl Explainer {
         let violation = Violation {
             keys: keys.to_vec(),
             culprit: returns.last().map_or(0, |(_, op_index)| *op_index),
-            order: Vec::new(),
+            prefix_linearization: Vec::new(),
             counterexample: operations.to_vec(),
             is_minimal: false,
         };
@@ -197,7 +197,7 @@ impl Explainer {
                 }
             }
             Phase::FindPrefix => {
-                self.violation.order = linearization.unwrap_or_default();
+                self.violation.prefix_linearization = linearization.unwrap_or_default();
                 let cutoff_time = self.returns[self.high - 1].0;
                 let Violation { keys, culprit, .. } = &self.violation;
                 let shrinker =

@@ -26,7 +26,7 @@ pub(super) enum Effect {
     /// A blind write.
     Set(StateId),
     /// Legal only in state `from`; produces state `to`.
-    Swap {
+    CompareAndSwap {
         from: StateId,
         to: StateId,
     },
@@ -49,14 +49,14 @@ impl Effect {
     }
 
     /// Whether the effect may move the key out of the `UNOBSERVED` state.
-    pub(super) fn may_reset(self) -> bool {
+    pub(super) fn may_leave_unobserved(self) -> bool {
         matches!(self, Self::Set(_) | Self::Sequence(_))
     }
 
     /// The only state in which the effect is legal, if there is just one.
     pub(super) fn required_state(self) -> Option<StateId> {
         match self {
-            Self::Expect(state) | Self::Swap { from: state, .. } => Some(state),
+            Self::Expect(state) | Self::CompareAndSwap { from: state, .. } => Some(state),
             _ => None,
         }
     }
@@ -167,7 +167,7 @@ impl KeyHistory {
             space: StateSpace::new(observed, symbols),
         };
         key_history.initial_state = match versioned {
-            true => key_history.space.version(0, history.initial_value),
+            true => key_history.space.versioned_state(0, history.initial_value),
             false => key_history.space.value_state(history.initial_value, symbols),
         };
         let mut open_ops = Vec::new();
@@ -227,7 +227,7 @@ impl KeyHistory {
             // A CAS from a value to itself still overwrites the batch's earlier writes.
             match (access.output, effect) {
                 (Output::Done | Output::Unknown, Effect::Expect(state)) if is_comparison => {
-                    effect = Effect::Swap { from: state, to: state };
+                    effect = Effect::CompareAndSwap { from: state, to: state };
                 }
                 _ => {}
             }
@@ -247,13 +247,14 @@ impl KeyHistory {
             return match self.apply_sequence(&sequence, before, history) {
                 None => Effect::Impossible,
                 Some(after) if after == before => Effect::Expect(before),
-                Some(after) => Effect::Swap { from: before, to: after },
+                Some(after) => Effect::CompareAndSwap { from: before, to: after },
             };
         }
         // After a blind write, the prior state is irrelevant.
         let first_set = sequence.iter().position(|(_, effect)| matches!(effect, Effect::Set(_)));
-        let only_appends =
-            |steps: &[BatchStep]| steps.iter().all(|(_, effect)| matches!(effect, Effect::Append(_)));
+        let only_appends = |steps: &[BatchStep]| {
+            steps.iter().all(|(_, effect)| matches!(effect, Effect::Append(_)))
+        };
         let has_comparison = sequence.iter().any(|(is_comparison, _)| *is_comparison);
         if !has_comparison && first_set.is_some_and(|index| only_appends(&sequence[..index])) {
             return self
@@ -274,7 +275,7 @@ impl KeyHistory {
         let mut state = before;
         for (is_comparison, effect) in sequence {
             match effect {
-                Effect::Swap { from, to } => state = (*from == before).then_some(*to)?,
+                Effect::CompareAndSwap { from, to } => state = (*from == before).then_some(*to)?,
                 effect if *is_comparison => {
                     self.step(before, *effect, history)?;
                 }
@@ -294,7 +295,7 @@ impl KeyHistory {
             }
             (Input::Get, Output::Found(found)) => Effect::Expect(space.value_state(found, symbols)),
             (Input::Get, Output::FoundVersioned { version, value: found }) => {
-                Effect::Expect(space.version(version, found))
+                Effect::Expect(space.versioned_state(version, found))
             }
             (Input::Get, _) => Effect::Impossible,
             (Input::Put(value), _) => Effect::Set(space.value_state(value, symbols)),
@@ -313,7 +314,7 @@ impl KeyHistory {
             (Input::Cas { expected: from, new: to }, _) if from == to => {
                 Effect::Expect(space.value_state(from, symbols))
             }
-            (Input::Cas { expected: from, new: to }, _) => Effect::Swap {
+            (Input::Cas { expected: from, new: to }, _) => Effect::CompareAndSwap {
                 from: space.value_state(from, symbols),
                 to: space.value_state(to, symbols),
             },
@@ -345,7 +346,7 @@ impl KeyHistory {
     /// value.
     pub(super) fn can_omit(&self, effect: Effect, useful: &[bool]) -> bool {
         match effect {
-            Effect::Set(to) | Effect::Swap { to, .. } => {
+            Effect::Set(to) | Effect::CompareAndSwap { to, .. } => {
                 !useful[to as usize] && (!self.has_appends || to == UNOBSERVED)
             }
             effect => effect.is_read_only(),
@@ -355,13 +356,15 @@ impl KeyHistory {
     /// With negative reads any write may matter, so none is dead.
     fn find_dead_write_candidates(&mut self, open_ops: &[OpenOp]) {
         let has_negative_reads = self.has_negative_reads();
-        let mut compared = alloc::vec![false; self.space.len()];
+        let mut required_by_open_op = alloc::vec![false; self.space.len()];
         for state in open_ops.iter().filter_map(|(_, _, effect)| effect.required_state()) {
-            compared[state as usize] = true;
+            required_by_open_op[state as usize] = true;
         }
         let is_candidate = |effect: &Effect| match effect {
             Effect::Set(UNOBSERVED) => !has_negative_reads,
-            Effect::Set(to) => !has_negative_reads && !self.has_appends && !compared[*to as usize],
+            Effect::Set(to) => {
+                !has_negative_reads && !self.has_appends && !required_by_open_op[*to as usize]
+            }
             _ => false,
         };
         self.may_be_dead = self.class_effects.iter().map(is_candidate).collect();
@@ -372,7 +375,7 @@ impl KeyHistory {
         // Intern versioned states before sizing the per-state vectors.
         for class in 0..self.class_effects.len() {
             if let Effect::PutIfVersion { version, value } = self.class_effects[class] {
-                self.space.version(version.saturating_add(1), value);
+                self.space.versioned_state(version.saturating_add(1), value);
             }
         }
         self.consumers = alloc::vec![0; self.space.len()];
@@ -385,9 +388,11 @@ impl KeyHistory {
         for class in 0..self.class_effects.len() {
             self.produced_offsets.push(self.produced_states.len() as u32);
             match self.class_effects[class] {
-                Effect::Set(to) | Effect::Swap { to, .. } => self.produced_states.push(to),
+                Effect::Set(to) | Effect::CompareAndSwap { to, .. } => {
+                    self.produced_states.push(to)
+                }
                 Effect::PutIfVersion { version, value } => {
-                    let to = self.space.version(version.saturating_add(1), value);
+                    let to = self.space.versioned_state(version.saturating_add(1), value);
                     self.produced_states.push(to);
                 }
                 Effect::Append(_) => {
@@ -403,16 +408,16 @@ impl KeyHistory {
         }
         self.produced_offsets.push(self.produced_states.len() as u32);
         self.producers = alloc::vec![0; self.space.len()];
-        let groups = self.rows.groups.iter();
-        let members = groups.map(|group| (group.class, group.call_times.len() as u32));
-        let rows = self.rows.classes.iter().map(|class| (*class, 1));
-        for (class, op_count) in rows.chain(members) {
+        let open_groups = self.rows.groups.iter();
+        let open_counts = open_groups.map(|group| (group.class, group.call_times.len() as u32));
+        let completed_counts = self.rows.classes.iter().map(|class| (*class, 1));
+        for (class, op_count) in completed_counts.chain(open_counts) {
             let (from, to) =
                 (self.produced_offsets[class as usize], self.produced_offsets[class as usize + 1]);
             for state in &self.produced_states[from as usize..to as usize] {
                 self.producers[*state as usize] += op_count;
             }
-            if self.class_effects[class as usize].may_reset() {
+            if self.class_effects[class as usize].may_leave_unobserved() {
                 self.resets += op_count;
             }
         }
@@ -433,7 +438,7 @@ impl KeyHistory {
             Effect::ExpectNotVersion(version) => self.space.version_of(state) != version,
             Effect::Impossible
             | Effect::Set(_)
-            | Effect::Swap { .. }
+            | Effect::CompareAndSwap { .. }
             | Effect::Append(_)
             | Effect::PutIfVersion { .. }
             | Effect::Sequence(_) => false,
@@ -455,10 +460,10 @@ impl KeyHistory {
             }
             Effect::Impossible => None,
             Effect::Set(to) => Some(to),
-            Effect::Swap { from, to } => (from == state).then_some(to),
+            Effect::CompareAndSwap { from, to } => (from == state).then_some(to),
             Effect::Append(suffix) => Some(self.space.append(state, suffix, &history.symbols)),
             Effect::PutIfVersion { version, value } => (self.space.version_of(state) == version)
-                .then(|| self.space.version(version.saturating_add(1), value)),
+                .then(|| self.space.versioned_state(version.saturating_add(1), value)),
             Effect::Sequence(index) => {
                 let sequence = core::mem::take(&mut self.sequences[index as usize]);
                 let after = self.apply_sequence(&sequence, state, history);

@@ -61,7 +61,7 @@ impl Memo {
     }
 
     /// Memory used, in 32-bit words.
-    fn len(&self) -> usize {
+    fn used_words(&self) -> usize {
         self.words.len() + 2 * self.table.len()
     }
 
@@ -97,7 +97,7 @@ impl Memo {
             record = self.words[record as usize];
         }
         let config = self.words.len();
-        if external_words + self.len() + HEADER_WORDS + holes.len() + 2 * use_counts.len()
+        if external_words + self.used_words() + HEADER_WORDS + holes.len() + 2 * use_counts.len()
             > self.max_words
         {
             return MemoInsert::Full;
@@ -181,6 +181,6 @@ mod tests {
             assert_eq!(insert(&mut memo, state), MemoInsert::Dominated);
         }
         let full = (2_000..4_000).any(|state| insert(&mut memo, state) == MemoInsert::Full);
-        assert!(full && memo.len() <= 30_000);
+        assert!(full && memo.used_words() <= 30_000);
     }
 }

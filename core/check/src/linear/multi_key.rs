@@ -78,7 +78,9 @@ impl MultiKeyModel {
             let classes = key_history.finish(&open, history);
             let completed = key_history.rows.operations.iter().zip(&key_history.rows.classes);
             entries.extend(completed.map(|(op_index, class)| (*op_index, key, *class)));
-            entries.extend(open.iter().zip(classes).map(|((op_index, ..), class)| (*op_index, key, class)));
+            entries.extend(
+                open.iter().zip(classes).map(|((op_index, ..), class)| (*op_index, key, class)),
+            );
             key_models.push(SingleKeyModel::new(key_history));
         }
         entries.sort();

@@ -125,7 +125,7 @@ impl<S: SearchModel> Search<S> {
     pub(super) fn new(model: S, history: &History, max_memory_words: usize) -> Self {
         let rows = model.rows();
         let groups = rows.groups.iter().map(|group| &group.class);
-        let classes =
+        let class_count =
             rows.classes.iter().chain(groups).max().map_or(0, |max_class| *max_class as usize + 1);
         let mut search = Self {
             frontier: 0,
@@ -136,7 +136,7 @@ impl<S: SearchModel> Search<S> {
             trail: Vec::new(),
             frames: Vec::new(),
             moves: Vec::new(),
-            class_seen: alloc::vec![(0, 0); classes],
+            class_seen: alloc::vec![(0, 0); class_count],
             dead_write_round: alloc::vec![0; model.key_count()],
             round: 0,
             candidates: Vec::new(),
@@ -404,9 +404,7 @@ impl<S: SearchModel> Search<S> {
             self.model.add_candidate(class);
             // Prefer a completed operation with the same effect. An open dead write never helps.
             let (seen_round, _) = self.class_seen[class as usize];
-            if seen_round == self.round
-                || self.model.dead_write(class) != DeadWrite::No
-            {
+            if seen_round == self.round || self.model.dead_write(class) != DeadWrite::No {
                 continue;
             }
             let lookahead = self.model.lookahead(self.state, class, history);

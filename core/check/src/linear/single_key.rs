@@ -157,7 +157,7 @@ impl SearchModel for SingleKeyModel {
         if effect.is_read_only() {
             return;
         }
-        if effect.may_reset() {
+        if effect.may_leave_unobserved() {
             adjust_count(&mut self.resets, is_linearized);
         }
         for index in 0..self.key_history.produces(class).len() {

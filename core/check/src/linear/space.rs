@@ -93,8 +93,8 @@ impl StateSpace {
     }
 
     /// Interns a versioned state.
-    pub(super) fn version(&mut self, version: u32, value: Symbol) -> StateId {
-        self.intern((version, value.0))
+    pub(super) fn versioned_state(&mut self, versioned_state: u32, value: Symbol) -> StateId {
+        self.intern((versioned_state, value.0))
     }
 
     /// Valid only for versioned states.

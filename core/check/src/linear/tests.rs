@@ -282,7 +282,7 @@ fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation
         brute_force(model, history, culprit.return_time - 1),
         "history should be linearizable before the culprit returns"
     );
-    assert_linearization(model, history, &violation.order, culprit.return_time - 1);
+    assert_linearization(model, history, &violation.prefix_linearization, culprit.return_time - 1);
     let subhistory = |operations: &[u32]| History {
         operations: operations.iter().map(|index| history.operations[*index as usize]).collect(),
         ..history.clone()

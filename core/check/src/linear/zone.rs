@@ -176,7 +176,10 @@ mod tests {
         assert!(!zones(&ops, CONCURRENT).has_conflict());
         assert!(!zones(&ops[..3], SEQUENTIAL).has_conflict());
         let rewritten = [('p', "1"), ('p', "2"), ('g', "2"), ('p', "1"), ('g', "1")];
-        assert!(!zones(&rewritten, SEQUENTIAL).has_conflict(), "a value with two producers may recur");
+        assert!(
+            !zones(&rewritten, SEQUENTIAL).has_conflict(),
+            "a value with two producers may recur"
+        );
     }
 
     #[test]

@@ -19,7 +19,7 @@ mod form;
 mod log;
 mod transactions;
 
-pub use transactions::transactions;
+pub use transactions::parse_transactions;
 
 use super::history::History;
 use super::linear::ModelKind;

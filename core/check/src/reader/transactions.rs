@@ -16,7 +16,10 @@ use alloc::vec::Vec;
 /// Parses JSON or EDN events such as
 /// `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`.
 /// Keys hold lists if `is_list_append`, and registers otherwise.
-pub fn transactions(bytes: &[u8], is_list_append: bool) -> Result<TxnHistory, HistoryParseError> {
+pub fn parse_transactions(
+    bytes: &[u8],
+    is_list_append: bool,
+) -> Result<TxnHistory, HistoryParseError> {
     let error = |line: u32, message: String| HistoryParseError { line, message };
     let text = core::str::from_utf8(bytes)
         .map_err(|_| error(1, String::from("input is not valid UTF-8")))?;

@@ -448,7 +448,7 @@ fn assert_linearization(
 
 /// Asserts that the violation starts at its culprit and that the counterexample is minimal.
 fn assert_violation(history: &History, violation: &Violation, operations: &[u32]) {
-    let Violation { keys, culprit, order, counterexample, is_minimal } = violation;
+    let Violation { keys, culprit, prefix_linearization, counterexample, is_minimal } = violation;
     let operation_at = |operation: u32| &history.operations[operation as usize];
     let return_time = operation_at(*culprit).return_time;
     let touches_keys = |it: &&u32| {
@@ -463,7 +463,7 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
         brute_force(history, &operations, keys, return_time - 1),
         "should be linearizable before the culprit returns: {history:?}"
     );
-    assert_linearization(history, &operations, order, keys, return_time - 1);
+    assert_linearization(history, &operations, prefix_linearization, keys, return_time - 1);
     assert!(*is_minimal && counterexample.contains(culprit), "{violation:?} of {history:?}");
     let without = |removed: u32| -> Vec<u32> {
         counterexample.iter().copied().filter(|it| *it != removed).collect()

@@ -73,8 +73,9 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
             AccessKind::Undo(..) => {}
         }
     }
-    let resolve =
-        |symbol: Symbol| interned.iter().find(|(known, _)| *known == symbol).map_or(0, |(_, number)| *number);
+    let resolve = |symbol: Symbol| {
+        interned.iter().find(|(known, _)| *known == symbol).map_or(0, |(_, number)| *number)
+    };
     let matches = |filter: Filter| {
         move |key: Symbol, value: Symbol| match value {
             ABSENT => filter.covers_key(resolve(key)),

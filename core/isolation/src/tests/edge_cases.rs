@@ -5,7 +5,7 @@
 //! resuming; `locked` means that it failed on a lock instead of waiting.
 
 use super::checker::check_run;
-use super::{ROWS, RandomRun, Schedule, random_statement};
+use super::{INITIAL_ROWS, RandomRun, Schedule, random_statement};
 use crate::statement::read_filter;
 use crate::{
     DeadlockPolicy, Engine, IsolationLevel, ReadOnlyMode, SavepointOp, Statement, StatementOutput,
@@ -101,7 +101,7 @@ fn lock_table_and_implicit_locks_conflict() {
 
 /// Runs four sessions of back-to-back transactions using every engine feature.
 fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
-    let (mut engine, mut rng) = (Engine::new(ROWS), Rng::derive(seed, 23));
+    let (mut engine, mut rng) = (Engine::new(INITIAL_ROWS), Rng::derive(seed, 23));
     engine.enable_conflict_reports();
     engine.set_deadlock_policy(
         [DeadlockPolicy::Detect, DeadlockPolicy::WoundWait, DeadlockPolicy::WaitDie]

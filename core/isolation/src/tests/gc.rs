@@ -38,7 +38,7 @@ fn gc_and_fast_path_preserve_results() {
         IsolationLevel::CockroachSerializable,
     ] {
         let mut rng = Rng::derive(4, 44);
-        let (mut retained, mut collected) = ([0, 0], 0);
+        let (mut retained_txns, mut collected_versions) = ([0, 0], 0);
         for _ in 0..60 {
             let mut engines = [Engine::new(ROWS), Engine::new(ROWS)];
             // The reference engine never prunes finished transactions, and its access log disables
@@ -67,16 +67,19 @@ fn gc_and_fast_path_preserve_results() {
                 resume_all(&mut engines, &mut blocked);
                 if should_commit {
                     active_txns[session] = begin(&mut engines);
-                    collected += engines[1].collect_garbage();
+                    collected_versions += engines[1].collect_garbage();
                 }
                 assert_eq!(engines[0].rows(), engines[1].rows(), "{level:?}");
             }
-            retained = [
-                retained[0] + engines[0].retained_count(),
-                retained[1] + engines[1].retained_count(),
+            retained_txns = [
+                retained_txns[0] + engines[0].retained_count(),
+                retained_txns[1] + engines[1].retained_count(),
             ];
         }
-        assert!(collected > 100, "{level:?}: only {collected} versions were collected");
-        assert!(retained[1] * 2 < retained[0], "{level:?}: {retained:?}");
+        assert!(
+            collected_versions > 100,
+            "{level:?}: only {collected_versions} versions were collected"
+        );
+        assert!(retained_txns[1] * 2 < retained_txns[0], "{level:?}: {retained_txns:?}");
     }
 }

@@ -29,7 +29,7 @@ fn model_read(
 
 #[test]
 fn historical_reads_match_model() {
-    let (mut collected, mut too_old, mut compared) = (0, 0, 0);
+    let (mut collected_versions, mut rejected_snapshots, mut compared_reads) = (0, 0, 0);
     for seed in 0..12 {
         let mut rng = Rng::derive(seed, 20);
         // Every fifth key starts absent, so that it can be inserted.
@@ -71,7 +71,7 @@ fn historical_reads_match_model() {
                     model_read(&versions, *read_ts, filter),
                     "{seed} {step}"
                 );
-                compared += 1;
+                compared_reads += 1;
             }
             if rng.bernoulli(ABORT_PROBABILITY_PPM) {
                 engine.abort(writer);
@@ -82,7 +82,7 @@ fn historical_reads_match_model() {
             }
             // Randomly collect garbage, close the oldest reader, or open one at a recent commit.
             match rng.below(8) {
-                0 => collected += engine.collect_garbage(),
+                0 => collected_versions += engine.collect_garbage(),
                 1 | 2 if !readers.is_empty() => engine.abort(readers.remove(0).0),
                 3 | 4 => {
                     let (read_ts, ..) = versions[versions.len() - 1 - rng.below(12) as usize];
@@ -96,7 +96,7 @@ fn historical_reads_match_model() {
                                 failure == TxnError::SnapshotUnavailable
                                     && readers.iter().all(|(_, active_ts)| read_ts < *active_ts)
                             );
-                            too_old += 1;
+                            rejected_snapshots += 1;
                         }
                     }
                 }
@@ -105,7 +105,7 @@ fn historical_reads_match_model() {
         }
     }
     assert!(
-        collected > 1_000 && too_old > 100 && compared > 2_000,
-        "{collected} {too_old} {compared}"
+        collected_versions > 1_000 && rejected_snapshots > 100 && compared_reads > 2_000,
+        "{collected_versions} {rejected_snapshots} {compared_reads}"
     );
 }

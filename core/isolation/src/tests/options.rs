@@ -5,7 +5,7 @@
 //! key 2, and `read *` reads all rows. Each step has one outcome; an extra `T2:ok` means that T2's
 //! blocked statement resumed and succeeded.
 
-use super::{ROWS, Schedule, TxnHistory, has_serial_order, random_statement};
+use super::{INITIAL_ROWS, Schedule, TxnHistory, has_serial_order, random_statement};
 use crate::statement::read_filter;
 use crate::{
     Assignment, DeadlockPolicy, Engine, Filter, IsolationLevel, ReadOnlyMode, Statement,
@@ -37,7 +37,7 @@ fn deadlock_prevention_aborts_younger_transaction() {
 
 #[test]
 fn retry_inherits_age_of_first_attempt() {
-    let mut engine = Engine::new(ROWS);
+    let mut engine = Engine::new(INITIAL_ROWS);
     engine.set_deadlock_policy(DeadlockPolicy::WaitDie);
     let [first, other, retry] =
         [IsolationLevel::LockingSerializable; 3].map(|level| engine.begin(level));
@@ -91,7 +91,7 @@ struct TestClient {
 
 /// Runs and checks four random transactions. Returns the number of conflict reports.
 fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32 {
-    let (mut rng, mut engine) = (Rng::derive(seed, 21), Engine::new(ROWS));
+    let (mut rng, mut engine) = (Rng::derive(seed, 21), Engine::new(INITIAL_ROWS));
     engine.set_deadlock_policy(deadlock_policy);
     engine.enable_conflict_reports();
     let mut clients: [TestClient; 4] = Default::default();

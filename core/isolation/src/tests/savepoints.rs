@@ -1,6 +1,6 @@
 //! Savepoint rollback, lock release and serializability.
 
-use super::{LEVELS, ROWS, Schedule, random_statement};
+use super::{INITIAL_ROWS, LEVELS, Schedule, random_statement};
 use crate::{
     Engine, IsolationLevel, SavepointOp, Statement, StatementOutput, StatementStatus, TransactionId,
 };
@@ -115,7 +115,7 @@ fn has_serial_order(
     prefix: &mut Vec<usize>,
     rows: &[(i64, i64)],
 ) -> bool {
-    let mut engine = Engine::new(ROWS);
+    let mut engine = Engine::new(INITIAL_ROWS);
     for index in prefix.iter() {
         let id = engine.begin(IsolationLevel::ReadCommitted);
         for (op, output) in &histories[*index] {
@@ -142,21 +142,23 @@ fn has_serial_order(
 /// Interleaves three transactions. Returns whether the run is serializable, and the number of
 /// savepoint rollbacks.
 fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
-    let mut engine = Engine::new(ROWS);
+    let mut engine = Engine::new(INITIAL_ROWS);
     let txns: Vec<TransactionId> = (0..3).map(|_| engine.begin(level)).collect();
-    let (mut histories, mut remaining): (Vec<TxnHistory>, _) = (alloc::vec![Vec::new(); 3], [7; 3]);
+    let (mut histories, mut remaining_steps): (Vec<TxnHistory>, _) =
+        (alloc::vec![Vec::new(); 3], [7; 3]);
     let (mut blocked_ops, mut committed, mut rollbacks): ([Option<Op>; 3], _, _) =
         ([None; 3], Vec::new(), 0);
     loop {
-        let runnable: Vec<usize> =
-            (0..3).filter(|index| remaining[*index] > 0 && blocked_ops[*index].is_none()).collect();
+        let runnable: Vec<usize> = (0..3)
+            .filter(|index| remaining_steps[*index] > 0 && blocked_ops[*index].is_none())
+            .collect();
         let Some(index) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
         else {
             break;
         };
-        remaining[index] -= 1;
+        remaining_steps[index] -= 1;
         // A transaction's last step is its commit.
-        if remaining[index] == 0 {
+        if remaining_steps[index] == 0 {
             if engine.commit(txns[index])
                 == StatementStatus::Done(StatementOutput::Ended { committed: true })
             {

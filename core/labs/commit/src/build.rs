@@ -123,7 +123,7 @@ impl Capabilities for Spec {
     }
 
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        self.clock != TimestampSource::Oracle
+        self.timestamp_source != TimestampSource::Oracle
     }
 
     fn has_builtin_workload(&self) -> bool {
@@ -155,7 +155,7 @@ impl Setup for Spec {
     type Command = BankCommand;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
-        let (timeout, attempt_timeout) = builder.cluster().common.timeout;
+        let (protocol_timeout, attempt_timeout) = builder.cluster().common.timeout;
         let bugs = builder.bugs().collect::<Vec<Bug>>();
         let shards: Vec<NodeId> = (1..=self.shards)
             .map(|number| builder.register_node(&format!("n{number}"), Role::Storage))
@@ -178,13 +178,13 @@ impl Setup for Spec {
             protocol: self.protocol,
             shards: shards.as_slice().into(),
             oracle,
-            clock: self.clock,
+            clock: self.timestamp_source,
             locking: self.locking,
             groups,
             client_node,
             initial_shared_balance,
             total: i64::from(self.accounts - 1) * self.balance + initial_shared_balance,
-            timeout,
+            timeout: protocol_timeout,
             bugs: bugs.into(),
         });
         self.install(&first_replicas, &settings, builder);
@@ -227,7 +227,7 @@ impl ClusterSyntax for Spec {
         Ok((spec, common))
     }
 
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         let entries: Vec<KeywordDoc> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
         let mut options = keywords::OPTIONS.to_vec();
         options.retain(|(option, _)| entries.iter().all(|(protocol, _)| protocol != option));
@@ -290,7 +290,7 @@ impl CommandHooks for Spec {
 impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
-    fn leader_term(process: &Process) -> Option<u32> {
+    fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
         // With several Raft groups, this hook reports the number of groups that the node leads.
         member.leader.as_ref().map(|_| 1)

@@ -62,7 +62,7 @@ struct Client {
     legs: Rc<[Leg]>,
     is_waiting: bool,
     /// Runs scripted commands only.
-    is_manual: bool,
+    is_scripted: bool,
 }
 
 /// All clients of a bank, hosted on one node.
@@ -127,12 +127,13 @@ impl Clients {
                 } else {
                     0
                 };
-                while self.by_id.get(&client_id).is_some_and(|it| !it.is_manual || it.is_waiting) {
+                while self.by_id.get(&client_id).is_some_and(|it| !it.is_scripted || it.is_waiting)
+                {
                     client_id += 1;
                 }
                 self.by_id.entry(client_id).or_insert_with(|| Client {
                     attempt: self.first_attempt,
-                    is_manual: true,
+                    is_scripted: true,
                     ..Client::default()
                 });
                 self.begin(client_id, legs.clone(), ctx);
@@ -268,7 +269,7 @@ impl Clients {
         );
         ctx.trace(BankEvent::without_cost(txn, BankEventKind::Completed(outcome, latency)));
         if let (TransferOutcome::Committed, true, Some(to)) =
-            (outcome, client.is_manual, migration::migration_target(&client.legs))
+            (outcome, client.is_scripted, migration::migration_target(&client.legs))
         {
             // Only scripted migrations update the cache; background ones are discovered through
             // redirects.
@@ -285,16 +286,16 @@ impl Clients {
         // cycles.
         let within_hop_limit = client.retries as usize <= 2 * self.config.settings.shards.len();
         let follows_redirect =
-            outcome == TransferOutcome::AccountMoved && client.is_manual && within_hop_limit;
+            outcome == TransferOutcome::AccountMoved && client.is_scripted && within_hop_limit;
         if is_retryable && ctx.now < self.config.workload_end || follows_redirect {
             let max_backoff_micros =
                 BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
             client.retries += 1;
             // Keeps a scripted client reserved during backoff.
-            client.is_waiting = client.is_manual;
+            client.is_waiting = client.is_scripted;
             let pause = Duration(ctx.rng.below(max_backoff_micros + 1));
             ctx.set_timer(Timer::Retry { client_id }, pause);
-        } else if !client.is_manual {
+        } else if !client.is_scripted {
             ctx.set_timer(Timer::NextTransfer { client_id }, Duration::ZERO);
         }
     }

@@ -83,7 +83,7 @@ impl BankNode {
 
     /// Called once all participants have voted yes.
     pub(super) fn assign_commit_timestamp(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let latest = match self.settings.clock {
+        let latest_wall_time = match self.settings.clock {
             TimestampSource::Oracle if self.settings.oracle.is_none() => {
                 // The protocol uses no timestamps.
                 return self.commit(txn, 0, ctx);
@@ -94,9 +94,9 @@ impl BankNode {
             TimestampSource::Hybrid(_) => ctx.wall,
             TimestampSource::CommitWait(max_offset) => ctx.wall + max_offset,
         };
-        self.last_timestamp = self.hybrid_now(latest);
+        self.last_timestamp = self.hybrid_now(latest_wall_time);
         let timestamp = if self.has_bug(Bug::WallClockTimestamps) {
-            timestamp_at(latest)
+            timestamp_at(latest_wall_time)
         } else {
             self.last_timestamp
         };

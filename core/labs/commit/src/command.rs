@@ -12,14 +12,9 @@ pub enum BankCommand {
     /// A transfer. Each leg debits or credits one account.
     Pay(Rc<[Leg]>),
     /// Migrates an account to another shard.
-    Relocate {
-        account: u32,
-        shard_index: u8,
-    },
+    Relocate { account: u32, shard_index: u8 },
     /// Heuristically commits or aborts a shard's prepared transfers.
-    Resolve {
-        commit: bool,
-    },
+    Resolve { commit: bool },
     /// Reads and sums the balances of all accounts.
     Audit,
 }

@@ -71,8 +71,10 @@ impl TransferCost {
     /// `None` until a transfer has committed.
     #[must_use]
     pub fn from_view(view: LabView<'_, Process>) -> Option<Self> {
-        let (spec, metrics) =
-            (view.spec.kind.get::<Process>()?, view.lab_metrics().filter(|it| it.committed() > 0)?);
+        let (spec, metrics) = (
+            view.spec.lab_spec.get::<Process>()?,
+            view.lab_metrics().filter(|it| it.committed() > 0)?,
+        );
         let settings = GlobalLedger::from_cluster(&view.cluster)?.settings;
         let participant_counts =
             metrics.timelines.iter().map(|it| settings.shards_of(&it.transfer.legs).len() as u32);

@@ -305,9 +305,11 @@ pub fn marker(event: &BankEvent) -> TimelineMarker {
     match event.kind {
         BankEventKind::InDoubt
         | BankEventKind::Compensated { .. }
-        | BankEventKind::HeuristicDecision { .. } => TimelineMarker::WithNode,
+        | BankEventKind::HeuristicDecision { .. } => TimelineMarker::LabelledWithNode,
         // Mark failovers, but not the initial election.
-        BankEventKind::BecameLeader(ref takeover) if takeover.term > 1 => TimelineMarker::WithNode,
+        BankEventKind::BecameLeader(ref takeover) if takeover.term > 1 => {
+            TimelineMarker::LabelledWithNode
+        }
         BankEventKind::NothingToResolve => TimelineMarker::Rejected,
         _ => TimelineMarker::Hidden,
     }

@@ -107,7 +107,7 @@ impl GroupMember {
         let members =
             Membership::from_voters(settings.replicas(ctx.id).unwrap_or_default().to_vec());
         let config = Rc::new(raft::Config { members: Rc::new(members), ..Default::default() });
-        let is_initial_leader = settings.group(ctx.id) == ctx.id && ctx.now == Time::ZERO;
+        let is_initial_leader = settings.group_address(ctx.id) == ctx.id && ctx.now == Time::ZERO;
         let raft_node = with_raft(ctx, |ctx| {
             let mut raft_node = raft::Node::start(&config, disk, ctx);
             if is_initial_leader {
@@ -161,7 +161,7 @@ impl GroupMember {
 
     /// Applies committed entries, handles leadership changes and releases deferred effects.
     fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
-        self.replica.restore();
+        self.replica.restore_from_snapshot();
         while self.replica.apply().is_some() {}
         let (raft_node, applied) = (self.replica.node(), self.replica.applied());
         let term = (raft_node.role() == Role::Leader).then(|| raft_node.term());
@@ -184,7 +184,7 @@ impl GroupMember {
     fn take_over(&mut self, term: Term, ctx: Ctx<'_, '_>) {
         // Incarnations have the type `Time`, but here they count terms, starting at zero.
         let (group, incarnation) =
-            (self.settings.group(ctx.id), Time(term.0.saturating_sub(1).into()));
+            (self.settings.group_address(ctx.id), Time(term.0.saturating_sub(1).into()));
         let state = self.replica.state();
         let prepared = state.prepared.keys().copied().collect();
         let takeover = Takeover { group, term: term.0, prepared };
@@ -206,7 +206,7 @@ impl GroupMember {
     /// Steps the hosted node (`None` runs recovery) and proposes its writes.
     fn step_leader(&mut self, input: Option<Input<Process>>, ctx: Ctx<'_, '_>) {
         let Some((_, node)) = &mut self.leader else { return };
-        let (group, mut effects) = (self.settings.group(ctx.id), Vec::new());
+        let (group, mut effects) = (self.settings.group_address(ctx.id), Vec::new());
         let mut inner = Context::new(group, ctx.now, ctx.rng, &mut effects);
         inner.wall = ctx.wall;
         match input {

@@ -118,7 +118,7 @@ pub struct AccountView {
     pub in_doubt: bool,
 }
 
-fn nodes(
+fn replica_views(
     view: LabView<'_, Process>,
     ledger: &GlobalLedger<'_>,
     node_state: &NodeState<'_>,
@@ -132,7 +132,7 @@ fn nodes(
     replicas.unwrap_or(&[node_state.address]).iter().map(node_view).collect()
 }
 
-fn shard(
+fn shard_view(
     view: LabView<'_, Process>,
     ledger: &GlobalLedger<'_>,
     node_state: &NodeState<'_>,
@@ -143,12 +143,12 @@ fn shard(
         let mut prepared_txns = state.prepared.iter();
         prepared_txns.find(|(_, it)| it.branch.legs.iter().any(|leg| leg.account == account))
     };
-    let account = |(number, account): (&u32, &super::wal::Account)| {
-        let prepared = prepared(*number);
+    let account = |(account_index, account): (&u32, &super::wal::Account)| {
+        let prepared = prepared(*account_index);
         let is_in_doubt =
             |txn: AttemptId| view.lab_metrics().is_some_and(|it| it.is_in_doubt(txn, node));
         AccountView {
-            number: number + 1,
+            number: account_index + 1,
             balance: account.balance,
             locked_for: prepared.map(|(_, prepared)| now.since(prepared.prepared_at)),
             in_doubt: prepared.is_some_and(|(txn, _)| is_in_doubt(*txn)),
@@ -156,12 +156,12 @@ fn shard(
     };
     let accounts = state.accounts.iter().map(account).collect();
     let queued = state.queue.len().saturating_sub(state.prepared.len());
-    BankShardView { nodes: nodes(view, ledger, node_state), queued, accounts }
+    BankShardView { nodes: replica_views(view, ledger, node_state), queued, accounts }
 }
 
 #[must_use]
 pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
-    let spec = view.spec.kind.get::<Process>()?;
+    let spec = view.spec.lab_spec.get::<Process>()?;
     let ledger = GlobalLedger::from_cluster(&view.cluster)?;
     // The ledger lists the shards first.
     let (shards, control_groups) = ledger.nodes.split_at_checked(ledger.settings.shards.len())?;
@@ -175,7 +175,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
         )
     };
     let metrics = view.lab_metrics()?;
-    let clock = match spec.clock {
+    let clock = match spec.timestamp_source {
         TimestampSource::Oracle => spec.snapshot_reads.then_some("snapshot reads"),
         TimestampSource::Hybrid(_) => Some("hybrid clocks"),
         TimestampSource::CommitWait(_) => Some("commit wait"),
@@ -184,7 +184,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
         name: view.spec.name.clone(),
         protocol: spec.protocol.keyword(),
         clock,
-        control_groups: control_groups.iter().map(|it| nodes(view, &ledger, it)).collect(),
+        control_groups: control_groups.iter().map(|it| replica_views(view, &ledger, it)).collect(),
         audit_subtotals: metrics
             .last_audit
             .iter()
@@ -199,7 +199,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
             .protocol
             .has_shared_account()
             .then(|| (ledger.shared_balance(), metrics.unseen_withdrawals())),
-        shards: shards.iter().map(|it| shard(view, &ledger, it)).collect(),
+        shards: shards.iter().map(|it| shard_view(view, &ledger, it)).collect(),
         total: ledger.settings.total,
         observed_total: ledger.observed_total(),
         transfers: metrics.timelines.iter().rev().map(transfer).collect(),

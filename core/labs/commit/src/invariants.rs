@@ -48,7 +48,7 @@ impl TransferRecord {
     }
 
     /// Stops tracking a shard's prepare because it committed or prepared again.
-    fn release(&mut self, shard: NodeId) {
+    fn forget_prepare(&mut self, shard: NodeId) {
         self.prepared_shards.retain(|it| *it != shard);
         self.lost_prepares.retain(|it| *it != shard);
     }
@@ -100,7 +100,11 @@ impl BankMonitor {
         self.imbalance.money.unsigned_abs()
     }
 
-    fn record(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
+    fn transfer_record_mut(
+        &mut self,
+        txn: AttemptId,
+        ledger: &GlobalLedger<'_>,
+    ) -> &mut TransferRecord {
         let attempts = self.transfers.entry(txn.client).or_default();
         let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
         let index = existing.unwrap_or_else(|| {
@@ -129,17 +133,17 @@ impl BankMonitor {
         if !event.is_transfer_event() {
             return audit_violation;
         }
-        let shard = ledger.settings.group(node);
-        let record = self.record(event.txn, ledger);
+        let shard = ledger.settings.group_address(node);
+        let record = self.transfer_record_mut(event.txn, ledger);
         match &event.kind {
             BankEventKind::Requested(transfer) => record.legs = transfer.legs.clone(),
             // Under Calvin the sequencer's log is authoritative, and a shard may re-execute.
             BankEventKind::Prepared if ledger.settings.protocol != Protocol::Calvin => {
-                record.release(shard);
+                record.forget_prepare(shard);
                 record.prepared_shards.push(shard);
             }
             BankEventKind::Applied { .. } => {
-                record.release(shard);
+                record.forget_prepare(shard);
                 record.applied += 1;
             }
             BankEventKind::Aborted => record.aborted += 1,
@@ -190,7 +194,7 @@ impl BankMonitor {
                 | BankEventKind::Aborted
                 | BankEventKind::Compensated { .. }
         );
-        let shard = settings.group(meta.node);
+        let shard = settings.group_address(meta.node);
         if let BankEventKind::BecameLeader(takeover) = &event.kind {
             let newest = self.leaders.entry(shard).or_insert((0, shard));
             *newest = (takeover.term, meta.node).max(*newest);
@@ -201,7 +205,7 @@ impl BankMonitor {
         if !is_participant_event || self.has_shares || is_stale_leader {
             return;
         }
-        let legs = self.record(event.txn, ledger).legs.clone();
+        let legs = self.transfer_record_mut(event.txn, ledger).legs.clone();
         let local_legs: Vec<Leg> =
             legs.iter().filter(|leg| settings.shard_of(leg) == shard).copied().collect();
         if !local_legs.is_empty() {
@@ -439,16 +443,16 @@ impl Invariant<Process> for BankInvariant {
             Self::Serializable if monitor.has_shares => {
                 Some("serializability does not apply to an account split into shares")
             }
-            Self::Serializable if monitor.serializability.completed == 0 => {
+            Self::Serializable if monitor.serializability.completed_transfers == 0 => {
                 Some("no transfer was applied on all its shards")
             }
-            Self::Serializable if monitor.serializability.overflowed => {
+            Self::Serializable if monitor.serializability.exceeded_partial_limit => {
                 Some("the checker's limit on partly applied transfers was exceeded")
             }
-            Self::Serializable => {
-                (monitor.serializability.completed + monitor.audits.audits_after_begin < 2)
-                    .then_some("fewer than two transactions completed")
-            }
+            Self::Serializable => (monitor.serializability.completed_transfers
+                + monitor.audits.audits_after_begin
+                < 2)
+            .then_some("fewer than two transactions completed"),
         }
     }
 
@@ -486,7 +490,7 @@ impl Invariant<Process> for BankInvariant {
                 format!(
                     "{} checked",
                     pluralize(
-                        sum(|monitor| monitor.serializability.completed
+                        sum(|monitor| monitor.serializability.completed_transfers
                             + monitor.audits.audits_after_begin),
                         "transaction"
                     )

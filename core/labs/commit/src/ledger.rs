@@ -71,7 +71,7 @@ fn node_state<'w>(cluster: &ClusterView<'w, Process>, address: NodeId) -> Option
         }
         (ProcessConfig::Node(_), _) => (None, Cow::Borrowed(&cluster.durable(address)?.state)),
         (ProcessConfig::Replica(settings, initial_state), _)
-            if settings.group(address) == address =>
+            if settings.group_address(address) == address =>
         {
             group_state(cluster, settings.replicas(address)?, initial_state)
         }

@@ -91,17 +91,17 @@ impl ImbalanceSeries {
     }
 
     /// Records a constant error from the previous update until `at`.
-    fn extend_to(&mut self, at: Time, delta: u64) {
+    fn extend_to(&mut self, at: Time, imbalance: u64) {
         while at.0 / self.bucket_width().0 >= Self::MAX_BUCKETS {
             self.doublings += 1;
             self.peaks =
                 self.peaks.chunks(2).map(|pair| pair.iter().fold(0, |a, b| a.max(*b))).collect();
         }
         if let Some(last) = self.peaks.last_mut() {
-            *last = delta.max(*last);
+            *last = imbalance.max(*last);
         }
         let count = (at.0 / self.bucket_width().0) as usize + 1;
-        self.peaks.resize(count.max(self.peaks.len()), delta);
+        self.peaks.resize(count.max(self.peaks.len()), imbalance);
     }
 }
 

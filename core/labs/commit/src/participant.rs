@@ -107,10 +107,10 @@ impl BankNode {
         &mut self,
         from: NodeId,
         txn: AttemptId,
-        (commit, timestamp): (bool, u64),
+        (commit, commit_ts): (bool, u64),
         ctx: Ctx<'_, '_>,
     ) {
-        let finish_event = self.finish_branch(txn, (commit, timestamp), ctx);
+        let finish_event = self.finish_branch(txn, (commit, commit_ts), ctx);
         let was_prepared = finish_event.is_some();
         if commit && !was_prepared {
             ctx.fence();
@@ -140,7 +140,7 @@ impl BankNode {
     pub(super) fn finish_branch(
         &mut self,
         txn: AttemptId,
-        (commit, timestamp): (bool, u64),
+        (commit, commit_ts): (bool, u64),
         ctx: Ctx<'_, '_>,
     ) -> Option<BankEventKind> {
         let branch = self.state.prepared.get(&txn)?.branch.clone();
@@ -153,7 +153,7 @@ impl BankNode {
             return Some(BankEventKind::Aborted);
         }
         let commit_record =
-            WalRecord::Committed { txn, commit_ts: timestamp, keep_outcome: keeps_outcome };
+            WalRecord::Committed { txn, commit_ts: commit_ts, keep_outcome: keeps_outcome };
         let is_secondary = self.settings.protocol == Protocol::Percolator && !keeps_outcome;
         if is_secondary || matches!(self.settings.protocol, Protocol::Parallel | Protocol::Calvin) {
             // No forced write is needed: the prepare record stands until this one is durable.

@@ -211,7 +211,9 @@ impl BankNode {
             }
             // The primary may have committed, so aborting is unsafe.
             CoordinatorPhase::CommittingPrimary => self.send_commit(txn, Recipients::Primary, ctx),
-            CoordinatorPhase::CommittingSecondaries => self.send_commit(txn, Recipients::Secondaries, ctx),
+            CoordinatorPhase::CommittingSecondaries => {
+                self.send_commit(txn, Recipients::Secondaries, ctx)
+            }
             _ => return self.abort(txn, TransferOutcome::Expired, ctx),
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);

@@ -26,7 +26,7 @@ impl LeaderRouter {
 
     /// Records the sender as leader and returns its group's address.
     pub(super) fn observe_sender(&mut self, from: NodeId) -> NodeId {
-        let group = self.settings.group(from);
+        let group = self.settings.group_address(from);
         self.leaders.insert(group, (from, None));
         group
     }

@@ -65,8 +65,8 @@ pub(super) struct SerializabilityChecker {
     partials: BTreeMap<AttemptId, PartialTxn>,
     /// Logical clock: advances whenever a shard applies legs of a transfer.
     steps: u64,
-    pub(super) completed: u64,
-    pub(super) overflowed: bool,
+    pub(super) completed_transfers: u64,
+    pub(super) exceeded_partial_limit: bool,
     pub(super) anomaly: FirstViolation,
 }
 
@@ -82,7 +82,7 @@ impl SerializabilityChecker {
     ) {
         let txn = event.txn;
         // A migration changes no balance.
-        if txn.is_migration() || self.overflowed || self.anomaly.is_some() {
+        if txn.is_migration() || self.exceeded_partial_limit || self.anomaly.is_some() {
             return;
         }
         // A saga may debit and credit one shard in separate steps.
@@ -111,7 +111,7 @@ impl SerializabilityChecker {
             BankEventKind::Compensated { .. } => self.undo(txn, &accounts),
             _ => None,
         };
-        self.overflowed = self.partials.len() > MAX_PARTIAL_TRANSFERS;
+        self.exceeded_partial_limit = self.partials.len() > MAX_PARTIAL_TRANSFERS;
         self.anomaly = anomaly.map(|description| (seq, description));
     }
 
@@ -175,7 +175,7 @@ impl SerializabilityChecker {
             }
         }
         if is_complete {
-            self.completed += 1;
+            self.completed_transfers += 1;
             return current.pending_anomaly;
         }
         self.partials.insert(txn, current);
@@ -262,13 +262,13 @@ mod tests {
                 let position = rng.below(remaining[txn_index].len().max(1) as u64) as usize;
                 // Usually write right after reading, so that lost updates do not mask cycles.
                 for _ in 0..1 + u32::from(rng.below(8) > 0) {
-                    let Some((account, is_read)) = remaining[txn_index].get(position).copied()
+                    let Some((account, was_read)) = remaining[txn_index].get(position).copied()
                     else {
                         break;
                     };
                     let key = history.symbols.intern(&format!("a{account}"));
                     let value = &mut values[account as usize];
-                    let (kind, access) = if is_read {
+                    let (kind, access) = if was_read {
                         *value = history.symbols.intern(&format!("v{txn_index}"));
                         remaining[txn_index].remove(position);
                         (
@@ -285,7 +285,7 @@ mod tests {
                         kind,
                     );
                     checker.observe(0, &event, Vec::from([Leg::new(account, 1)]), sizes[txn_index]);
-                    if is_read {
+                    if was_read {
                         break;
                     }
                 }

@@ -84,7 +84,7 @@ impl BankSettings {
 
     /// The address of a node's group: its first replica, or the node itself if unreplicated.
     #[must_use]
-    pub fn group(&self, node: NodeId) -> NodeId {
+    pub fn group_address(&self, node: NodeId) -> NodeId {
         self.replicas(node).map_or(node, |replicas| replicas[0])
     }
 }

@@ -53,7 +53,7 @@ impl DurableState {
         let mut subtotal =
             Subtotal { sum: self.sum, write_count: self.write_count, uncertain_ts: 0 };
         for (timestamp, delta) in
-            self.versions.iter().filter(|(timestamp, _)| *timestamp > query.read_ts)
+            self.recent_commits.iter().filter(|(timestamp, _)| *timestamp > query.read_ts)
         {
             subtotal.sum -= delta;
             subtotal.write_count -= 1;

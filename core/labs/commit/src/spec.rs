@@ -106,7 +106,7 @@ pub struct Spec {
     pub shards: u32,
     /// Replication factor of each shard, the coordinator and the oracle.
     pub replicas: u32,
-    pub clock: TimestampSource,
+    pub timestamp_source: TimestampSource,
     /// Audits read at a timestamp from the oracle or sequencer.
     pub snapshot_reads: bool,
     pub auditors: u32,
@@ -135,7 +135,7 @@ impl Default for Spec {
             protocol,
             shards: 3,
             replicas: 1,
-            clock: TimestampSource::Oracle,
+            timestamp_source: TimestampSource::Oracle,
             snapshot_reads: false,
             auditors: 0,
             locking: LockPolicy::NoWait,
@@ -164,7 +164,7 @@ impl Spec {
     #[must_use]
     pub fn has_oracle(&self) -> bool {
         let for_audits = self.protocol == Protocol::TwoPhase && self.snapshot_reads;
-        self.clock == TimestampSource::Oracle
+        self.timestamp_source == TimestampSource::Oracle
             && (self.protocol == Protocol::Percolator || for_audits)
     }
 
@@ -184,7 +184,7 @@ impl Spec {
         let is_calvin = self.protocol == Protocol::Calvin;
         let is_parallel = self.protocol == Protocol::Parallel;
         let (node_timeout, _) = common.timeout;
-        Some(match self.clock {
+        Some(match self.timestamp_source {
             TimestampSource::Hybrid(_) if !supports_timestamps && !is_parallel => {
                 "`hybrid` requires `two-phase`, `percolator` or `parallel`"
             }
@@ -229,9 +229,10 @@ impl Spec {
         if reader.accept("snapshot-reads") {
             self.snapshot_reads = true;
         } else if reader.accept("hybrid") {
-            self.clock = TimestampSource::Hybrid(reader.duration(EXPECTED_CLOCK_ERROR)?);
+            self.timestamp_source = TimestampSource::Hybrid(reader.duration(EXPECTED_CLOCK_ERROR)?);
         } else if reader.accept("commit-wait") {
-            self.clock = TimestampSource::CommitWait(reader.duration(EXPECTED_CLOCK_ERROR)?);
+            self.timestamp_source =
+                TimestampSource::CommitWait(reader.duration(EXPECTED_CLOCK_ERROR)?);
         } else if reader.accept("lock-wait") {
             self.locking = LockPolicy::Wait;
         } else if reader.accept("lock-order") {

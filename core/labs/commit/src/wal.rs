@@ -19,7 +19,7 @@ pub(super) const HEADER_BYTES: u64 = 32;
 /// Modeled size of an account ID with an amount.
 pub(super) const ACCOUNT_BYTES: u64 = 12;
 /// Commits retained per shard for snapshot reads.
-const MAX_VERSIONS: usize = 512;
+const MAX_RECENT_COMMITS: usize = 512;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Account {
@@ -81,8 +81,8 @@ pub struct DurableState {
     /// Number of times that a set of legs was applied or undone on this shard.
     pub write_count: u64,
     /// Timestamp and change to `sum` of each recent commit.
-    pub versions: VecDeque<(u64, i64)>,
-    /// Highest timestamp evicted from `versions`.
+    pub recent_commits: VecDeque<(u64, i64)>,
+    /// Highest timestamp evicted from `recent_commits`.
     pub gc_horizon: u64,
     /// Sequencer: transfers not yet acknowledged by all participants.
     pub sequenced: BTreeMap<AttemptId, Rc<SequencedTransfer>>,
@@ -307,10 +307,10 @@ impl DurableState {
         self.write_count += 1;
         if timestamp > 0 {
             self.max_timestamp = self.max_timestamp.max(timestamp);
-            self.versions.push_back((timestamp, self.sum - before));
+            self.recent_commits.push_back((timestamp, self.sum - before));
         }
-        if self.versions.len() > MAX_VERSIONS
-            && let Some((oldest, _)) = self.versions.pop_front()
+        if self.recent_commits.len() > MAX_RECENT_COMMITS
+            && let Some((oldest, _)) = self.recent_commits.pop_front()
         {
             self.gc_horizon = self.gc_horizon.max(oldest);
         }

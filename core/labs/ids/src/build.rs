@@ -69,7 +69,7 @@ impl ClusterSyntax for Spec {
         Ok((spec, common))
     }
 
-    fn check<'s>(
+    fn check_shared_limits<'s>(
         &'s self,
         reader: &mut Reader<'_, '_>,
         others: impl Iterator<Item = &'s Self>,
@@ -91,7 +91,7 @@ impl ClusterSyntax for Spec {
         }
     }
 
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         let example =
             |(scheme, _)| format!("ids      a: {scheme}, 3 nodes, 1000/s each, 10000 ids");
         Vec::from([ReferenceSection::new("ID schemes", &spec::schemes(), example)])

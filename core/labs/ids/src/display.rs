@@ -81,7 +81,7 @@ pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<(&'static str, No
 #[must_use]
 pub fn marker(event: &GeneratorEvent) -> TimelineMarker {
     match event {
-        GeneratorEvent::Stalled(_) => TimelineMarker::WithNode,
+        GeneratorEvent::Stalled(_) => TimelineMarker::LabelledWithNode,
         GeneratorEvent::Generated(_) => TimelineMarker::Hidden,
     }
 }

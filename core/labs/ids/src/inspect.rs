@@ -67,7 +67,7 @@ pub const MAX_SAMPLED_LEAVES: usize = 400;
 #[must_use]
 pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
     let (cluster, metrics) = (view.cluster, view.lab_metrics()?);
-    let spec = view.spec.kind.get::<Process>()?;
+    let spec = view.spec.lab_spec.get::<Process>()?;
     let last_ids = cluster.nodes().filter_map(|node| {
         let generator = cluster.machine(node)?;
         let (_, _, id) = generator.progress();

@@ -42,7 +42,7 @@ impl Lab for Process {
         state: inspect::state_fields,
         disk: inspect::describe_disk,
         message: display::message,
-        message_kind: Message::scheme,
+        message_kind: Message::kind,
         message_class: Message::class,
         timer: display::timer,
         request: display::request,

@@ -12,7 +12,7 @@ pub enum Message {}
 
 impl Message {
     #[must_use]
-    pub fn scheme(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
         match *self {}
     }
 

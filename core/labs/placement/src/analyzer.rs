@@ -45,7 +45,7 @@ pub struct PlacementAnalyzer {
     report: Option<Rc<PlacementReport>>,
     /// The next change while it is precomputed; moves to `prepared` when complete.
     in_progress: Option<Box<PendingChange>>,
-    prepared: Option<Box<PendingChange>>,
+    precomputed: Option<Box<PendingChange>>,
 }
 
 impl Machine for PlacementAnalyzer {
@@ -117,7 +117,7 @@ impl PlacementAnalyzer {
             owners,
             report: None,
             in_progress: None,
-            prepared: None,
+            precomputed: None,
         };
         let before = analyzer.owners.clone();
         analyzer.publish_report(PlacementChange::Initial, &before, 0, ctx);
@@ -237,7 +237,7 @@ impl PlacementAnalyzer {
 
     /// Precomputes a change within `budget`, so that large key sets can be placed incrementally.
     /// Returns true when done.
-    pub fn prepare(&mut self, change: &PlacementChange, budget: &mut u64) -> bool {
+    pub fn precompute_change(&mut self, change: &PlacementChange, budget: &mut u64) -> bool {
         if self.in_progress.is_none() {
             self.in_progress = self.begin_change(change).map(Box::new);
             // Charge one work unit per 8 bytes of the cloned map.
@@ -245,7 +245,7 @@ impl PlacementAnalyzer {
         }
         let ready = self.in_progress.as_mut().is_none_or(|in_progress| in_progress.step(budget));
         if ready && let Some(in_progress) = self.in_progress.take() {
-            self.prepared = Some(in_progress);
+            self.precomputed = Some(in_progress);
         }
         ready
     }
@@ -257,7 +257,7 @@ impl PlacementAnalyzer {
     }
 
     fn apply_change(&mut self, change: PlacementChange, ctx: &mut Context<'_, Self>) {
-        let prepared = self.prepared.take().filter(|prepared| prepared.change == change);
+        let prepared = self.precomputed.take().filter(|prepared| prepared.change == change);
         let prepared = prepared.map(|prepared| *prepared);
         let Some(pending) = prepared.or_else(|| self.begin_change(&change)) else { return };
         let PendingChange { names, nodes, expected_moved_ppm, job, .. } = pending;
@@ -524,13 +524,13 @@ fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>,
 }
 
 /// Whether the expected key movement has a closed form.
-fn has_formula(strategy: &Strategy, before: usize, after: usize) -> bool {
+fn has_formula(strategy: &Strategy, old_node_count: usize, new_node_count: usize) -> bool {
     match strategy {
         // In tree-based rendezvous hashing, removing an inner node reweights the branches above its
         // replacement.
-        Strategy::Skeleton { .. } => after >= before,
+        Strategy::Skeleton { .. } => new_node_count >= old_node_count,
         // Exceeding the capacity doubles it and reassigns all keys.
-        Strategy::Anchor { capacity } => after <= before.max(*capacity as usize),
+        Strategy::Anchor { capacity } => new_node_count <= old_node_count.max(*capacity as usize),
         // Cassandra's token allocation bisects the longest arcs.
         Strategy::Ring { space: hash_space, .. } => *hash_space != HashSpace::Cassandra,
         _ => true,

@@ -97,7 +97,7 @@ impl Setup for Spec {
                 PlacementChange::Assign { key: key.clone(), node: node.clone() }
             }
         };
-        builder.prepare(built.analyzer, Request::ApplyChange(placement_change));
+        builder.request_after_precompute(built.analyzer, Request::ApplyChange(placement_change));
     }
 }
 
@@ -115,7 +115,9 @@ impl ClusterSyntax for Spec {
         reader.accept(",");
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
         let is_simulated = false;
-        strategy::parse_options(reader, &mut common, is_simulated, |reader, _| spec.parse_option(reader))?;
+        strategy::parse_options(reader, &mut common, is_simulated, |reader, _| {
+            spec.parse_option(reader)
+        })?;
         Ok((spec, common))
     }
 }
@@ -123,15 +125,15 @@ impl ClusterSyntax for Spec {
 impl CommandHooks for Spec {}
 
 impl RequestHooks for Spec {
-    fn prepare(
+    fn precompute_request(
         analyzer: &mut Process,
         Request::ApplyChange(placement_change): &Request,
         budget: &mut u64,
     ) -> bool {
-        analyzer.prepare(placement_change, budget)
+        analyzer.precompute_change(placement_change, budget)
     }
 
-    fn prepare_progress(analyzer: &Process) -> Option<(usize, usize)> {
+    fn precompute_progress(analyzer: &Process) -> Option<(usize, usize)> {
         analyzer.pending_progress()
     }
 }

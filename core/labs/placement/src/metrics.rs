@@ -106,8 +106,8 @@ impl MetricsCollector for PlacementMetrics {
             "receiving-nodes" => {
                 (&|report| to_millionths(report.receivers.into()), DisplayUnit::Count)
             }
-            "balance" => (&|report| balance_and_spread(report).0, DisplayUnit::Ratio),
-            "load-cv" => (&|report| balance_and_spread(report).1, DisplayUnit::Ratio),
+            "balance" => (&|report| balance_and_load_cv(report).0, DisplayUnit::Ratio),
+            "load-cv" => (&|report| balance_and_load_cv(report).1, DisplayUnit::Ratio),
             _ => return None,
         };
         max_of(value).map(|millionths| Number { millionths, unit })
@@ -116,7 +116,7 @@ impl MetricsCollector for PlacementMetrics {
 
 /// Max/mean load and coefficient of variation, in millionths, with loads normalized by weight.
 #[must_use]
-pub fn balance_and_spread(report: &PlacementReport) -> (i64, i64) {
+pub fn balance_and_load_cv(report: &PlacementReport) -> (i64, i64) {
     let max_weight = report.nodes.iter().map(|load| u64::from(load.weight)).fold(1, u64::max);
     let normalized: Vec<u64> = report
         .nodes

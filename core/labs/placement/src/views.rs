@@ -5,7 +5,7 @@
 
 use super::analyzer::PlacementAnalyzer;
 use super::display::describe_change;
-use super::metrics::balance_and_spread;
+use super::metrics::balance_and_load_cv;
 use super::report::PlacementReport;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -120,7 +120,7 @@ pub const STRATEGIES: [&str; 13] = [
 
 /// The arguments of a `place` statement for each strategy.
 #[must_use]
-pub fn all_strategies(nodes: usize) -> Vec<String> {
+pub fn place_arguments_per_strategy(nodes: usize) -> Vec<String> {
     let statement = |strategy: &str| {
         let (name, rest) = strategy.split_once(',').unwrap_or((strategy, ""));
         let comma = if rest.is_empty() { "" } else { "," };
@@ -176,7 +176,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
             })
             .collect();
     }
-    let (balance, spread) = balance_and_spread(report);
+    let (balance, spread) = balance_and_load_cv(report);
     let ratio = |millionths| Number { millionths, unit: DisplayUnit::Ratio };
     Some(AnalysisView {
         balance: ratio(balance),
@@ -197,7 +197,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
             .collect(),
         keys: report.keys,
         bound: match analyzer.placement() {
-            PlacementMap::Bounded(bounded) => Some(bounded.bound(report.keys)),
+            PlacementMap::Bounded(bounded) => Some(bounded.load_bound(report.keys)),
             _ => None,
         },
         moved: report.moved,
@@ -246,7 +246,7 @@ pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) ->
 pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<ComparisonRow> {
     let analyzer = analyzer(cluster)?;
     let report = analyzer.report()?;
-    let (balance, spread) = balance_and_spread(report);
+    let (balance, spread) = balance_and_load_cv(report);
     let (moved_on_join, moved_on_leave) = analyzer.join_and_leave_movement();
     let number = |millionths, unit| Number { millionths, unit };
     Some(ComparisonRow {

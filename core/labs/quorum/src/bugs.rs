@@ -9,7 +9,7 @@ pub enum Bug {
     /// Read repair overwrites replicas with the first response, ignoring versions.
     BlindRepair,
     /// A hint on a fallback node is reported as a replica acknowledgement.
-    SloppyStrict,
+    HintsCountAsReplicas,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -22,7 +22,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "read repair propagates the first response, ignoring versions",
     ),
     (
-        Bug::SloppyStrict,
+        Bug::HintsCountAsReplicas,
         "hints-count-as-replicas",
         "a hint on a fallback node counts as a replica acknowledgement",
     ),

@@ -166,7 +166,7 @@ impl ClusterSyntax for Spec {
     }
 
     /// This lab's sections of the scenario language reference.
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         let option_example = |(keyword, description): KeywordDoc| {
             let example = ReferenceSection::example((keyword, description));
             match keyword {

@@ -272,14 +272,14 @@ pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<(&'static str, NodeI
     })
 }
 
-/// Whether the timeline marks an event; `WithNode` puts the node's name in the marker's label.
+/// Whether the timeline marks an event; `LabelledWithNode` puts the node's name in the marker's label.
 #[must_use]
 pub fn marker(event: &QuorumEvent) -> TimelineMarker {
     match event {
         QuorumEvent::HintDelivered { .. }
         | QuorumEvent::HintsExpired { .. }
         | QuorumEvent::Siblings { .. }
-        | QuorumEvent::ReadRepair { .. } => TimelineMarker::WithNode,
+        | QuorumEvent::ReadRepair { .. } => TimelineMarker::LabelledWithNode,
         QuorumEvent::ReadInvoked { .. }
         | QuorumEvent::WriteInvoked(_)
         | QuorumEvent::VersionRaised { .. }

@@ -66,8 +66,8 @@ pub fn badges(process: &Process) -> Vec<String> {
     // Runs on every frame, so large stores are not scanned.
     let scanned = (node.records().len() <= MAX_SCANNED_RECORDS).then(|| node.records().iter());
     let records = scanned.into_iter().flatten();
-    let sibling_count = records.filter(|record| record.cells.values().len() > 1).count();
-    let siblings = (sibling_count > 0).then(|| format!("{sibling_count} × siblings"));
+    let keys_with_siblings = records.filter(|record| record.cells.values().len() > 1).count();
+    let siblings = (keys_with_siblings > 0).then(|| format!("{keys_with_siblings} × siblings"));
     let rebuilding = node.is_rebuilding().then(|| String::from("rebuilding"));
     [rebuilding, hints, siblings].into_iter().flatten().collect()
 }

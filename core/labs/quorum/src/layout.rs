@@ -99,9 +99,9 @@ mod tests {
             let key = Key::new(&format!("k{number}"));
             let preference = layout.preference_list(&key);
             assert_eq!((preference.replicas.len(), preference.fallbacks.len()), (3, 3));
-            let local =
+            let replicas_in_region_1 =
                 preference.replicas.iter().filter(|node| layout.region(**node) == 1).count();
-            assert_eq!(local, 2);
+            assert_eq!(replicas_in_region_1, 2);
             first_replicas.push(preference.replicas[0]);
         }
         assert!(layout.nodes().all(|node| first_replicas.contains(&node)));

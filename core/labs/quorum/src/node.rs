@@ -84,7 +84,7 @@ pub struct Node {
     rebuild_write_seq: Option<u32>,
     /// When a live value was last forwarded as a hint or by a non-replica coordinator, by ring
     /// position.
-    hint_sent_at: BTreeMap<u64, Time>,
+    value_forwarded_at: BTreeMap<u64, Time>,
     /// Tombstone collection resumes after this key.
     gc_cursor: Option<Key>,
 }
@@ -117,7 +117,7 @@ impl Node {
             rebuild_cursors: RebuildCursors::new(),
             rebuild_token: 0,
             rebuild_write_seq: None,
-            hint_sent_at: BTreeMap::new(),
+            value_forwarded_at: BTreeMap::new(),
             gc_cursor: None,
         };
         let records: Vec<Record> = node.records.iter().cloned().collect();
@@ -224,7 +224,7 @@ impl Node {
             Message::RebuildReply(_) => {}
             Message::Read { token, key } => {
                 let cells = self.cells(&key);
-                self.fence(&key, ctx);
+                self.fence_if_unsynced(&key, ctx);
                 ctx.send(from, Message::ReadReply { token, cells });
             }
             Message::ReadReply { token, cells } => self.on_read_reply(from, token, &cells, ctx),
@@ -234,7 +234,7 @@ impl Node {
                 }
                 ReplicationReason::ConfirmTombstone => {
                     if self.confirm_tombstone(&record, ctx) {
-                        self.fence(&record.key, ctx);
+                        self.fence_if_unsynced(&record.key, ctx);
                         ctx.send(from, Message::ReplicateAck { token });
                     }
                 }
@@ -243,7 +243,7 @@ impl Node {
                 | ReplicationReason::Handoff
                 | ReplicationReason::Rebuild => {
                     if !self.merge_record(&record, reason, ctx) {
-                        self.fence(&record.key, ctx);
+                        self.fence_if_unsynced(&record.key, ctx);
                     }
                     ctx.send(from, Message::ReplicateAck { token });
                 }
@@ -278,7 +278,7 @@ impl Node {
     }
 
     /// Delays subsequent effects until the last write to `key` is durable.
-    fn fence(&self, key: &Key, ctx: &mut ProcessContext<'_>) {
+    fn fence_if_unsynced(&self, key: &Key, ctx: &mut ProcessContext<'_>) {
         if self
             .unsynced
             .get(&key.position())

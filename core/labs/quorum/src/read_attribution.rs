@@ -30,7 +30,7 @@ impl ReadAttribution<QuorumEvent> for Process {
             Message::Replicate { reason: ReplicationReason::Repair, .. } => {
                 // Read repair counts in full. Unlike `Read`, this role passes its share on, so the
                 // acknowledgement counts too.
-                MessageRole::Partial(FULL_SHARE)
+                MessageRole::Weighted(FULL_SHARE)
             }
             Message::ReplicateAck { .. } => MessageRole::Inherit,
             Message::Replicate { .. }

@@ -149,7 +149,7 @@ impl QuorumRouter {
         &mut self,
         op: u32,
         (key, cells): (Key, &Cells),
-        copies: u32,
+        responding_replicas: u32,
         ctx: &mut ProcessContext<'_>,
     ) -> Outcome {
         let versions: Vec<Version> = cells.values().iter().map(|(_, cell)| cell.version).collect();
@@ -159,7 +159,7 @@ impl QuorumRouter {
             op,
             versions: versions.into(),
             live_count: live_count as u32,
-            copies,
+            copies: responding_replicas,
         });
         self.observe(&key, cells.context(), newest_version(cells), true);
         match newest(cells) {
@@ -233,9 +233,9 @@ impl Router for QuorumRouter {
     }
 
     /// Compare-and-set and append are unsupported and become plain puts.
-    fn supported_kind(verb: OpKind) -> OpKind {
-        match verb {
-            OpKind::Get | OpKind::Put | OpKind::Delete | OpKind::Scan(_) => verb,
+    fn supported_kind(kind: OpKind) -> OpKind {
+        match kind {
+            OpKind::Get | OpKind::Put | OpKind::Delete | OpKind::Scan(_) => kind,
             OpKind::Cas | OpKind::Append => OpKind::Put,
         }
     }
@@ -264,7 +264,7 @@ impl Router for QuorumRouter {
             self.write_count += 1;
         }
         let dot = Dot { actor: self.actor, counter: self.write_count };
-        let replicas = self.config.router.layout.preference_list(&key).replicas.len() as u64;
+        let replica_count = self.config.router.layout.preference_list(&key).replicas.len() as u64;
         let required = self.quorum_size(&key, level, op.value.is_some());
         let counts_hints =
             level == Some(ConsistencyLevel::Any) || level.is_none() && self.config.router.sloppy;
@@ -283,7 +283,7 @@ impl Router for QuorumRouter {
                 })),
             });
         }
-        let first_replica = ctx.rng.below(replicas.max(1)) as u32;
+        let first_replica = ctx.rng.below(replica_count.max(1)) as u32;
         let cell = op.value.clone().map(|value| (Cell { version, value }, dot));
         QuorumRouteState {
             level,
@@ -323,7 +323,7 @@ impl Router for QuorumRouter {
         if let Some(scan) = &route.scan {
             return ctx.send(
                 coordinator,
-                Message::Scan { op, from: scan.from.clone(), count: scan.remaining },
+                Message::Scan { op, from: scan.from.clone(), count: scan.remaining_rows },
             );
         }
         let (key, level) = (key.clone(), route.level);

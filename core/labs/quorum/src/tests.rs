@@ -30,25 +30,25 @@ use shardlab_sim::{
 };
 use shardlab_storage::{Item, Key, Value, Version};
 
-/// Storage nodes have IDs `0..nodes`; two clients follow.
+/// Storage nodes have IDs `0..node_count`; two clients follow.
 struct TestCluster {
     world: World<Process>,
     layout: Rc<Layout>,
-    nodes: u32,
+    node_count: u32,
     checker: QuorumChecker,
     events: Vec<QuorumEvent>,
     replies: Vec<Reply>,
 }
 
 impl TestCluster {
-    fn new(seed: u64, nodes: u32, spec: Spec, bugs: &[Bug]) -> Self {
-        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..nodes)
+    fn new(seed: u64, node_count: u32, spec: Spec, bugs: &[Bug]) -> Self {
+        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..node_count)
             .map(|node| (NodeId(node), format!("n{node}").as_str().into(), NodeLocation::default()))
             .collect();
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, LinkProfile::default());
         let config = Rc::new(spec.node_config(layout.clone(), bugs));
-        for node in 0..nodes {
+        for node in 0..node_count {
             let config = Config::Node(config.clone());
             world.add(u64::from(node), config, DiskProfile::default());
         }
@@ -68,8 +68,8 @@ impl TestCluster {
             world.add(rng_stream, config, DiskProfile::default());
         }
         let (checker, events, replies) = (QuorumChecker::default(), Vec::new(), Vec::new());
-        let mut cluster = Self { world, layout, nodes, checker, events, replies };
-        for node in 0..nodes + 2 {
+        let mut cluster = Self { world, layout, node_count, checker, events, replies };
+        for node in 0..node_count + 2 {
             cluster.with_world(|world, out| world.start(NodeId(node), out));
         }
         cluster
@@ -101,7 +101,7 @@ impl TestCluster {
     }
 
     fn execute(&mut self, client: u32, request: Request) -> Outcome {
-        let node = NodeId(self.nodes + client);
+        let node = NodeId(self.node_count + client);
         let reply_index = self.replies.len();
         self.with_world(|world, out| {
             world.request(node, request, out);
@@ -265,7 +265,7 @@ fn read_then_write_resolves_siblings_after_partition() {
     assert_eq!(cluster.get(1, "x").as_deref(), Some("base"));
     // Each client has a replica on its side of the partition.
     let isolated = cluster.replicas("x")[0];
-    let second_client = NodeId(cluster.nodes + 1);
+    let second_client = NodeId(cluster.node_count + 1);
     let left = NodeSelector::Only(Vec::from([isolated, second_client]));
     let right = NodeSelector::AllExcept(Vec::from([isolated, second_client]));
     cluster.with_world(|world, out| {
@@ -291,7 +291,7 @@ fn read_then_write_resolves_siblings_after_partition() {
 fn lww_loses_later_write_under_clock_skew() {
     for skew_micros in [0, 5_000_000] {
         let mut cluster = TestCluster::new(12, 3, Spec { lww: true, ..default_spec() }, &[]);
-        let skewed_client = NodeId(cluster.nodes);
+        let skewed_client = NodeId(cluster.node_count);
         cluster.with_world(|world, out| world.skew(skewed_client, skew_micros, out));
         cluster.put(0, "x", "first");
         cluster.put(1, "x", "second");
@@ -309,7 +309,7 @@ fn client_versions_increase_when_clock_stalls_or_jumps_back() {
         let mut cluster =
             TestCluster::new(14, 3, Spec { lww, read_repair: false, ..default_spec() }, &[]);
         cluster.put(0, "x", "warm");
-        let client = NodeId(cluster.nodes);
+        let client = NodeId(cluster.node_count);
         cluster.with_world(|world, out| world.skew(client, skew_micros, out));
         for value in ["first", "second"] {
             let value = Box::new(Value::Text(value.into()));
@@ -328,7 +328,7 @@ fn client_versions_increase_when_clock_stalls_or_jumps_back() {
 fn restarted_client_uses_fresh_operation_ids() {
     let mut cluster = TestCluster::new(15, 3, default_spec(), &[]);
     cluster.put(0, "x", "one");
-    let client = NodeId(cluster.nodes);
+    let client = NodeId(cluster.node_count);
     cluster.crash(client);
     cluster.start(client);
     cluster.put(0, "x", "two");

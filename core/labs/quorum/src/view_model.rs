@@ -11,10 +11,7 @@ pub use crate::inspect::{
 /// The replicas of `key` in one cluster.
 #[must_use]
 pub fn key_replicas(session: &Session, cluster: usize, key: &str) -> Option<KeyReplicasView> {
-    inspect::key_replicas(
-        session.lab_clusters().find(|view| view.cluster_index() == cluster)?,
-        key,
-    )
+    inspect::key_replicas(session.lab_clusters().find(|view| view.cluster_index() == cluster)?, key)
 }
 
 /// The replicas of `key` in the first quorum cluster. An empty `key` selects the key on which the

@@ -24,7 +24,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "the leader commits an entry from an earlier term by counting its replicas",
     ),
     (
-        Bug::Raft(raft::Bug::VoteBlindly),
+        Bug::Raft(raft::Bug::SkipUpToDateCheck),
         "skip-log-check",
         "a vote is granted without checking that the candidate's log is up to date",
     ),
@@ -55,7 +55,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "snapshots record the initial membership instead of the current one",
     ),
     (
-        Bug::Raft(raft::Bug::OneStep),
+        Bug::Raft(raft::Bug::SkipJointConsensus),
         "no-joint-consensus",
         "membership changes skip joint consensus",
     ),

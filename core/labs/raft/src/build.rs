@@ -190,7 +190,7 @@ impl ClusterSyntax for Spec {
         self.lease_drift_warning(drift_range).filter(|_| uses_leases)
     }
 
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         let read_example = |(keyword, _)| {
             let bound = if keyword == "within" { " 500ms" } else { "" };
             format!("at 1s    c1: get x by {keyword}{bound}")
@@ -273,7 +273,7 @@ impl InspectionHooks for Spec {
         if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
 
-    fn leader_term(process: &Process) -> Option<u32> {
+    fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
         (node.role() == raft::Role::Leader).then(|| node.term().0)

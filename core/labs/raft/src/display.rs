@@ -154,9 +154,11 @@ pub fn timeline_marker(event: &ReplicaEvent) -> TimelineMarker {
         ReplicaEvent::Raft(raft::RaftEvent::TransferAborted) | ReplicaEvent::CommandRejected(_) => {
             TimelineMarker::Rejected
         }
-        ReplicaEvent::Raft(raft::RaftEvent::Transferring { .. }) => TimelineMarker::WithNode,
+        ReplicaEvent::Raft(raft::RaftEvent::Transferring { .. }) => {
+            TimelineMarker::LabelledWithNode
+        }
         ReplicaEvent::Raft(event) if raft::display::event_keyword(event).is_some() => {
-            TimelineMarker::WithNode
+            TimelineMarker::LabelledWithNode
         }
         ReplicaEvent::Raft(_)
         | ReplicaEvent::Applied { .. }

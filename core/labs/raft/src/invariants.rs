@@ -231,7 +231,7 @@ impl Invariant<Process> for RaftKvInvariant {
             );
         }
         let coverage = || inputs.iter().map(|input| input.monitor.checker.coverage());
-        let leaders: u64 = coverage().map(|coverage| u64::from(coverage.leaders)).sum();
+        let leaders: u64 = coverage().map(|coverage| u64::from(coverage.leaders_elected)).sum();
         let commits: u64 = coverage().map(|coverage| coverage.commits).sum();
         let election = if leaders == 1 { "election" } else { "elections" };
         let entry = if commits == 1 { "entry" } else { "entries" };

@@ -29,9 +29,9 @@ impl ReadAttribution<ReplicaEvent> for Process {
             Message::Raft(message) => match &message.body {
                 Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => MessageRole::Read,
                 // Numbered heartbeat rounds confirm leadership for ReadIndex reads.
-                Body::Heartbeat { round: 1.., .. } => MessageRole::Round,
+                Body::Heartbeat { round: 1.., .. } => MessageRole::HeartbeatRound,
                 // An append is charged by the fraction of its entries that are reads.
-                Body::Append { entries, .. } => MessageRole::Partial(read_share(entries)),
+                Body::Append { entries, .. } => MessageRole::Weighted(read_share(entries)),
                 // These inherit the share of the message that caused them.
                 Body::Heartbeat { .. }
                 | Body::HeartbeatReply { .. }
@@ -50,7 +50,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
     fn timer_role(timer: Timer) -> TimerRole {
         match timer {
             Timer::Raft(raft::Timer::Stored(_)) => TimerRole::WriteCompleted,
-            Timer::Raft(raft::Timer::Heartbeat) => TimerRole::Round,
+            Timer::Raft(raft::Timer::Heartbeat) => TimerRole::HeartbeatRound,
             Timer::Raft(_)
             | Timer::MembershipRetry
             | Timer::Resend

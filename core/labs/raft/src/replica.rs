@@ -343,7 +343,7 @@ impl Replica {
     /// Runs after every input: applies committed entries, replies to clients, compacts the log and
     /// advances admin commands.
     fn process_ready(&mut self, ctx: &mut ProcessContext<'_>) {
-        if self.state_machine.restore() {
+        if self.state_machine.restore_from_snapshot() {
             let items: Vec<Item> = self.store().items().cloned().collect();
             let (index, digest) = (self.applied(), self.store().state_digest());
             ctx.trace(ReplicaEvent::Restored { index, items: items.into(), digest });

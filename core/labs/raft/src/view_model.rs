@@ -29,10 +29,7 @@ pub fn clients(session: &Session) -> Vec<ClientView> {
 /// The client with the given name.
 #[must_use]
 pub fn client(session: &Session, name: &str) -> Option<ClientView> {
-    session
-        .lab_clusters()
-        .flat_map(inspect::clients)
-        .find(|client| session.name(client.id) == name)
+    session.lab_clusters().flat_map(inspect::clients).find(|client| session.name(client.id) == name)
 }
 
 /// The events that replicated, committed or overwrote a log entry.
@@ -46,6 +43,6 @@ pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -
 pub fn read_modes(session: &Session) -> Vec<(String, ReadMode)> {
     let stores = session.scenario().stores();
     stores
-        .filter_map(|spec| Some((spec.name.clone(), spec.kind.get::<Process>()?.read_mode)))
+        .filter_map(|spec| Some((spec.name.clone(), spec.lab_spec.get::<Process>()?.read_mode)))
         .collect()
 }

@@ -66,7 +66,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
 impl Capabilities for Spec {
     /// Clocks matter only if several nodes can assign versions to one key.
     fn uses_wall_clock(&self, common: &CommonConfig, activity: ScenarioActivity) -> bool {
-        common.replicas > 1 || activity.moves
+        common.replicas > 1 || activity.migrates_keys
     }
 
     fn keyword(&self, common: &CommonConfig) -> &'static str {
@@ -289,8 +289,8 @@ fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Pr
             builder.start(node);
         }
         let disk = builder.world().durable(state.controller);
-        let persistent = disk.and_then(|disk| disk.get::<Process>()?.controller_state.clone());
-        if persistent.is_some_and(|persistent| persistent.is_leaving_or_retired(node)) {
+        let saved_state = disk.and_then(|disk| disk.get::<Process>()?.controller_state.clone());
+        if saved_state.is_some_and(|saved_state| saved_state.is_leaving_or_retired(node)) {
             submit_task(state, TopologyTask::Join { node, weight: *weight }, builder);
         }
         return;
@@ -322,9 +322,9 @@ fn submit_task(state: &RingCluster, task: TopologyTask, builder: &mut Builder<'_
     let controller = state.controller;
     if builder.world().power(controller) == PowerState::Down {
         builder.preload(controller, |durable| {
-            let persistent = &mut durable.controller_state;
-            *persistent = Some(Rc::new(ControllerState::with_task(
-                persistent.as_deref(),
+            let saved_state = &mut durable.controller_state;
+            *saved_state = Some(Rc::new(ControllerState::with_task(
+                saved_state.as_deref(),
                 &state.cluster_map,
                 task.clone(),
             )));

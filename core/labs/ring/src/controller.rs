@@ -456,7 +456,7 @@ impl Controller {
         nodes.dedup();
         (self.persistent.cluster_map, self.all_caught_up) =
             (SharedClusterMap::new(cluster_map), false);
-        ctx.persist(Write::ClusterMap(Rc::new(self.persistent.clone())));
+        ctx.persist(Write::ControllerState(Rc::new(self.persistent.clone())));
         for node in nodes {
             ctx.send(node, Message::ClusterMap(self.persistent.cluster_map.clone()));
         }

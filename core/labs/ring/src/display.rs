@@ -188,19 +188,19 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword and node by which a scenario line such as `when n5 joined …` matches the event.
 #[must_use]
-pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<(&'static str, NodeId)> {
     Some(match event {
         RingEvent::TaskCompleted(task) => match task {
             TopologyTask::Join { node, .. } => ("joined", *node),
             TopologyTask::Leave(node) => ("left", *node),
             TopologyTask::Weight { node, .. } => ("weighted", *node),
             TopologyTask::Replace(node) => ("replaced", *node),
-            TopologyTask::Repair => ("repaired", node),
-            TopologyTask::Edit(_) => ("edited", node),
+            TopologyTask::Repair => ("repaired", emitter),
+            TopologyTask::Edit(_) => ("edited", emitter),
         },
         RingEvent::TaskStarted(TopologyTask::Join { node, .. }) => ("joining", *node),
         RingEvent::TaskStarted(TopologyTask::Leave(node)) => ("leaving", *node),
-        RingEvent::Streaming { .. } => ("streaming", node),
+        RingEvent::Streaming { .. } => ("streaming", emitter),
         RingEvent::Suspected(node) => ("suspected", *node),
         RingEvent::Recovered(node) => ("reachable", *node),
         RingEvent::TaskBlocked { task, .. } => match &**task {
@@ -208,7 +208,7 @@ pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)
             | TopologyTask::Leave(node)
             | TopologyTask::Weight { node, .. } => ("deferred", *node),
             TopologyTask::Replace(node) => ("deferred", *node),
-            TopologyTask::Repair | TopologyTask::Edit(_) => ("deferred", node),
+            TopologyTask::Repair | TopologyTask::Edit(_) => ("deferred", emitter),
         },
         RingEvent::TaskStarted(
             TopologyTask::Weight { .. }

@@ -143,7 +143,8 @@ pub fn pending_reason(
         }
         CommandGoal::Split(_) | CommandGoal::Merge(_) | CommandGoal::Move { .. } => {
             // An edit is pending as long as applying it would still change the table.
-            goal_edit(goal).is_some_and(|edit| cluster_map.ownership.edited(&edit).is_some())
+            table_edit_for_goal(goal)
+                .is_some_and(|edit| cluster_map.ownership.edited(&edit).is_some())
         }
         CommandGoal::Lab(_) => false,
     };
@@ -157,7 +158,7 @@ pub fn pending_reason(
             TopologyTask::Weight { node, weight },
             CommandGoal::Weight { node: other, weight: goal_weight },
         ) => (node, weight) == (other, goal_weight),
-        (TopologyTask::Edit(edit), _) => goal_edit(goal).as_ref() == Some(edit),
+        (TopologyTask::Edit(edit), _) => table_edit_for_goal(goal).as_ref() == Some(edit),
         _ => false,
     };
     let Some(Process::Controller(controller)) = cluster.machine(state.controller) else {
@@ -168,7 +169,7 @@ pub fn pending_reason(
     }
     let Some(task) = controller.tasks().find(|task| matches_goal(task)) else {
         // A later edit may have undone this one, whereas membership changes persist.
-        return goal_edit(goal)
+        return table_edit_for_goal(goal)
             .is_none()
             .then(|| String::from("the controller has not received the request"));
     };
@@ -184,7 +185,7 @@ pub fn pending_reason(
     })
 }
 
-fn goal_edit(goal: &CommandGoal) -> Option<TableEdit> {
+fn table_edit_for_goal(goal: &CommandGoal) -> Option<TableEdit> {
     Some(match goal {
         CommandGoal::Split(key) => TableEdit::Split(key.clone()),
         CommandGoal::Merge(key) => TableEdit::Merge(key.clone()),

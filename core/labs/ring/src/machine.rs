@@ -104,12 +104,12 @@ impl Machine for Process {
                     durable.disk.put_if_newer(item);
                 }
             }
-            Write::Drop(keys) => {
+            Write::DeleteKeys(keys) => {
                 for key in keys.iter() {
                     durable.disk.items.remove(key);
                 }
             }
-            Write::ClusterMap(controller_state) => {
+            Write::ControllerState(controller_state) => {
                 durable.controller_state = Some(controller_state);
             }
         }
@@ -132,11 +132,11 @@ impl Machine for Process {
                 let items = batch.items[..prefix_len].to_vec();
                 (prefix_len > 0).then(|| Write::Batch(Rc::new(Batch::new(batch.from, items))))
             }
-            Write::Drop(keys) => {
+            Write::DeleteKeys(keys) => {
                 let prefix_len = rng.below(keys.len() as u64) as usize;
-                Some(Write::Drop(Rc::new(keys[..prefix_len].to_vec())))
+                Some(Write::DeleteKeys(Rc::new(keys[..prefix_len].to_vec())))
             }
-            Write::Format(_) | Write::Item(_) | Write::ClusterMap(_) => None,
+            Write::Format(_) | Write::Item(_) | Write::ControllerState(_) => None,
         }
     }
 

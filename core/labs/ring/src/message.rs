@@ -363,8 +363,8 @@ pub enum Write {
     Format(u64),
     Item(Rc<Item>),
     Batch(Rc<Batch>),
-    Drop(Rc<Vec<Key>>),
-    ClusterMap(Rc<super::controller::ControllerState>),
+    DeleteKeys(Rc<Vec<Key>>),
+    ControllerState(Rc<super::controller::ControllerState>),
 }
 
 impl Write {
@@ -374,8 +374,8 @@ impl Write {
             Self::Format(_) => 8,
             Self::Item(item) => item.bytes(),
             Self::Batch(batch) => batch.bytes(),
-            Self::Drop(keys) => 8 * keys.len() as u64,
-            Self::ClusterMap(persistent) => persistent.cluster_map.bytes(),
+            Self::DeleteKeys(keys) => 8 * keys.len() as u64,
+            Self::ControllerState(persistent) => persistent.cluster_map.bytes(),
         }
     }
 }

@@ -20,7 +20,7 @@ pub struct RingMetrics {
     pub edits: u64,
     /// Keys streamed, by source and destination.
     pub streamed: Rc<BTreeMap<(NodeId, NodeId), u32>>,
-    task: Option<TopologyTask>,
+    latest_task: Option<TopologyTask>,
 }
 
 impl MetricsCollector for RingMetrics {
@@ -39,7 +39,7 @@ impl MetricsCollector for RingMetrics {
                 common.ledger.record_replica(node, item, at);
             }
             RingEvent::BatchStored(batch) => {
-                let is_migration = self.task != Some(TopologyTask::Repair);
+                let is_migration = self.latest_task != Some(TopologyTask::Repair);
                 for item in &batch.items {
                     common.ledger.record_transfer(batch.from, node, item, is_migration, at);
                 }
@@ -59,7 +59,7 @@ impl MetricsCollector for RingMetrics {
                 if *task != TopologyTask::Repair {
                     common.ledger.begin_rebalance();
                 }
-                self.task = Some(task.clone());
+                self.latest_task = Some(task.clone());
             }
             RingEvent::TaskCompleted(task) => {
                 common.last_rebalance_seq = Some(seq);

@@ -33,13 +33,13 @@ pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan
     // A suspected member may be the last owner of some key to have served if a whole replica set
     // can be formed from it and members that stopped serving no later.
     let may_have_served_last = |down: &&Member| {
-        let no_fresher_count =
+        let stopped_no_later_count =
             not_serving().filter(|other| other.synced_until <= down.synced_until).count();
         down.status == RingMemberStatus::Suspected
             && down.synced_until > 0
             && !lost.contains(&down.node)
             && replicas > 1
-            && no_fresher_count >= replicas
+            && stopped_no_later_count >= replicas
     };
     let mut recovery = RecoveryPlan::default();
     for member in not_serving().filter(|member| member.status == RingMemberStatus::CatchingUp) {
@@ -74,12 +74,13 @@ pub(super) fn blocking_nodes(
         let not_serving = members.filter(|member| member.status != RingMemberStatus::Serving);
         not_serving.map(|member| member.node).collect()
     };
-    let before = not_serving(map);
-    let down: Vec<NodeId> = before.iter().copied().filter(|node| !lost.contains(node)).collect();
-    let after = not_serving(next).iter().filter(|node| !lost.contains(node)).count();
+    let not_serving_before = not_serving(map);
+    let down: Vec<NodeId> =
+        not_serving_before.iter().copied().filter(|node| !lost.contains(node)).collect();
+    let down_count_after = not_serving(next).iter().filter(|node| !lost.contains(node)).count();
     // Lost nodes count in the old map: their keys may survive only on a node that is down.
-    let every_key_has_serving_owner =
-        before.len() < map.effective_replicas() && after < next.effective_replicas();
+    let every_key_has_serving_owner = not_serving_before.len() < map.effective_replicas()
+        && down_count_after < next.effective_replicas();
     if down.is_empty() || every_key_has_serving_owner { Vec::new() } else { down }
 }
 

@@ -55,7 +55,7 @@ impl RingRouter {
         &self.cluster_map
     }
 
-    fn adopt(&mut self, cluster_map: SharedClusterMap) {
+    fn adopt_if_newer(&mut self, cluster_map: SharedClusterMap) {
         if cluster_map.epoch > self.cluster_map.epoch {
             self.cluster_map = cluster_map;
         }
@@ -170,7 +170,7 @@ impl Router for RingRouter {
                 .into_iter()
                 .filter(|to| !scan.has_responded(to.0))
             {
-                let (from, count) = (Box::new(scan.from.clone()), scan.remaining);
+                let (from, count) = (Box::new(scan.from.clone()), scan.remaining_rows);
                 ctx.send(to, Message::Scan { op, epoch, from, count });
             }
             return;
@@ -221,12 +221,12 @@ impl Router for RingRouter {
                 complete.then(|| (op, scan.finish_round(&rows)))
             }
             Message::Rejected { op, cluster_map } => {
-                self.adopt(cluster_map);
+                self.adopt_if_newer(cluster_map);
                 let backoff = self.on_rejected(from, in_flight.get_mut(&op)?)?;
                 Some((op, ResponseAction::Redirect(backoff)))
             }
             Message::ClusterMap(cluster_map) => {
-                self.adopt(cluster_map);
+                self.adopt_if_newer(cluster_map);
                 None
             }
             _ => None,

@@ -36,18 +36,19 @@ pub(super) fn scan_local(
     store: &mut CowMap<Item>,
     (from, count): (&Key, u16),
 ) -> Rc<ScanRows> {
-    let mut next = None;
+    let mut next_range_start = None;
     if let Some(range) = range_table(map, from) {
         let following = range.partitions().get(range.find(from.text().as_bytes()) + 1);
-        next = following.map(|partition| Key::new(&String::from_utf8_lossy(&partition.start)));
+        next_range_start =
+            following.map(|partition| Key::new(&String::from_utf8_lossy(&partition.start)));
     }
     let is_responsible = |key: &Key| {
         map.owners(key).as_slice().iter().find(|owner| **owner == me || map.serves(**owner))
             == Some(&me)
     };
-    let items = scan::scan_local(store, (from, count), next.as_ref(), &is_responsible);
+    let items = scan::scan_local(store, (from, count), next_range_start.as_ref(), &is_responsible);
     // The node's ID identifies its part of a scatter-gather scan.
-    ScanRows::new(from, items, next, [me.0].into())
+    ScanRows::new(from, items, next_range_start, [me.0].into())
 }
 
 /// The range table, if placement is by range and the primary of `from` is serving. A secondary

@@ -331,7 +331,7 @@ impl Storage {
     }
 
     /// Whether the current or next map lists this incarnation.
-    fn is_listed(&self, me: NodeId) -> bool {
+    fn is_incarnation_in_map(&self, me: NodeId) -> bool {
         let next = self.cluster_map.next_ownership.as_ref().and_then(|next| next.member(me));
         self.is_this_incarnation(self.cluster_map.ownership.member(me))
             || self.is_this_incarnation(next)
@@ -398,7 +398,7 @@ impl Storage {
         if early_ack {
             ctx.send(client, Message::Response { op, found: Some(item.clone()) });
         }
-        let awaiting_acks: Vec<NodeId> = self.write_set(&item.key).as_slice().to_vec();
+        let awaiting_acks: Vec<NodeId> = self.write_targets(&item.key).as_slice().to_vec();
         let has_peers = awaiting_acks.len() > 1;
         for &node in awaiting_acks.iter().filter(|node| **node != me) {
             let epoch = self.cluster_map.epoch;
@@ -568,18 +568,18 @@ impl Storage {
             }
         }
         for (to, stream) in self.streams.iter_mut() {
-            for (number, in_flight) in stream.in_flight.iter_mut() {
+            for (request_id, in_flight) in stream.in_flight.iter_mut() {
                 if ctx.now.since(in_flight.sent_at) >= in_flight.timeout {
                     in_flight.sent_at = ctx.now;
                     in_flight.timeout = in_flight.timeout + in_flight.timeout;
                     let batch = in_flight.batch.clone();
-                    ctx.send(*to, Message::Batch { request_id: *number, epoch, batch });
+                    ctx.send(*to, Message::Batch { request_id: *request_id, epoch, batch });
                 }
             }
         }
         self.retransmit_offers(ctx);
         let has_open_streams = self.streams.values().any(|stream| !stream.is_complete());
-        if !self.pending.is_empty() || has_open_streams || !self.cleanup.is_empty() {
+        if !self.pending.is_empty() || has_open_streams || !self.cleanup.has_no_offers_in_flight() {
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }
     }

@@ -21,7 +21,7 @@ pub enum Bug {
     /// A dual write is acknowledged before the target commits it.
     EarlyDualWriteAck = 5,
     /// Cutover happens before the write stream is drained.
-    TruncateStream = 6,
+    EarlyCutover = 6,
     /// A split drops the right half's deduplication table.
     SplitLosesDedup = 7,
     /// A group trusts the client's region ID without checking the key range.
@@ -56,7 +56,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "early-dual-write-ack",
         "a dual write is acknowledged before the target commits it",
     ),
-    (Bug::TruncateStream, "early-cutover", "cutover happens before the write stream is drained"),
+    (Bug::EarlyCutover, "early-cutover", "cutover happens before the write stream is drained"),
     (
         Bug::SplitLosesDedup,
         "split-loses-dedup",

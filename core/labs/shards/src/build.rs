@@ -53,7 +53,7 @@ const MAX_READMISSION_TIME: Duration = Duration::seconds(8);
 pub struct ClusterLayout {
     pub initial_config: Rc<Configuration>,
     pub controllers: Rc<[NodeId]>,
-    pub machines: Rc<[NodeId]>,
+    pub storage_nodes: Rc<[NodeId]>,
 }
 
 /// A `gN` name above this bound denotes a node.
@@ -100,7 +100,7 @@ impl Capabilities for Spec {
         self.version_retention.is_some()
     }
 
-    fn members(&self) -> Vec<String> {
+    fn initial_group_names(&self) -> Vec<String> {
         (1..=self.groups).map(|number| format!("g{number}")).collect()
     }
 
@@ -137,8 +137,8 @@ impl Setup for Spec {
             .map(|number| builder.register_node(&format!("n{number}"), Role::Controller))
             .collect();
         let items = builder.items(MAX_PRELOADED_KEYS);
-        let layout = self.layout(machines, controllers, &items, zones(builder));
-        for node in layout.machines.iter().chain(layout.controllers.iter()) {
+        let layout = self.layout(machines, controllers, &items, failure_domains(builder));
+        for node in layout.storage_nodes.iter().chain(layout.controllers.iter()) {
             let config = self.server_config(&layout, *node, &items, bugs(builder));
             builder.install(*node, Config::Server(Rc::new(config)));
         }
@@ -170,7 +170,7 @@ impl Setup for Spec {
                 Some(group) => Some(ControllerCommand::Leave(GroupSelector::Group(group))),
                 None => builder
                     .find(short_name)
-                    .map(|node| ControllerCommand::Leave(GroupSelector::Home(node))),
+                    .map(|node| ControllerCommand::Leave(GroupSelector::FoundedBy(node))),
             },
             // Regions split over time, so only the controller can resolve a key.
             TopologyChange::Move { key: target, to }
@@ -233,10 +233,10 @@ impl ClusterSyntax for Spec {
     }
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
-        super::spec::parse_snapshot(reader)
+        super::spec::parse_snapshot_age(reader)
     }
 
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
             let (keyword, _) = entry;
             // Options that the example needs in order to be valid.
@@ -348,7 +348,7 @@ impl RequestHooks for Spec {
 
 impl InspectionHooks for Spec {
     /// The name `leader` resolves to the node that leads the most groups.
-    fn leader_term(process: &Process) -> Option<u32> {
+    fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Server(server) = process else { return None };
         Some(server.groups_led()).filter(|count| *count > 0)
     }
@@ -429,7 +429,7 @@ fn bugs(builder: &Builder<'_, Process>) -> BugSet {
     BugSet::of(&builder.bugs().collect::<Vec<Bug>>())
 }
 
-fn zones(builder: &Builder<'_, Process>) -> FailureDomains {
+fn failure_domains(builder: &Builder<'_, Process>) -> FailureDomains {
     let zone = |node: NodeId| {
         let short_name = builder.short_name(node);
         let location = builder.location(&short_name, &builder.full_name(&short_name));
@@ -451,7 +451,11 @@ impl Spec {
         zones: FailureDomains,
     ) -> ClusterLayout {
         let initial_config = Rc::new(self.initial_config(&machines, items, zones));
-        ClusterLayout { initial_config, controllers: controllers.into(), machines: machines.into() }
+        ClusterLayout {
+            initial_config,
+            controllers: controllers.into(),
+            storage_nodes: machines.into(),
+        }
     }
 
     /// Places replicas round-robin, or across failure domains if any are declared.
@@ -470,14 +474,19 @@ impl Spec {
                 false => zones.place_replicas(slots.len(), machines, None, &load).into(),
             };
             // Capacity is a relative weight in percent.
-            groups.push(ReplicaGroup { id: GroupId(number), capacity: 100, machines, home: None });
+            groups.push(ReplicaGroup {
+                id: GroupId(number),
+                capacity: 100,
+                machines,
+                founding_node: None,
+            });
         }
         let keys = || items.iter().map(|item| item.key.text()).collect();
         let regions =
             self.by_range.then(|| Rc::new(RegionTable::evenly_split(keys(), self.shards as usize)));
         let shards = regions.as_ref().map_or(self.shards as usize, |it| it.len());
         let unassigned = alloc::vec![None; shards];
-        let owners = rebalance(&unassigned, &Configuration::members(&groups)).into();
+        let owners = rebalance(&unassigned, &Configuration::group_capacities(&groups)).into();
         let (groups, topology) = (groups.into(), Topology { zones, ..Topology::default() });
         Configuration { epoch: 1, reason: ConfigChange::Initial, owners, groups, regions, topology }
     }
@@ -537,7 +546,7 @@ impl Spec {
                 ..host::Config::default()
             }),
             controllers: layout.controllers.clone(),
-            machines: layout.machines.clone(),
+            machines: layout.storage_nodes.clone(),
             initial_config: initial_config.clone(),
             bootstraps: local_groups.map(bootstrap).collect(),
             preloaded: if node == preload_node { items.into() } else { Rc::default() },
@@ -563,10 +572,10 @@ impl Spec {
             None => {
                 let node = self.ensure_machine(layout, &joining_node.short_name, builder);
                 // Initial nodes have no group of their own.
-                if layout.machines.contains(&node) || layout.controllers.contains(&node) {
+                if layout.storage_nodes.contains(&node) || layout.controllers.contains(&node) {
                     return None;
                 }
-                GroupSelector::Home(node)
+                GroupSelector::FoundedBy(node)
             }
         };
         let (capacity, replicas) = (joining_node.weight, self.replicas);
@@ -576,7 +585,7 @@ impl Spec {
             capacity,
             replicas,
             machines,
-            zones: zones(builder),
+            zones: failure_domains(builder),
         })
     }
 

@@ -88,7 +88,7 @@ pub struct MigrationChunk {
     /// Versions of one key are adjacent.
     pub items: Rc<[Item]>,
     /// Commit timestamps of those `items` that transactions wrote.
-    pub backdated: Vec<BackdatedVersion>,
+    pub txn_commit_timestamps: Vec<BackdatedVersion>,
     /// Client state that does not fit in `handoff`.
     pub clients: Option<Rc<ClientStates>>,
     /// Shard state other than keys, such as client state, that the target needs to start serving.
@@ -108,8 +108,9 @@ impl MigrationChunk {
         const HEADER_BYTES: u64 = 16;
         const CHECKSUM_BYTES: u64 = 8;
         let items: u64 = self.items.iter().map(Item::bytes).sum();
-        HEADER_BYTES + items
-            + BackdatedVersion::BYTES * self.backdated.len() as u64
+        HEADER_BYTES
+            + items
+            + BackdatedVersion::BYTES * self.txn_commit_timestamps.len() as u64
             + self.checksum.map_or(0, |_| CHECKSUM_BYTES)
             + self.clients.as_ref().map_or(0, |clients| clients.bytes())
             + self.handoff.as_ref().map_or(0, |handoff| handoff.bytes())
@@ -118,7 +119,7 @@ impl MigrationChunk {
     /// Drops client state already sent. If the rest exceeds `max_bytes`, returns a chunk with only
     /// the next batch of clients.
     #[must_use]
-    pub fn limit_clients(mut self, max_bytes: u64) -> Self {
+    pub fn limit_client_state_bytes(mut self, max_bytes: u64) -> Self {
         let Some(handoff) = &mut self.handoff else { return self };
         let rest = &mut Rc::make_mut(handoff).clients;
         rest.retain(&|client| client >= self.start.next_client);
@@ -128,7 +129,7 @@ impl MigrationChunk {
             clients: Some(Rc::new(rest.clone())),
             end: CopyCursor { next_client: first_deferred, ..self.start.clone() },
             items: Rc::default(),
-            backdated: Vec::new(),
+            txn_commit_timestamps: Vec::new(),
             handoff: None,
             is_final: false,
             checksum: None,

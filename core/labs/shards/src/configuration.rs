@@ -52,7 +52,7 @@ pub struct ReplicaGroup {
     pub capacity: u32,
     pub machines: Rc<[NodeId]>,
     /// The node whose join created this group.
-    pub home: Option<NodeId>,
+    pub founding_node: Option<NodeId>,
 }
 
 /// The change that produced a configuration.
@@ -195,11 +195,12 @@ impl Configuration {
     }
 
     #[must_use]
-    pub fn rebalanced(&self, groups: &[ReplicaGroup]) -> Rc<[Option<GroupId>]> {
+    pub fn rebalanced_owners(&self, groups: &[ReplicaGroup]) -> Rc<[Option<GroupId>]> {
         let shards: Vec<ShardId> = self.shards().collect();
         let owners: Vec<Option<GroupId>> = shards.iter().map(|it| self.owner(*it)).collect();
         let mut new_owners = self.owners.to_vec();
-        for (shard, owner) in shards.iter().zip(rebalance(&owners, &Self::members(groups))) {
+        for (shard, owner) in shards.iter().zip(rebalance(&owners, &Self::group_capacities(groups)))
+        {
             new_owners[shard.index()] = owner;
         }
         new_owners.into()
@@ -213,7 +214,7 @@ impl Configuration {
     }
 
     #[must_use]
-    pub fn members(groups: &[ReplicaGroup]) -> Vec<Member<GroupId>> {
+    pub fn group_capacities(groups: &[ReplicaGroup]) -> Vec<Member<GroupId>> {
         groups.iter().map(|it| Member { group: it.id, capacity: it.capacity }).collect()
     }
 

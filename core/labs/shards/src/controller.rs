@@ -37,10 +37,10 @@ const MAX_CONFIGURATIONS: usize = 10_000;
 pub enum GroupSelector {
     Group(GroupId),
     /// The group created when this node joined.
-    Home(NodeId),
+    FoundedBy(NodeId),
 }
 
-tagged!(GroupSelector { 0 Group(payload), 1 Home(payload) });
+tagged!(GroupSelector { 0 Group(payload), 1 FoundedBy(payload) });
 
 /// A request for a new configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -269,7 +269,7 @@ impl Controller {
             command => command,
         };
         let command = &latest_config.resolve_key(command);
-        if self.must_wait(&latest_config, command) {
+        if self.must_wait_for_joining_group(&latest_config, command) {
             return Err(ControllerError::GroupNotReady);
         }
         self.processed.push(command_id);
@@ -320,7 +320,7 @@ impl Controller {
                 if groups.iter().all(|group| group.capacity == 0) {
                     return Err(ControllerError::LastGroup);
                 }
-                let owners = latest_config.rebalanced(&groups);
+                let owners = latest_config.rebalanced_owners(&groups);
                 (ConfigChange::Leave(id), groups.into(), owners)
             }
             ControllerCommand::Move(shard, to) => {
@@ -417,8 +417,8 @@ impl Controller {
     ) -> Rc<[Option<GroupId>]> {
         let with_full_capacity =
             |group: &ReplicaGroup| self.groups.get(&group.id).unwrap_or(group).clone();
-        let planned =
-            latest_config.rebalanced(&groups.iter().map(with_full_capacity).collect::<Vec<_>>());
+        let planned = latest_config
+            .rebalanced_owners(&groups.iter().map(with_full_capacity).collect::<Vec<_>>());
         let is_joining = |id| groups.iter().any(|it| Some(it.id) == id && it.capacity == 0);
         planned
             .iter()
@@ -455,7 +455,7 @@ impl Controller {
 
     /// For every group that ever joined, its replicas' nodes and the node whose join created it.
     pub fn machines(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.groups.values().flat_map(|it| it.machines.iter().copied().chain(it.home))
+        self.groups.values().flat_map(|it| it.machines.iter().copied().chain(it.founding_node))
     }
 
     /// Source of the shard's latest migration. A cancellation cannot itself be cancelled.
@@ -472,7 +472,11 @@ impl Controller {
         before.owner(shard).filter(|_| !is_cancellation)
     }
 
-    fn must_wait(&self, latest_config: &Configuration, command: &ControllerCommand) -> bool {
+    fn must_wait_for_joining_group(
+        &self,
+        latest_config: &Configuration,
+        command: &ControllerCommand,
+    ) -> bool {
         let is_joining = |group: &ReplicaGroup| group.capacity == 0;
         match command {
             ControllerCommand::Move(_, to) | ControllerCommand::MoveKey(_, to) => {
@@ -507,9 +511,11 @@ impl Controller {
     fn resolve_group(&self, selector: GroupSelector) -> Option<GroupId> {
         match selector {
             GroupSelector::Group(id) => Some(id),
-            GroupSelector::Home(home) => {
-                self.groups.values().find(|group| group.home == Some(home)).map(|group| group.id)
-            }
+            GroupSelector::FoundedBy(founding_node) => self
+                .groups
+                .values()
+                .find(|group| group.founding_node == Some(founding_node))
+                .map(|group| group.id),
         }
     }
 
@@ -535,11 +541,11 @@ impl Controller {
         if self.groups.len() >= MAX_GROUPS || machines.is_empty() {
             return Err(ControllerError::LimitReached);
         }
-        let (id, home) = match selector {
+        let (id, founding_node) = match selector {
             GroupSelector::Group(id) => (id, None),
-            GroupSelector::Home(home) => {
+            GroupSelector::FoundedBy(founding_node) => {
                 let highest = self.groups.keys().map(|id| id.0).max().unwrap_or(0);
-                (GroupId(highest + 1), Some(home))
+                (GroupId(highest + 1), Some(founding_node))
             }
         };
         let load =
@@ -548,8 +554,8 @@ impl Controller {
         let undrained: Vec<NodeId> =
             machines.iter().copied().filter(|it| !latest_config.topology.is_drained(*it)).collect();
         let machines = if undrained.len() < count { machines } else { &undrained };
-        let machines = zones.place_replicas(count, machines, home, &load).into();
-        let group = ReplicaGroup { id, capacity, machines, home };
+        let machines = zones.place_replicas(count, machines, founding_node, &load).into();
+        let group = ReplicaGroup { id, capacity, machines, founding_node };
         self.groups.insert(id, group.clone());
         Ok(group)
     }

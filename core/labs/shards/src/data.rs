@@ -170,10 +170,7 @@ impl ShardData {
             let size: u64 = versions.clone().map(Item::bytes).sum();
             if !items.is_empty() && bytes + size > max_bytes {
                 let last_key = items.last().map(|last| last.key.clone());
-                return Some((
-                    items,
-                    CopyCursor { to_version, last_key, ..cursor.clone() },
-                ));
+                return Some((items, CopyCursor { to_version, last_key, ..cursor.clone() }));
             }
             bytes += size;
             items.extend(versions.cloned());

@@ -137,10 +137,10 @@ fn rate_limit(limit: Option<u64>) -> String {
     }
 }
 
-fn op(op: &Op) -> String {
-    let value = op.value.as_ref().filter(|_| op.kind != OpKind::Delete);
+fn format_operation(format_operation: &Op) -> String {
+    let value = format_operation.value.as_ref().filter(|_| format_operation.kind != OpKind::Delete);
     let value = value.map_or_else(String::new, |value| format!(" {}", value.format()));
-    format!("{} {}{value}", op.kind.keyword(), op.key.text())
+    format!("{} {}{value}", format_operation.kind.keyword(), format_operation.key.text())
 }
 
 fn chunk_summary(chunk: &super::chunk::MigrationChunk) -> String {
@@ -151,7 +151,7 @@ fn chunk_summary(chunk: &super::chunk::MigrationChunk) -> String {
     }
 }
 
-fn snapshot(read: &SnapshotRead) -> String {
+fn format_snapshot_read(read: &SnapshotRead) -> String {
     match &read.outcome {
         Outcome::Refused => {
             format!(
@@ -188,7 +188,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 format!(
                     "{}: {} as of {}",
                     group_name(*id),
-                    op(&request.operation),
+                    format_operation(&request.operation),
                     at.to_duration()
                 )
             }
@@ -219,7 +219,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         }
         Message::Controller { command, .. } => controller_command(command),
         Message::Configurations(items) => match items.last() {
-            Some(last) => configured(last, nodes),
+            Some(last) => format_configuration(last, nodes),
             None => String::from("no newer configuration"),
         },
         Message::Chunk(chunk) if chunk.is_dual_write => {
@@ -290,12 +290,12 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::Execute(operation) => op(operation),
+        Request::Execute(operation) => format_operation(operation),
         Request::Transaction(operations) => {
-            format!("{} and {}", op(&operations[0]), op(&operations[1]))
+            format!("{} and {}", format_operation(&operations[0]), format_operation(&operations[1]))
         }
         Request::SnapshotRead(operation, staleness) => {
-            format!("{} as of {staleness} ago", op(operation))
+            format!("{} as of {staleness} ago", format_operation(operation))
         }
         Request::SetWorkload(Some(_)) => String::from("start workload"),
         Request::SetWorkload(None) => String::from("stop workload"),
@@ -345,24 +345,29 @@ fn controller_command(command: &ControllerCommand) -> String {
     }
 }
 
-fn shards(items: impl Iterator<Item = ShardId>) -> String {
+fn format_shard_list(items: impl Iterator<Item = ShardId>) -> String {
     let names: Vec<String> = items.map(|shard| format!("s{}", shard.0)).collect();
     names.join(" ")
 }
 
-fn configured(next: &Configuration, nodes: &NodeTable) -> String {
+fn format_configuration(next: &Configuration, nodes: &NodeTable) -> String {
     format!("configuration {}: {}", next.epoch, config_change(next, nodes))
 }
 
-fn adopted(id: GroupId, transition: &ConfigTransition) -> String {
+fn format_adoption(id: GroupId, transition: &ConfigTransition) -> String {
     let mut text =
         format!("{} adopts configuration {}", group_name(id), transition.configuration.epoch);
     if !transition.outgoing.is_empty() {
-        text +=
-            &format!(", hands off {}", shards(transition.outgoing.iter().map(|(shard, _)| *shard)));
+        text += &format!(
+            ", hands off {}",
+            format_shard_list(transition.outgoing.iter().map(|(shard, _)| *shard))
+        );
     }
     if !transition.awaited.is_empty() {
-        text += &format!(", awaits {}", shards(transition.awaited.iter().map(|(shard, _)| *shard)));
+        text += &format!(
+            ", awaits {}",
+            format_shard_list(transition.awaited.iter().map(|(shard, _)| *shard))
+        );
     }
     text
 }
@@ -445,7 +450,7 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             let reasons: Vec<String> = hold_reasons.iter().map(hold_reason).collect();
             (TimelineLane::Protocol, "planner-idle", reasons.join("; "))
         }
-        ShardEvent::Applied { group: id, result, .. } => applied(*id, result, nodes),
+        ShardEvent::Applied { group: id, result, .. } => describe_applied_entry(*id, result, nodes),
     };
     let rejected_command = match event {
         ShardEvent::Applied { result: ApplyResult::Rejected(command, _), .. } => {
@@ -471,7 +476,7 @@ fn split_or_merge(transition: &ConfigTransition) -> Option<(&'static str, String
 }
 
 /// The timeline lane, event kind and text for an applied log entry.
-fn applied(
+fn describe_applied_entry(
     id: GroupId,
     result: &ApplyResult,
     nodes: &NodeTable,
@@ -481,12 +486,12 @@ fn applied(
             (TimelineLane::Network, "applied", format!("{}: no-op", group_name(id)))
         }
         ApplyResult::Configured(next) => {
-            (TimelineLane::Protocol, "configured", configured(next, nodes))
+            (TimelineLane::Protocol, "configured", format_configuration(next, nodes))
         }
         ApplyResult::Rejected(command, cause) => {
             let cause = match (&**command, cause) {
                 (
-                    ControllerCommand::Leave(GroupSelector::Home(_)),
+                    ControllerCommand::Leave(GroupSelector::FoundedBy(_)),
                     ControllerError::UnknownGroup,
                 ) => {
                     "the node has no group of its own; name a group (`leave g1`) or drain the node"
@@ -519,7 +524,12 @@ fn applied(
             (
                 lane,
                 "applied",
-                format!("{}, s{} as of {at}: {}", group_name(id), read.shard.0, snapshot(read)),
+                format!(
+                    "{}, s{} as of {at}: {}",
+                    group_name(id),
+                    read.shard.0,
+                    format_snapshot_read(read)
+                ),
             )
         }
         ApplyResult::TxnStep(step) => locks::applied(&group_name(id), step),
@@ -545,7 +555,7 @@ fn applied(
             Some((keyword, text)) => {
                 (TimelineLane::Protocol, keyword, format!("{}: {text}", group_name(id)))
             }
-            None => (TimelineLane::Protocol, "adopted", adopted(id, transition)),
+            None => (TimelineLane::Protocol, "adopted", format_adoption(id, transition)),
         },
         ApplyResult::Installed(installed) => {
             let text = format!("{} installs s{}", group_name(id), installed.chunk.shard.0);

@@ -1,6 +1,6 @@
 //! Heat maps of load per shard or key over time.
 //!
-//! Load is recorded per shard under hash sharding, and per key under range sharding (`by_range`),
+//! Load is recorded per shard under hash sharding, and per key under range sharding (`is_range_sharded`),
 //! whose shards (regions) split and merge. Each column of a map combines one or more time buckets.
 
 mod area;
@@ -173,14 +173,14 @@ impl HeatMap {
         let mut bucket_count = shards.len();
         // Operations still in flight contribute the time that they have waited so far.
         for pending_op in view.metrics.client.pending_as_failed(now) {
-            match metrics.by_range() {
+            match metrics.is_range_sharded() {
                 true => keys.record_wait(now, &pending_op.key.text().into(), pending_op.latency),
                 false => {
                     shards.record_wait(now, &latest.shard(&pending_op.key), pending_op.latency)
                 }
             }
         }
-        if metrics.by_range() {
+        if metrics.is_range_sharded() {
             // Splits and merges also happen without traffic.
             bucket_count =
                 metrics.configurations.last().map_or(0, |(at, _)| at.0 / BUCKET.0 + 1) as usize;
@@ -200,8 +200,8 @@ impl HeatMap {
             overhead: metrics.overhead,
         };
         let range = area.map(|it| &it.range);
-        match metrics.by_range() {
-            true => map.fill_keys(metrics, (&keys, &buckets), max_rows, range),
+        match metrics.is_range_sharded() {
+            true => map.fill_key_range_rows(metrics, (&keys, &buckets), max_rows, range),
             false => map.fill_shards(metrics, (&shards, &buckets), max_rows, range),
         }
         Some(map)

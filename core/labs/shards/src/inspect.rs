@@ -104,7 +104,7 @@ pub enum MigrationPhase {
 impl MigrationPhase {
     fn of(migration: &MigrationRecord) -> Option<Self> {
         let MigrationProgress { first_round_done, is_complete, .. } = migration.progress;
-        migration.deleted_at.is_none().then_some(
+        migration.source_deleted_at.is_none().then_some(
             match (migration.source_stopped_at, migration.target_started_at) {
                 (_, Some(_)) if is_complete => Self::CleaningUp,
                 (_, Some(_)) => Self::Fetching,
@@ -231,11 +231,11 @@ fn shard_name(id: ShardId) -> String {
 pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     let metrics = view.lab_metrics()?;
     let machines: Vec<ShardMachineView> =
-        view.cluster.nodes().filter_map(|it| machine(&view, it)).collect();
+        view.cluster.nodes().filter_map(|it| machine_view(&view, it)).collect();
     let (now, nodes) = (view.cluster.now(), view.cluster.node_table());
     let regions = regions(&view, metrics, now);
     let (groups, leader_stores) =
-        (metrics.groups.keys(), leaders(&view).collect::<BTreeMap<_, _>>());
+        (metrics.groups.keys(), leading_stores(&view).collect::<BTreeMap<_, _>>());
     let groups = groups
         .map(|id| group_view(*id, leader_stores.get(id).copied(), metrics, &regions, &machines))
         .collect();
@@ -246,7 +246,7 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
         groups,
         machines,
         configurations: configurations
-            .map(|(at, it)| configuration(*at, it, metrics, now, nodes))
+            .map(|(at, it)| configuration_view(*at, it, metrics, now, nodes))
             .collect(),
         unavailable: metrics.unserved().map(shard_name).collect(),
         rate_limit: metrics.migration_control.rate_limit,
@@ -254,7 +254,9 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     })
 }
 
-fn leaders<'v>(view: &'v LabView<'_, Process>) -> impl Iterator<Item = (GroupId, &'v GroupStore)> {
+fn leading_stores<'v>(
+    view: &'v LabView<'_, Process>,
+) -> impl Iterator<Item = (GroupId, &'v GroupStore)> {
     let servers = view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
         Process::Server(server) => Some(server),
         Process::Client(_) => None,
@@ -287,7 +289,7 @@ fn regions(
         return views;
     };
     let recent_ops = metrics.recent_ops(now);
-    for (id, store) in leaders(view) {
+    for (id, store) in leading_stores(view) {
         for (shard, local) in store.shards().filter(|it| config.owner(it.0) == Some(id)) {
             let Some((start_key, end_key)) = table.bounds(shard) else { continue };
             let keys = (
@@ -311,7 +313,7 @@ fn strategy(view: &LabView<'_, Process>, node: NodeId) -> Option<MigrationStrate
     }
 }
 
-fn machine(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachineView> {
+fn machine_view(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachineView> {
     let entry = view.cluster.node_table().get(node)?;
     if !matches!(entry.role, NodeRole::Storage | NodeRole::Controller) {
         return None;
@@ -353,10 +355,9 @@ fn group_view(
     };
     let served = status.serving.keys().map(|id| (*id, ShardRole::Served, None));
     let awaited = status.awaiting.iter().map(|id| (*id, ShardRole::Awaited, source_name(id)));
-    let handed_off = metrics
-        .migrations
-        .iter()
-        .filter(|it| it.from == id && it.source_stopped_at.is_some() && it.deleted_at.is_none());
+    let handed_off = metrics.migrations.iter().filter(|it| {
+        it.from == id && it.source_stopped_at.is_some() && it.source_deleted_at.is_none()
+    });
     let handed_off = handed_off.map(|it| (it.shard, ShardRole::HandedOff, Some(group_name(it.to))));
     let mut tiles: Vec<(ShardId, ShardRole, Option<String>)> =
         served.chain(awaited).chain(handed_off).collect();
@@ -374,7 +375,7 @@ fn group_view(
                 let mut active = metrics
                     .migrations
                     .iter()
-                    .filter(|it| it.shard == shard_id && it.deleted_at.is_none());
+                    .filter(|it| it.shard == shard_id && it.source_deleted_at.is_none());
                 let migration = active.find(|it| it.from == id || it.to == id);
                 let phase = migration.and_then(|migration| {
                     Some((MigrationPhase::of(migration)?, percent_copied(migration)))
@@ -419,7 +420,7 @@ fn can_revert(migration: &MigrationRecord, metrics: &ShardMetrics) -> bool {
         && metrics.latest_config().is_some_and(is_reversible)
 }
 
-fn configuration(
+fn configuration_view(
     at: Time,
     config: &Configuration,
     metrics: &ShardMetrics,

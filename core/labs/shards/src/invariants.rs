@@ -39,9 +39,9 @@ struct DualOwnership {
 pub struct ShardCheckers {
     /// Each group's highest applied index, so that an entry is checked once, not once per replica.
     applied: AppliedIndexes,
-    served: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
+    serving_groups: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
     dual_ownership: Option<DualOwnership>,
-    machines: BTreeMap<GroupId, Rc<[NodeId]>>,
+    group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// `None` without MVCC.
     snapshots: Option<SnapshotChecker>,
     atomicity: AtomicityChecker,
@@ -59,7 +59,7 @@ impl ShardCheckers {
 
     /// A group is up while a majority of its nodes is.
     fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        for (group, machines) in self.machines.iter() {
+        for (group, machines) in self.group_nodes.iter() {
             let up = machines.iter().filter(|node| cluster.machine(**node).is_some()).count();
             common.ledger.set_running(ledger_id(*group), 2 * up > machines.len(), cluster.now());
         }
@@ -67,7 +67,7 @@ impl ShardCheckers {
 
     /// A group loses its keys when no replica's disk holds it.
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        for (group, machines) in self.machines.iter() {
+        for (group, machines) in self.group_nodes.iter() {
             let has_replica = |node: &NodeId| {
                 cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(group))
             };
@@ -82,7 +82,7 @@ impl ShardCheckers {
         match result {
             ApplyResult::Configured(next) => {
                 for group in next.groups.iter() {
-                    self.machines.insert(group.id, group.machines.clone());
+                    self.group_nodes.insert(group.id, group.machines.clone());
                 }
             }
             ApplyResult::Bootstrapped(bootstrap) => {
@@ -132,7 +132,7 @@ impl ShardCheckers {
     }
 
     fn start_serving(&mut self, shard: ShardId, group: GroupId, seq: u32) {
-        let groups = Rc::make_mut(&mut self.served).entry(shard).or_default();
+        let groups = Rc::make_mut(&mut self.serving_groups).entry(shard).or_default();
         if let Some(other) = groups.iter().find(|other| **other != group)
             && self.dual_ownership.is_none()
         {
@@ -142,7 +142,10 @@ impl ShardCheckers {
     }
 
     fn stop_serving(&mut self, shard: ShardId, group: GroupId) {
-        Rc::make_mut(&mut self.served).entry(shard).or_default().retain(|other| *other != group);
+        Rc::make_mut(&mut self.serving_groups)
+            .entry(shard)
+            .or_default()
+            .retain(|other| *other != group);
     }
 }
 
@@ -222,13 +225,14 @@ fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
     if let Some(shard) = unserved {
         return Some(format!("s{} is not served by its owner", shard.0));
     }
-    let is_drained =
+    let uses_drained_node =
         |group: &&ReplicaGroup| group.machines.iter().any(|it| config.topology.is_drained(*it));
-    let undrained = config.groups.iter().find(is_drained).map(|it| it.id);
-    if let Some(group) = undrained.or(metrics.draining.first().map(|(group, _)| *group)) {
+    let group_on_drained_node = config.groups.iter().find(uses_drained_node).map(|it| it.id);
+    if let Some(group) = group_on_drained_node.or(metrics.draining.first().map(|(group, _)| *group))
+    {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
-    let undeleted = metrics.migrations.iter().find(|it| it.deleted_at.is_none())?;
+    let undeleted = metrics.migrations.iter().find(|it| it.source_deleted_at.is_none())?;
     Some(format!(
         "g{} has not deleted its copy of migrated shard s{}",
         undeleted.from.0, undeleted.shard.0
@@ -282,7 +286,7 @@ impl Invariant<Process> for ShardInvariant {
     }
 
     fn describe(self, clusters: &[CheckerInput<'_>], _: &NodeTable) -> String {
-        let moves: usize =
+        let migration_count: usize =
             clusters.iter().map(|input| input.metrics.completed_migrations().count()).sum();
         match self {
             Self::OneOwner => {
@@ -295,14 +299,17 @@ impl Invariant<Process> for ShardInvariant {
                     }
                     None => format!(
                         "{} migrated, none served by two groups at once",
-                        pluralize(moves, "shard")
+                        pluralize(migration_count, "shard")
                     ),
                 }
             }
             Self::Settled => {
                 match clusters.iter().find_map(|input| convergence_failure(input.metrics)) {
                     Some(message) => message,
-                    None => format!("{} migrated, all groups converged", pluralize(moves, "shard")),
+                    None => format!(
+                        "{} migrated, all groups converged",
+                        pluralize(migration_count, "shard")
+                    ),
                 }
             }
             Self::SnapshotConsistency => {

@@ -47,7 +47,7 @@ pub struct MigrationRecord {
     pub source_stopped_at: Option<Time>,
     /// When the target started serving.
     pub target_started_at: Option<Time>,
-    pub deleted_at: Option<Time>,
+    pub source_deleted_at: Option<Time>,
     pub keys: u64,
     /// Bytes committed to the target's log.
     pub bytes: u64,
@@ -101,7 +101,7 @@ pub struct ShardMetrics {
     /// Targets of requested leadership transfers.
     pending_transfers: BTreeMap<GroupId, NodeId>,
     leader_moves: u64,
-    paused: Vec<NodeId>,
+    paused_nodes: Vec<NodeId>,
     /// Groups whose leader is unreachable.
     partitioned: Vec<GroupId>,
     /// Set when `partitioned` must be recomputed.
@@ -163,17 +163,17 @@ impl ShardMetrics {
     }
 
     #[must_use]
-    pub fn readings(&self, now: Time) -> Rc<Vec<GaugeSample>> {
+    pub fn gauge_samples(&self, now: Time) -> Rc<Vec<GaugeSample>> {
         let Some(latest) = self.latest_config().filter(|_| self.monitor.is_due(now)) else {
-            return self.monitor.readings.clone();
+            return self.monitor.samples.clone();
         };
         let mut monitor = self.monitor.clone();
         monitor.sample_until(&latest.groups, self.migration_control.rate_limit.is_some(), now);
-        monitor.readings
+        monitor.samples
     }
 
     /// Call before recording an event, so that it counts toward the right one-second sample.
-    fn read_gauges(&mut self, now: Time) {
+    fn sample_gauges(&mut self, now: Time) {
         if let Some((_, latest)) = self.configurations.last() {
             self.monitor.sample_until(
                 &latest.groups,
@@ -206,7 +206,7 @@ impl ShardMetrics {
             for (shard, from, to) in migrations {
                 let (Some(from), Some(to)) = (from, to) else { continue };
                 let epoch = next.epoch;
-                let (source_stopped_at, target_started_at, deleted_at, keys, bytes) =
+                let (source_stopped_at, target_started_at, source_deleted_at, keys, bytes) =
                     (None, None, None, 0, 0);
                 let key_waits = BTreeMap::new();
                 let decided_at = at;
@@ -218,7 +218,7 @@ impl ShardMetrics {
                     decided_at,
                     source_stopped_at,
                     target_started_at,
-                    deleted_at,
+                    source_deleted_at,
                     keys,
                     bytes,
                     cancelled_at: None,
@@ -339,7 +339,7 @@ impl ShardMetrics {
         for record in self
             .migrations
             .iter()
-            .filter(|record| record.deleted_at.is_none() && !record.progress.is_complete)
+            .filter(|record| record.source_deleted_at.is_none() && !record.progress.is_complete)
         {
             let pending = self
                 .waiting
@@ -351,7 +351,7 @@ impl ShardMetrics {
     }
 
     /// Ends a key's wait when a write to it succeeds, even if the migration is still running.
-    fn on_written(&mut self, key: &Key, at: Time) {
+    fn end_migration_wait(&mut self, key: &Key, at: Time) {
         if let Some((_, migration)) = self.waiting.get(key).copied() {
             self.end_waits(migration, at, |other| other == key);
         }
@@ -420,7 +420,7 @@ impl ShardMetrics {
         let affected =
             self.migrations.iter_mut().filter(|it| it.shard == shard && it.epoch >= epoch);
         for record in affected.take(2) {
-            (record.cancelled_at, record.deleted_at) = (Some(at), Some(at));
+            (record.cancelled_at, record.source_deleted_at) = (Some(at), Some(at));
         }
         self.end_waits((shard, epoch), at, |_| true);
     }
@@ -439,7 +439,7 @@ impl ShardMetrics {
             common.ledger.drop_key(ledger_id(outgoing.from), &item.key, at);
         }
         if let Some(record) = self.migration_mut(outgoing.shard, outgoing.epoch) {
-            record.deleted_at = Some(at);
+            record.source_deleted_at = Some(at);
         }
     }
 }
@@ -489,7 +489,7 @@ impl MetricsCollector for ShardMetrics {
             }
             ShardEvent::MigrationStarted(_) | ShardEvent::FutureRead(_) => return,
         };
-        self.read_gauges(at);
+        self.sample_gauges(at);
         self.monitor.record_apply((group, node), index);
         if !self.applied.advance(group, index) {
             return;
@@ -562,7 +562,7 @@ impl MetricsCollector for ShardMetrics {
         CompletedOp { key, kind, latency: elapsed, is_answered }: &CompletedOp,
         at: Time,
     ) {
-        self.read_gauges(at);
+        self.sample_gauges(at);
         let Some(latest) = self.latest_config() else { return };
         let (shard, by_range) = (latest.shard(key), latest.regions.is_some());
         let scatters = latest.needs_scatter(*kind);
@@ -579,7 +579,7 @@ impl MetricsCollector for ShardMetrics {
     }
 
     fn alerts(&self, now: Time) -> Vec<Alert> {
-        monitor::alerts(&self.readings(now))
+        monitor::alerts(&self.gauge_samples(now))
     }
 
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
@@ -606,7 +606,7 @@ impl MetricsCollector for ShardMetrics {
         // Inapplicable metrics are absent rather than zero.
         match name {
             "region-count" | "region-splits" | "region-merges"
-                if !clusters.clone().any(Self::by_range) =>
+                if !clusters.clone().any(Self::is_range_sharded) =>
             {
                 return None;
             }
@@ -704,7 +704,11 @@ impl MetricsCollector for ShardMetrics {
             "region-splits" => Number::count(sum(&|metrics| metrics.split_merge_counts().0)),
             "region-merges" => Number::count(sum(&|metrics| metrics.split_merge_counts().1)),
             "group-load" => Number::ratio(
-                clusters.clone().map(|metrics| metrics.group_load(now)).max().unwrap_or(0),
+                clusters
+                    .clone()
+                    .map(|metrics| metrics.group_load_imbalance(now))
+                    .max()
+                    .unwrap_or(0),
             ),
             _ => {
                 let Some(gauge_index) = GAUGES.iter().position(|it| it.metric == name) else {
@@ -714,7 +718,7 @@ impl MetricsCollector for ShardMetrics {
                     );
                 };
                 let peak = |metrics: &Self| {
-                    metrics.readings(now).iter().map(|it| it.values[gauge_index]).max()
+                    metrics.gauge_samples(now).iter().map(|it| it.values[gauge_index]).max()
                 };
                 (GAUGES[gauge_index].to_number)(clusters.clone().filter_map(peak).max()?)
             }

@@ -119,10 +119,10 @@ impl GroupStats {
 
 #[derive(Clone, Debug, Default)]
 pub struct HealthMonitor {
-    pub readings: Rc<Vec<GaugeSample>>,
+    pub samples: Rc<Vec<GaugeSample>>,
     interval: IntervalStats,
     groups: BTreeMap<GroupId, GroupStats>,
-    operations: u64,
+    total_completed: u64,
 }
 
 impl HealthMonitor {
@@ -135,13 +135,13 @@ impl HealthMonitor {
     pub fn record_commit(
         &mut self,
         (group, index): (GroupId, Index),
-        is_operation: bool,
+        is_client_operation: bool,
         bytes: u64,
         at: Time,
     ) {
         let stats = self.groups.entry(group).or_default();
         (stats.bytes, stats.last_commit_at) = (bytes, at);
-        stats.load += u64::from(is_operation);
+        stats.load += u64::from(is_client_operation);
         if stats.commit_times.last().is_none_or(|(_, last)| at.since(*last) >= LAG_RESOLUTION) {
             stats.commit_times.push((index, at));
         }
@@ -158,17 +158,17 @@ impl HealthMonitor {
 
     #[must_use]
     pub fn is_due(&self, now: Time) -> bool {
-        (self.readings.len() as u64) < now.0 / SAMPLE_INTERVAL.0
+        (self.samples.len() as u64) < now.0 / SAMPLE_INTERVAL.0
     }
 
     pub fn sample_until(&mut self, groups: &[ReplicaGroup], is_throttled: bool, now: Time) {
         while self.is_due(now) {
-            let reading = self.reading(groups, is_throttled);
-            Rc::make_mut(&mut self.readings).push(reading);
+            let reading = self.take_sample(groups, is_throttled);
+            Rc::make_mut(&mut self.samples).push(reading);
         }
     }
 
-    fn reading(&mut self, groups: &[ReplicaGroup], is_throttled: bool) -> GaugeSample {
+    fn take_sample(&mut self, groups: &[ReplicaGroup], is_throttled: bool) -> GaugeSample {
         let IntervalStats { latency, scatter_ops, copied_bytes } =
             core::mem::take(&mut self.interval);
         let (mut sizes, mut loads, mut lag) = (Vec::new(), Vec::new(), Duration::ZERO);
@@ -182,8 +182,9 @@ impl HealthMonitor {
         }
         let completed = latency.total();
         // No completions may mean that all requests are stuck, so keep the previous value.
-        let previous = self.readings.last().copied().unwrap_or_default().values;
-        let p99 = if completed == 0 { previous[P99] } else { latency.quantile(P99_PERMILLE).0 as i64 };
+        let previous = self.samples.last().copied().unwrap_or_default().values;
+        let p99 =
+            if completed == 0 { previous[P99] } else { latency.quantile(P99_PERMILLE).0 as i64 };
         let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP] };
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
             let (peak_to_mean, _) = imbalance(&loads);
@@ -191,8 +192,8 @@ impl HealthMonitor {
             groups.iter().for_each(|group| self.groups.entry(group.id).or_default().load = 0);
         }
         // Whether this interval completed over 1.5 times the mean of the earlier ones.
-        let is_busy = 2 * completed * self.readings.len() as u64 > 3 * self.operations;
-        self.operations += completed;
+        let is_busy = 2 * completed * self.samples.len() as u64 > 3 * self.total_completed;
+        self.total_completed += completed;
         let (_, size_variation_coefficient) = imbalance(&sizes);
         // In the order of `GAUGES`.
         let values = [
@@ -249,7 +250,7 @@ mod tests {
             id: GroupId(id),
             capacity: 100,
             machines: Rc::clone(&machines),
-            home: None,
+            founding_node: None,
         })
     }
 
@@ -267,7 +268,7 @@ mod tests {
             }
         }
         let actual: Vec<_> =
-            alerts(&monitor.readings).into_iter().map(|it| (it.at.0, it.text)).collect();
+            alerts(&monitor.samples).into_iter().map(|it| (it.at.0, it.text)).collect();
         let raised = (37_000_000, "alert: replication lag 31 s, above 30 s".into());
         assert_eq!(actual, [raised, (41_000_000, "alert resolved: replication lag 0 ms".into())]);
     }
@@ -284,7 +285,7 @@ mod tests {
             monitor.sample_until(&groups(), is_throttled, Time(second * SAMPLE_INTERVAL.0));
         }
         let hottest_load: Vec<i64> =
-            monitor.readings.iter().map(|it| it.values[HOTTEST_GROUP]).collect();
+            monitor.samples.iter().map(|it| it.values[HOTTEST_GROUP]).collect();
         // Only the tenth sample has enough operations. One of two groups has them all: 2x the mean.
         assert_eq!(hottest_load[8..], [0, 2_000_000]);
     }

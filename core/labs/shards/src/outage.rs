@@ -15,7 +15,7 @@ const IMPACT_THRESHOLD: Duration = Duration::seconds(1);
 pub struct OutageTracker {
     /// Preloaded keys, flagged once affected. Tracked by key because shards split and merge.
     keys: Rc<Vec<(Key, bool)>>,
-    affected: u64,
+    affected_key_count: u64,
     ongoing: BTreeMap<GroupId, Outage>,
     longest: Duration,
     affected_groups: BTreeMap<GroupId, ()>,
@@ -52,8 +52,9 @@ impl OutageTracker {
         if !self.affected_groups.is_empty()
             && elapsed.is_none_or(|elapsed| elapsed > IMPACT_THRESHOLD)
         {
-            let is_direct = group.is_some_and(|group| self.affected_groups.contains_key(&group));
-            self.degraded_ops[usize::from(!is_direct)] += 1;
+            let is_on_affected_group =
+                group.is_some_and(|group| self.affected_groups.contains_key(&group));
+            self.degraded_ops[usize::from(!is_on_affected_group)] += 1;
         }
     }
 
@@ -69,7 +70,7 @@ impl OutageTracker {
             // A key that migrated may have been counted by another outage.
             if let Some((_, affected @ false)) = keys.get_mut(*index as usize) {
                 *affected = true;
-                self.affected += 1;
+                self.affected_key_count += 1;
             }
         }
     }
@@ -85,7 +86,8 @@ impl OutageTracker {
     pub fn affected_share(&self, now: Time) -> i64 {
         let ongoing = self.ongoing.values().filter(|it| now.since(it.since) > IMPACT_THRESHOLD);
         let key_count = self.keys.len() as u64;
-        let affected = self.affected + ongoing.map(|it| it.keys.len() as u64).sum::<u64>();
+        let affected =
+            self.affected_key_count + ongoing.map(|it| it.keys.len() as u64).sum::<u64>();
         fraction_millionths(affected.min(key_count), key_count.max(1))
     }
 }

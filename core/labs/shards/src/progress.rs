@@ -46,8 +46,8 @@ impl MigrationProgress {
             (key_sum + keys, byte_sum + bytes)
         });
         let Some(started_at) = self.started_at else { return (0, 0) };
-        let elapsed = now.since(started_at).min(WINDOW).0.max(1);
-        (keys * 1_000_000 / elapsed, bytes * 1_000_000 / elapsed)
+        let elapsed_micros = now.since(started_at).min(WINDOW).0.max(1);
+        (keys * 1_000_000 / elapsed_micros, bytes * 1_000_000 / elapsed_micros)
     }
 
     /// Remaining time at the current rate; `None` if stalled.
@@ -84,7 +84,7 @@ mod tests {
             start: CopyCursor::default(),
             end: CopyCursor::default(),
             items: items.into(),
-            backdated: Vec::new(),
+            txn_commit_timestamps: Vec::new(),
             clients: None,
             handoff: None,
             is_final: false,

@@ -118,13 +118,13 @@ impl ShardRouter {
     ) -> bool {
         let key = pending.scan.as_ref().map_or(&pending.request.operation.key, |scan| &scan.from);
         let (shard, rejected_by) = (self.region(key).unwrap_or(hint.shard), hint.group);
-        let holder = pending.rejections.entry(shard).or_default().next_target(
+        let hinted_owner = pending.rejections.entry(shard).or_default().next_target(
             epoch,
             hint,
             self.configuration.epoch,
         );
-        let holder =
-            holder.filter(|it| self.breaker.open_groups(now).all(|open_group| open_group != it.id));
+        let holder = hinted_owner
+            .filter(|it| self.breaker.open_groups(now).all(|open_group| open_group != it.id));
         let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
         if self.previous_owners.get(&shard).is_some_and(|it| it.id == rejected_by) {
             let previous_owners = Rc::make_mut(&mut self.previous_owners);
@@ -182,7 +182,7 @@ impl ShardRouter {
         self.confirm_owner(shard, responder);
     }
 
-    fn adopt(&mut self, next: Rc<Configuration>) {
+    fn adopt_configuration(&mut self, next: Rc<Configuration>) {
         let previous = core::mem::replace(&mut self.configuration, next);
         for shard in previous.shards() {
             let (old_owner, new_owner) = (previous.owner(shard), self.configuration.owner(shard));
@@ -301,17 +301,17 @@ impl Router for ShardRouter {
         &mut self,
         (kind, key): (OpKind, Key),
         workload: &Workload,
-        generated: &mut u64,
+        generated_count: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        self.value_cache.generate_op((kind, key), workload, generated, rng)
+        self.value_cache.generate_op((kind, key), workload, generated_count, rng)
     }
 
     fn generate_batch(
         &mut self,
         op: Op,
         workload: &Workload,
-        generated: &mut u64,
+        generated_count: &mut u64,
         rng: &mut Rng,
     ) -> OneOrTwo<Op> {
         if self.settings.txn_ppm > 0
@@ -321,13 +321,13 @@ impl Router for ShardRouter {
             let key = workload.keys.key(workload.keys.sample(
                 OpKind::Put,
                 rng,
-                *generated,
+                *generated_count,
                 workload.client_slot,
             ));
             if key != op.key {
                 return OneOrTwo::Two(Box::new([
                     op,
-                    self.generate_op((OpKind::Put, key), workload, generated, rng),
+                    self.generate_op((OpKind::Put, key), workload, generated_count, rng),
                 ]));
             }
         }
@@ -341,7 +341,7 @@ impl Router for ShardRouter {
         staleness: Option<Duration>,
         ctx: &mut ProcessContext<'_>,
     ) -> PendingRequest {
-        let (client_op, step) = self.first_step(ops, ctx);
+        let (client_op, txn_step) = self.first_step(ops, ctx);
         let region = self.region(&client_op.key);
         // All retries and scan rounds share one read timestamp.
         let staleness =
@@ -355,7 +355,7 @@ impl Router for ShardRouter {
                 operation: client_op,
                 region,
                 timestamp: timestamp,
-                step,
+                step: txn_step,
             }),
             primary_lock_ts: MvccTimestamp(0),
             redirects: 0,
@@ -379,7 +379,7 @@ impl Router for ShardRouter {
             for (group, shard) in self.scan_targets(scan).iter() {
                 if unanswered.insert(*group, ()).is_none() {
                     let (client_op, region) =
-                        (Op::scan(scan.from.clone(), scan.remaining), Some(*shard));
+                        (Op::scan(scan.from.clone(), scan.remaining_rows), Some(*shard));
                     self.send_to_leader(
                         *group,
                         Rc::new(ClientRequest {
@@ -493,7 +493,7 @@ impl Router for ShardRouter {
                 if let Some(latest) = list.last()
                     && latest.epoch > self.configuration.epoch
                 {
-                    self.adopt(latest.clone());
+                    self.adopt_configuration(latest.clone());
                 }
                 // A configuration from a data node means that it forwarded the request and no
                 // longer serves the shard.

@@ -67,7 +67,7 @@ mod tests {
                 id: GroupId(id),
                 capacity: 100,
                 machines: Rc::default(),
-                home: None,
+                founding_node: None,
             };
             let (group, holder) = (GroupId(group), Some((holder, handoff_epoch)));
             let hint = Rc::new(RoutingHint { group, shard: ShardId(0), holder });

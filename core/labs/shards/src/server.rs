@@ -214,7 +214,7 @@ impl Server {
     }
 
     pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<ShardsApp>)> {
-        self.host.members()
+        self.host.replicas()
     }
 
     pub fn step(&mut self, input: Input<super::Process>, ctx: &mut ProcessContext<'_>) {
@@ -256,13 +256,13 @@ impl Server {
 
     /// Excludes the controller group.
     pub(super) fn groups_led(&self) -> u32 {
-        let groups = self.host.members().map(|(group, _)| group);
+        let groups = self.host.replicas().map(|(group, _)| group);
         groups.filter(|group| *group != CONTROLLER && self.local_leader(*group).is_some()).count()
             as u32
     }
 
     pub(super) fn local_leader(&self, group: GroupId) -> Option<&GroupReplica<ShardsApp>> {
-        self.host.member(group).filter(|it| it.node().role() == Role::Leader)
+        self.host.replica(group).filter(|it| it.node().role() == Role::Leader)
     }
 
     // --- Raft host -------------------------------------------------------------------------------
@@ -324,7 +324,7 @@ impl Server {
                 to_reconcile.push_back(group);
             }
             self.respond(group, entry_id, &result, ctx);
-            self.acknowledge(group, &result, ctx);
+            self.on_migration_entry_applied(group, &result, ctx);
             if result != ApplyResult::NoOp {
                 ctx.trace(ShardEvent::Applied { group, index: entry_id.index, result });
             }
@@ -403,7 +403,9 @@ impl Server {
         match shard {
             Some(shard) if store.serves(shard) => {
                 let is_scan = matches!(client_request.operation.kind, OpKind::Scan(_));
-                if !is_scan && store.fetch_source(shard, &client_request.operation.key).is_some() {
+                if !is_scan
+                    && store.pending_fetch_source(shard, &client_request.operation.key).is_some()
+                {
                     return self.block_on_key(client, (group, shard), client_request, ctx);
                 }
                 if self.defer_if_paused(client, (group, shard), client_request, ctx) {
@@ -416,7 +418,7 @@ impl Server {
             _ => {
                 let (shard, key) =
                     (shard.unwrap_or_default(), client_request.operation.key.clone());
-                ctx.send(client, self.not_served(client_request, group, shard));
+                ctx.send(client, self.not_served_reply(client_request, group, shard));
                 ctx.trace(ShardEvent::Rejected { group, shard, key });
                 return;
             }
@@ -452,7 +454,7 @@ impl Server {
     }
 
     fn remote_leader(&self, group: GroupId, self_id: NodeId) -> Option<NodeId> {
-        let replica = self.host.member(group)?;
+        let replica = self.host.replica(group)?;
         replica.node().leader().filter(|leader| *leader != self_id)
     }
 
@@ -489,7 +491,7 @@ impl Server {
                 self.tasks.push_back(Task::Client(client, group, client_request));
             }
             ApplyResult::NotServed(shard) => {
-                ctx.send(client, self.not_served(&client_request, group, *shard));
+                ctx.send(client, self.not_served_reply(&client_request, group, *shard));
                 // With forwarding on, metrics cannot infer a rejection from the entry alone.
                 if self.config.features.forward_requests {
                     ctx.trace(ShardEvent::Rejected {
@@ -508,7 +510,7 @@ impl Server {
     fn fail_superseded(&mut self, ctx: &mut ProcessContext<'_>) {
         let host = &self.host;
         let is_superseded = |pending: &InFlightRequest| {
-            host.member(pending.group)
+            host.replica(pending.group)
                 .is_none_or(|it| it.node().applied() >= pending.entry_id.index)
         };
         if !self.in_flight.iter().any(is_superseded) {
@@ -580,7 +582,7 @@ impl Server {
         latest_only: bool,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(replica) = self.host.member(CONTROLLER) else { return };
+        let Some(replica) = self.host.replica(CONTROLLER) else { return };
         let newer = replica.state().controller.configs_after(after);
         let newer = match latest_only {
             true => &newer[newer.len().saturating_sub(1)..],

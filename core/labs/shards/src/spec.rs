@@ -59,7 +59,7 @@ pub struct Spec {
 }
 
 /// Reads `snapshot`, or `snapshot 2s ago`.
-pub(super) fn parse_snapshot(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
+pub(super) fn parse_snapshot_age(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
     if !reader.accept("snapshot") {
         return reader.expected_next("`snapshot` or `snapshot 2s ago`");
     }
@@ -155,13 +155,12 @@ impl Spec {
             }
             "versions" => {
                 reader.next_token();
-                self.version_retention =
-                    Some(reader.duration("a version retention time")?);
+                self.version_retention = Some(reader.duration("a version retention time")?);
             }
             "reads" => {
                 reader.next_token();
                 reader.accept("by");
-                self.read_staleness = Some(parse_snapshot(reader)?);
+                self.read_staleness = Some(parse_snapshot_age(reader)?);
             }
             "breaker" => {
                 reader.next_token();

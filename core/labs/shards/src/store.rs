@@ -157,7 +157,7 @@ pub struct GroupStore {
     bugs: BugSet,
     keep_versions: bool,
     /// Lets stores that never held a lock skip the lock scan.
-    had_lock: bool,
+    may_hold_locks: bool,
     configuration: Option<Rc<Configuration>>,
     shards: BTreeMap<ShardId, LocalShard>,
     outgoing_shards: BTreeMap<(ShardId, u32), Rc<OutgoingShard>>,
@@ -228,7 +228,7 @@ impl GroupStore {
 
     /// The group to fetch `key` from, if the shard is served but the key has not arrived.
     #[must_use]
-    pub fn fetch_source(&self, shard: ShardId, key: &Key) -> Option<GroupId> {
+    pub fn pending_fetch_source(&self, shard: ShardId, key: &Key) -> Option<GroupId> {
         let local = self.shards.get(&shard)?;
         let ShardPhase::Fetching(from) = local.phase else { return None };
         let copy = self.incoming.get(&(shard, self.epoch()));
@@ -265,7 +265,8 @@ impl GroupStore {
                 ExecResult::Executed(self.scan(shard, &request.operation.key, count).ok_or(shard)?),
             ));
         }
-        if !self.serves(shard) || self.fetch_source(shard, &request.operation.key).is_some() {
+        if !self.serves(shard) || self.pending_fetch_source(shard, &request.operation.key).is_some()
+        {
             return Err(shard);
         }
         let local = self.shards.get_mut(&shard).ok_or(shard)?;
@@ -328,7 +329,7 @@ impl GroupStore {
     #[cold]
     pub fn install(&mut self, chunk: &Rc<MigrationChunk>) -> Option<InstallResult> {
         let (shard, epoch) = (chunk.shard, chunk.epoch);
-        if self.has_received(shard, epoch) || self.has_aborted(shard, epoch) {
+        if self.has_received(shard, epoch) || self.has_aborted_incoming(shard, epoch) {
             return None;
         }
         let is_current = epoch == self.epoch();
@@ -373,10 +374,10 @@ impl GroupStore {
             self.backfill(chunk);
             return Some(InstallResult::Copied);
         }
-        copy.data.ingest(&chunk.items, &chunk.backdated, self.keep_versions);
+        copy.data.ingest(&chunk.items, &chunk.txn_commit_timestamps, self.keep_versions);
         if let Some(handoff) = &chunk.handoff {
             // The source may have collected versions that were copied earlier.
-            copy.data.advance_window(handoff.window);
+            copy.data.advance_read_window(handoff.window);
         }
         if chunk.checksum.is_some_and(|sum| sum != checksum(copy.data.all_versions())) {
             *copy = IncomingShard::default();
@@ -385,7 +386,7 @@ impl GroupStore {
         copy.advance_cursor();
         let Some(handoff) = &chunk.handoff else { return Some(InstallResult::Copied) };
         copy.data.apply_handoff(handoff);
-        self.had_lock |= !copy.data.locks().is_empty();
+        self.may_hold_locks |= !copy.data.locks().is_empty();
         let data = Rc::new(core::mem::take(&mut copy.data));
         let starts_serving = !self.serves(shard);
         let phase = match chunk.is_final {
@@ -405,7 +406,11 @@ impl GroupStore {
 
     fn backfill(&mut self, chunk: &MigrationChunk) {
         let Some(local) = self.shards.get_mut(&chunk.shard) else { return };
-        Rc::make_mut(&mut local.data).ingest(&chunk.items, &chunk.backdated, self.keep_versions);
+        Rc::make_mut(&mut local.data).ingest(
+            &chunk.items,
+            &chunk.txn_commit_timestamps,
+            self.keep_versions,
+        );
         if chunk.is_final {
             local.phase = ShardPhase::Serving;
             self.incoming.remove(&(chunk.shard, chunk.epoch));
@@ -416,7 +421,7 @@ impl GroupStore {
     #[must_use]
     pub fn has_received(&self, shard: ShardId, epoch: u32) -> bool {
         let is_incomplete = || self.shards.get(&shard).is_some_and(|it| it.phase.is_incomplete());
-        !self.has_aborted(shard, epoch)
+        !self.has_aborted_incoming(shard, epoch)
             && (self.epoch() > epoch || self.epoch() == epoch && !is_incomplete())
     }
 

@@ -194,10 +194,10 @@ impl MigrationProtocol for DualWrite {
         stopped: bool,
         max_bytes: u64,
     ) -> Option<CopyBatch> {
-        let is_sent = source.first_dual_write.is_some_and(|first| {
+        let is_delta_dual_written = source.first_dual_write.is_some_and(|first| {
             cursor.from_version >= first || is_next_version(cursor.from_version, first)
         });
-        if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_sent {
+        if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_delta_dual_written {
             // Nothing to send; probe the target's cursor.
             let (items, end) = (Vec::new(), cursor.clone());
             return Some(CopyBatch { items, end: end, handoff: None, is_final: false });

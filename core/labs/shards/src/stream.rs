@@ -43,13 +43,17 @@ impl WriteStream {
     /// About `bytes` of writes after the cursor, and the advanced cursor. `None` if the next write
     /// is not buffered, or the cursor is in round 0 or partway through a round (`last_key` is set).
     #[must_use]
-    pub fn next_batch(&self, cursor: &CopyCursor, bytes: u64) -> Option<(Vec<Item>, CopyCursor)> {
+    pub fn next_batch(
+        &self,
+        cursor: &CopyCursor,
+        max_bytes: u64,
+    ) -> Option<(Vec<Item>, CopyCursor)> {
         let first = self.items.partition_point(|item| item.version.0 < cursor.from_version);
         let is_contiguous = is_next_version(cursor.from_version, self.items.get(first)?.version.0);
         if cursor.round == 0 || cursor.last_key.is_some() || !is_contiguous {
             return None;
         }
-        let mut remaining = bytes;
+        let mut remaining = max_bytes;
         let mut batch = Vec::new();
         for item in self.items.iter().skip(first) {
             if !batch.is_empty() && item.bytes() > remaining {

@@ -21,9 +21,9 @@ impl Hash for FailureDomains {
 impl FailureDomains {
     /// Counts the `others` in the node's region and in its rack.
     fn colocated(&self, machine: NodeId, others: impl Iterator<Item = NodeId>) -> (usize, usize) {
-        let zone = |machine| self.0.get(&machine).copied().unwrap_or_default();
-        let (region, rack) = zone(machine);
-        let in_region = others.map(zone).filter(|(other_region, _)| *other_region == region);
+        let domain_of = |machine| self.0.get(&machine).copied().unwrap_or_default();
+        let (region, rack) = domain_of(machine);
+        let in_region = others.map(domain_of).filter(|(other_region, _)| *other_region == region);
         in_region.fold((0, 0), |(region_count, rack_count), (_, other_rack)| {
             (region_count + 1, rack_count + usize::from(other_rack == rack))
         })
@@ -46,14 +46,14 @@ impl FailureDomains {
         &self,
         count: usize,
         machines: &[NodeId],
-        home: Option<NodeId>,
+        preferred_node: Option<NodeId>,
         replica_count: &dyn Fn(NodeId) -> usize,
     ) -> Vec<NodeId> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for _ in 0..count {
             let rank = |node: &NodeId| {
                 (
-                    home != Some(*node),
+                    preferred_node != Some(*node),
                     self.colocated(*node, chosen.iter().copied()),
                     replica_count(*node),
                     *node,

@@ -46,9 +46,9 @@ pub fn stores(session: &Session) -> Vec<ShardedStoreView> {
 
 /// One sample of the store's monitored metrics (`monitor::GAUGES`) for each elapsed second.
 #[must_use]
-pub fn readings(session: &Session, cluster: usize) -> Vec<GaugeSample> {
+pub fn gauge_samples(session: &Session, cluster: usize) -> Vec<GaugeSample> {
     let view = session.cluster_view::<Process>(cluster);
-    view.and_then(|view| Some(view.lab_metrics()?.readings(view.cluster.now()).to_vec()))
+    view.and_then(|view| Some(view.lab_metrics()?.gauge_samples(view.cluster.now()).to_vec()))
         .unwrap_or_default()
 }
 

@@ -228,7 +228,7 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
     }
 }
 
-/// Whether an event is marked on the timeline. A `WithNode` marker is labelled with the node name.
+/// Whether an event is marked on the timeline. A `LabelledWithNode` marker is labelled with the node name.
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
     match event {
@@ -237,11 +237,11 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
             StatementResult::Error(_)
             | StatementResult::TimedOut(_)
             | StatementResult::Pending(_)
-            | StatementResult::Partial { .. } => TimelineMarker::WithNode,
+            | StatementResult::Partial { .. } => TimelineMarker::LabelledWithNode,
         },
         SqlEvent::Started { .. } | SqlEvent::StartedInTxn { .. } => TimelineMarker::Hidden,
         SqlEvent::Blocked { .. } | SqlEvent::Recovered(_) | SqlEvent::Aborted { .. } => {
-            TimelineMarker::WithNode
+            TimelineMarker::LabelledWithNode
         }
     }
 }

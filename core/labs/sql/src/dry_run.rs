@@ -19,7 +19,7 @@ use shardlab_sql::{Cluster, Dialect, Progress, Reply, SqlResult};
 #[must_use]
 pub fn run_on_copy(
     view: LabView<'_, Process>,
-    (client, text): (&str, &str),
+    (client, sql): (&str, &str),
     budget: &'static ExecutionBudget,
 ) -> Option<SqlResult<Reply>> {
     let (mut gateway, mut shards) = (None, Vec::new());
@@ -35,7 +35,7 @@ pub fn run_on_copy(
     shards.truncate(engine.settings.shards);
     let (mut copy, mut last_result) = (Cluster::from_parts(engine, shards), None);
     copy.set_budget(Some(budget));
-    for (statement, _) in parse(text, Dialect::Postgres).ok()? {
+    for (statement, _) in parse(sql, Dialect::Postgres).ok()? {
         let Progress::Done(result) = copy.start(session, &statement) else { return None };
         if last_result.insert(result).is_err() {
             break;

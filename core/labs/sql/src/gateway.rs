@@ -56,11 +56,11 @@ impl GatewaySnapshot {
     /// Approximate size on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let slots = self.in_flight.iter().flat_map(|running| &running.slots);
+        let request_slots = self.in_flight.iter().flat_map(|running| &running.slots);
         let tables = self.engine.catalog().relation_names().count() as u64;
         SNAPSHOT_HEADER_BYTES
             + CATALOG_ENTRY_BYTES * tables
-            + slots.map(|slot| slot.payload.bytes()).sum::<u64>()
+            + request_slots.map(|slot| slot.payload.bytes()).sum::<u64>()
     }
 }
 
@@ -173,7 +173,7 @@ impl Gateway {
 
     /// Clients that are in a transaction or waiting for one, each with its blockers.
     #[must_use]
-    pub fn sessions(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
+    pub fn clients_with_blockers(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
         let mut sessions = Vec::new();
         for (session, client) in (0..).zip(&self.clients) {
             let waiting = self
@@ -204,7 +204,7 @@ impl Gateway {
     ) {
         let session = self.session_id(&command.client);
         // A batch is identified by the ID of its first statement.
-        let batch = self.next_statement_id;
+        let batch_id = self.next_statement_id;
         let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
         for (statement, span) in statements {
             // A full queue drops the rest of the batch. Inside a `BEGIN` block, one statement is
@@ -223,12 +223,12 @@ impl Gateway {
                 (self.next_statement_id, command.client.clone(), ctx.now);
             self.next_statement_id = self.next_statement_id.wrapping_add(1);
             // Later statements start their timeout when their predecessor finishes.
-            if id == batch && !is_cancelled {
+            if id == batch_id && !is_cancelled {
                 ctx.set_timer(Timer::Timeout(id), self.config.timeout);
             }
             self.queue.push_back(QueuedStatement {
                 id,
-                batch,
+                batch_id,
                 client,
                 text: text.into(),
                 statement,
@@ -272,7 +272,8 @@ impl Gateway {
             }
             let is_exclusive = |running: &RunningStatement| running.queued.is_write();
             // The statements of a batch run sequentially.
-            let same_batch = |running: &RunningStatement| running.queued.batch == queued.batch;
+            let same_batch =
+                |running: &RunningStatement| running.queued.batch_id == queued.batch_id;
             let can_run = self.in_flight.len() < MAX_CONCURRENT_STATEMENTS
                 && !self.in_flight.iter().any(|it| is_exclusive(it) || same_batch(it));
             return admit_if(can_run, Admission::BlockQueue);
@@ -381,7 +382,7 @@ impl Gateway {
         let error = SqlError::new(SqlState::ConnectionFailure, TRANSACTION_LOST)
             .hint("the gateway restarted or BEGIN never ran; roll back and retry");
         ctx.cancel_timer(Timer::Timeout(queued.id));
-        self.queue.retain(|other| other.batch != queued.batch);
+        self.queue.retain(|other| other.batch_id != queued.batch_id);
         self.event_seq += 1;
         self.report(queued, StatementResult::Error(error), None, ctx);
     }
@@ -580,7 +581,7 @@ impl Gateway {
         {
             self.save_snapshot(None, ctx);
         }
-        let next = self.queue.iter_mut().find(|other| other.batch == queued.batch);
+        let next = self.queue.iter_mut().find(|other| other.batch_id == queued.batch_id);
         match (&result, next) {
             (StatementResult::Done(_) | StatementResult::Partial { .. }, Some(next)) => {
                 next.started_at = ctx.now;
@@ -588,7 +589,7 @@ impl Gateway {
             }
             (_, None) => {}
             // An error skips the rest of the batch.
-            (_, Some(_)) => self.queue.retain(|other| other.batch != queued.batch),
+            (_, Some(_)) => self.queue.retain(|other| other.batch_id != queued.batch_id),
         }
         self.event_seq += 1;
         self.report(queued, result, running, ctx);
@@ -671,7 +672,7 @@ impl Gateway {
             let unresponsive =
                 irrevocable.map(RunningStatement::unresponsive_nodes).unwrap_or_default();
             if let Some(queued) = self.queue.remove(index) {
-                self.queue.retain(|other| other.batch != queued.batch);
+                self.queue.retain(|other| other.batch_id != queued.batch_id);
                 self.event_seq += 1;
                 self.report(&queued, StatementResult::TimedOut(unresponsive), None, ctx);
                 if queued.in_block {
@@ -716,7 +717,7 @@ impl Gateway {
         running.job.abort(&mut self.engine);
         let queued = running.queued.clone();
         ctx.cancel_timer(Timer::Retransmit(id));
-        self.queue.retain(|other| other.batch != queued.batch);
+        self.queue.retain(|other| other.batch_id != queued.batch_id);
         self.event_seq += 1;
         self.report(&queued, StatementResult::TimedOut(unresponsive), Some(&running), ctx);
         self.schedule(ctx);

@@ -124,32 +124,32 @@ fn describe_session((client, blockers): &(Rc<str>, Vec<Rc<str>>)) -> String {
 
 #[must_use]
 pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
-    let replicas = view.spec.kind.get::<Process>()?.replicas;
+    let replicas = view.spec.lab_spec.get::<Process>()?.replicas;
     let nodes: Vec<NodeId> = view.cluster.nodes().collect();
     let has_role = |node: &NodeId, role| {
         view.cluster.node_table().get(*node).is_some_and(|it| it.role == role)
     };
     let gateway = *nodes.iter().find(|node| has_role(node, Role::Controller))?;
-    let shards: Vec<NodeId> =
+    let storage_nodes: Vec<NodeId> =
         nodes.into_iter().filter(|node| has_role(node, Role::Storage)).collect();
-    let machine = match view.cluster.machine(gateway) {
+    let running_gateway = match view.cluster.machine(gateway) {
         Some(Process::Gateway(gateway)) => Some(gateway),
         _ => None,
     };
-    let catalog = machine.map(|it| it.engine().catalog());
+    let catalog = running_gateway.map(|it| it.engine().catalog());
     let table_view = |table: &Rc<Table>| {
-        let column = table.format_column_names(&table.sharding.columns);
+        let shard_key = table.format_column_names(&table.sharding.columns);
         let sharding = match &table.sharding.rule {
             ShardingRule::Reference => String::from("replicated to every shard"),
             ShardingRule::Vendor(vendor, _) => {
-                format!("by hash of {column}, using {}", vendor.keyword())
+                format!("by hash of {shard_key}, using {}", vendor.keyword())
             }
             ShardingRule::Subpartitioned(_) => {
                 format!("by {}", table.describe_sharding().to_lowercase())
             }
-            rule => format!("by {} of {column}", rule.keyword().to_lowercase()),
+            rule => format!("by {} of {shard_key}", rule.keyword().to_lowercase()),
         };
-        let sizes = || shards.iter().map(|shard| table_size(view, *shard, &table.name));
+        let sizes = || storage_nodes.iter().map(|shard| table_size(view, *shard, &table.name));
         let (rows, bytes): (Vec<u64>, Vec<u64>) = sizes().unzip();
         let vendor = if let ShardingRule::Vendor(vendor, _) = &table.sharding.rule {
             Some(vendor.keyword())
@@ -198,12 +198,13 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     };
     Some(SqlClusterView {
         name: view.spec.name.clone(),
-        gateway: (name(gateway), machine.is_some()),
-        shards: shards.iter().map(shard).collect(),
+        gateway: (name(gateway), running_gateway.is_some()),
+        shards: storage_nodes.iter().map(shard).collect(),
         replicas,
         tables,
-        statement_counts: machine.map_or((0, 0), |it| it.statement_counts()),
-        open_transactions: machine
-            .map_or_else(Vec::new, |it| it.sessions().iter().map(describe_session).collect()),
+        statement_counts: running_gateway.map_or((0, 0), |it| it.statement_counts()),
+        open_transactions: running_gateway.map_or_else(Vec::new, |it| {
+            it.clients_with_blockers().iter().map(describe_session).collect()
+        }),
     })
 }

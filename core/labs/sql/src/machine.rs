@@ -147,9 +147,9 @@ impl Machine for Process {
         match (self, input) {
             (
                 Self::Gateway(gateway),
-                Input::Request { request: Request::Run(command, status), .. },
+                Input::Request { request: Request::Run(command, txn_status), .. },
             ) => {
-                with_single_save(ctx, |ctx| gateway.on_request(&command, status, ctx));
+                with_single_save(ctx, |ctx| gateway.on_request(&command, txn_status, ctx));
             }
             (
                 Self::Gateway(gateway),

@@ -27,7 +27,7 @@ pub struct CompletedStatement {
 pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
-    clients: Vec<(Rc<str>, StatementStats)>,
+    stats_by_client: Vec<(Rc<str>, StatementStats)>,
     total: StatementStats,
     first_timeout_seq: Option<u32>,
 }
@@ -37,7 +37,7 @@ struct StatementStats {
     last: Option<CompletedStatement>,
     query_latencies: Histogram,
     timeouts: u64,
-    partial: u64,
+    partial_results: u64,
     /// Successful statements that read from all shards.
     scatters: u64,
     shard_reads: u64,
@@ -53,7 +53,8 @@ impl StatementStats {
         if outcome.is_query() && !outcome.was_pending {
             self.query_latencies.add(outcome.latency);
         }
-        self.partial += u64::from(matches!(outcome.result, StatementResult::Partial { .. }));
+        self.partial_results +=
+            u64::from(matches!(outcome.result, StatementResult::Partial { .. }));
         self.scatters += u64::from(outcome.result.reply().is_some_and(|it| it.traffic.scatters));
         self.shard_reads += u64::from(outcome.hedge_stats.reads);
         self.hedges += outcome.hedge_stats.hedges.len() as u64;
@@ -66,7 +67,7 @@ impl StatementStats {
             |latency: Duration| (self.query_latencies.total() > 0).then(|| Number::time(latency.0));
         match keyword {
             "statement-timeouts" | "failed" => Some(Number::count(self.timeouts)),
-            "incomplete" => Some(Number::count(self.partial)),
+            "incomplete" => Some(Number::count(self.partial_results)),
             "scatters" => Some(Number::count(self.scatters)),
             "shard-reads" => Some(Number::count(self.shard_reads)),
             "hedges" => Some(Number::count(self.hedges)),
@@ -114,12 +115,12 @@ impl SqlMetrics {
             self.first_timeout_seq.get_or_insert(completed.seq);
         }
         self.total.add(&completed);
-        match self.clients.iter_mut().find(|(client_name, _)| client_name == client) {
+        match self.stats_by_client.iter_mut().find(|(client_name, _)| client_name == client) {
             Some((_, stats)) => stats.add(&completed),
             None => {
                 let mut stats = StatementStats::default();
                 stats.add(&completed);
-                self.clients.push((client.clone(), stats));
+                self.stats_by_client.push((client.clone(), stats));
             }
         }
         if self.completed.len() == MAX_HISTORY {
@@ -202,7 +203,8 @@ impl MetricsCollector for SqlMetrics {
 
     /// The metric for the client called `name`, as in `result(ann)`.
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
-        let (_, stats) = self.clients.iter().find(|(client_name, _)| **client_name == *name)?;
+        let (_, stats) =
+            self.stats_by_client.iter().find(|(client_name, _)| **client_name == *name)?;
         stats.metric(keyword, stats.last.as_ref().map_or(Time::ZERO, |last| last.at))
     }
 }

@@ -73,7 +73,7 @@ impl ResultChecker {
         let session = self.session_id(client);
         let commit = Statement::Transaction(TransactionControl::Commit);
         let commit_statement = parse_statement(text).filter(is_commit_point);
-        let failed = match result {
+        let is_unreproducible_failure = match result {
             // Some nodes have not responded, so there is no complete result to compare.
             StatementResult::Pending(_) | StatementResult::Partial { .. } => return None,
             StatementResult::TimedOut(_) => true,
@@ -87,7 +87,7 @@ impl ResultChecker {
             }
             StatementResult::Done(_) => false,
         };
-        if failed {
+        if is_unreproducible_failure {
             self.abort(client, commit_statement.is_some() || *implicit_txn == Some(true));
             return None;
         }

@@ -19,7 +19,7 @@ use shardlab_sql::shard::{ShardRequest, ShardResponse};
 pub(super) struct QueuedStatement {
     pub id: u64,
     /// ID of the first statement in the same client request.
-    pub batch: u64,
+    pub batch_id: u64,
     pub client: Rc<str>,
     pub text: Rc<str>,
     pub statement: Rc<Statement>,
@@ -204,7 +204,7 @@ impl RunningStatement {
     pub(super) fn start_round(&mut self, requests: Vec<(usize, ShardRequest)>, now: Time) {
         let (stages, replicas) = (self.job.stages(), self.hedge_stats.replicas);
         let slot = |(index, (shard, payload)): (usize, (usize, ShardRequest))| {
-            let is_missing =
+            let is_skipped =
                 self.skipped_nodes.iter().any(|node| node % self.cost.shard_count == shard as u32);
             let empty_response = || (Rc::new(ShardResponse::Rows(Vec::new())), 0, Duration::ZERO);
             RequestSlot {
@@ -217,7 +217,7 @@ impl RunningStatement {
                 attempts: 1,
                 ack_mask: 0,
                 first_error: None,
-                response: is_missing.then(empty_response),
+                response: is_skipped.then(empty_response),
             }
         };
         self.slots = requests.into_iter().enumerate().map(slot).collect();

@@ -115,9 +115,9 @@ impl StatementView {
         let outcome = &*completed.outcome;
         let unresponsive: &[u32] = match &outcome.result {
             StatementResult::Done(_) | StatementResult::Error(_) => &[],
-            StatementResult::Partial { unresponsive: shards, .. }
-            | StatementResult::TimedOut(shards)
-            | StatementResult::Pending(shards) => shards,
+            StatementResult::Partial { unresponsive: nodes, .. }
+            | StatementResult::TimedOut(nodes)
+            | StatementResult::Pending(nodes) => nodes,
         };
         let message = match &outcome.result {
             StatementResult::Error(error) => error.render(&outcome.text),

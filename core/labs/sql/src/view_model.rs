@@ -152,8 +152,8 @@ pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
 
 /// Compares the costs of two statements.
 #[must_use]
-pub fn compare_costs(session: &Session, before: u32, after: u32) -> Option<CostComparison> {
-    Some(CostComparison::new([find(session, before)?, find(session, after)?]))
+pub fn compare_costs(session: &Session, before_seq: u32, after_seq: u32) -> Option<CostComparison> {
+    Some(CostComparison::new([find(session, before_seq)?, find(session, after_seq)?]))
 }
 
 /// The latest schema change, if some query ran both before and after it.
@@ -165,9 +165,7 @@ pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> 
     // Keep only the first execution after the change: later ones may hit unrelated faults.
     let mut relevant: Vec<CompletedStatement> = Vec::new();
     for statement in history {
-        if !relevant
-            .iter()
-            .any(|it| it.seq > ddl_seq && it.outcome.text == statement.outcome.text)
+        if !relevant.iter().any(|it| it.seq > ddl_seq && it.outcome.text == statement.outcome.text)
         {
             relevant.push(statement.clone());
         }

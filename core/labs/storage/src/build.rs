@@ -102,7 +102,7 @@ impl ClusterSyntax for Spec {
         }
     }
 
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         Vec::from([
             ReferenceSection::new("Storage engine types", spec::KINDS, |(keyword, _)| {
                 format!("engine a: {keyword}, 10000 keys, reads 50%")

@@ -139,13 +139,13 @@ pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeI
     Some((keyword, node))
 }
 
-/// Whether the timeline marks the event. `WithNode` labels the marker with the node's name.
+/// Whether the timeline marks the event. `LabelledWithNode` labels the marker with the node's name.
 #[must_use]
 pub fn marker(event: &EngineEvent) -> TimelineMarker {
     match event {
-        EngineEvent::Opened(opened) if opened.is_restart => TimelineMarker::WithNode,
+        EngineEvent::Opened(opened) if opened.is_restart => TimelineMarker::LabelledWithNode,
         EngineEvent::Background { event: BackgroundEvent::Stalled, .. }
-        | EngineEvent::Snapshot(_) => TimelineMarker::WithNode,
+        | EngineEvent::Snapshot(_) => TimelineMarker::LabelledWithNode,
         EngineEvent::Opened(_) | EngineEvent::Completed(_) | EngineEvent::Background { .. } => {
             TimelineMarker::Hidden
         }

@@ -15,7 +15,7 @@ use shardlab_storage::disk::btree::page::PageKind;
 use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};
 use shardlab_storage::disk::{Btree, DiskEngine, Files, Lsm};
 
-fn bytes(count: u64) -> String {
+fn format_bytes(count: u64) -> String {
     Number::bytes(count).format()
 }
 
@@ -26,12 +26,12 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
     let mut rows = Vec::from([
         line("Busy workers", format!("{busy} of {workers}")),
-        line("Disk usage", bytes(process.files().bytes())),
+        line("Disk usage", format_bytes(process.files().bytes())),
     ]);
     match process.engine() {
         DiskEngine::Lsm(lsm) => {
             let (active_memtable, _) = lsm.memtables();
-            rows.push(line("Memtable", bytes(active_memtable.bytes)));
+            rows.push(line("Memtable", format_bytes(active_memtable.bytes)));
             rows.push(line("Levels", lsm.levels().runs.len().to_string()));
         }
         DiskEngine::Btree(tree) => {
@@ -44,7 +44,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
 
 #[must_use]
 pub fn describe_disk(_: &Rc<EngineNodeConfig>, disk: &EngineDisk) -> Option<String> {
-    Some(bytes(disk.files.bytes()))
+    Some(format_bytes(disk.files.bytes()))
 }
 
 /// `(part, total)`: usage and capacity, or completed and total work.
@@ -114,7 +114,7 @@ pub struct BtreeView {
     pub checkpoint: Option<PartOfTotal>,
 }
 
-fn lsm(tree: &Lsm) -> LsmView {
+fn lsm_view(tree: &Lsm) -> LsmView {
     let (memtable, _) = tree.memtables();
     let (config, compaction) = (tree.config(), tree.compaction_progress());
     let inputs = compaction.map(|(plan, ..)| &plan.inputs);
@@ -139,7 +139,7 @@ fn lsm(tree: &Lsm) -> LsmView {
     }
 }
 
-fn btree(tree: &Btree, files: &Files) -> BtreeView {
+fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
     const MAX_DEPTH: usize = 16;
     let pool = tree.pool();
     let mut levels = Vec::new();
@@ -174,20 +174,22 @@ fn btree(tree: &Btree, files: &Files) -> BtreeView {
 
 #[must_use]
 pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
-    let spec = view.spec.kind.get::<Process>()?;
+    let spec = view.spec.lab_spec.get::<Process>()?;
     let node = view.cluster.nodes().next()?;
     let (process, metrics) = (view.cluster.machine(node), view.lab_metrics()?);
     let (layout, wal_bytes, stalled_writes) = match process.map(|it| (it.engine(), it.files())) {
         Some((DiskEngine::Lsm(tree), _)) => {
-            (Some(EngineLayout::Lsm(lsm(tree))), tree.wal_bytes(), tree.stalled_writes())
+            (Some(EngineLayout::Lsm(lsm_view(tree))), tree.wal_bytes(), tree.stalled_writes())
         }
-        Some((DiskEngine::Btree(tree), files)) => {
-            (Some(EngineLayout::Btree(btree(tree, files))), tree.wal_bytes(), tree.stalled_writes())
-        }
+        Some((DiskEngine::Btree(tree), files)) => (
+            Some(EngineLayout::Btree(btree_view(tree, files))),
+            tree.wal_bytes(),
+            tree.stalled_writes(),
+        ),
         None => (None, 0, 0),
     };
     let metric_names = ["write-amplification", "read-amplification", "space-amplification"];
-    let clusters = core::iter::once(metrics);
+    let cluster_metrics = core::iter::once(metrics);
     let entry_bytes =
         u64::from(spec.workload.value_bytes) + u64::from(shardlab_storage::disk::entry::KEY_BYTES);
     Some(EngineView {
@@ -200,7 +202,8 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         versions: process
             .and_then(Process::mvcc)
             .map(|it| (it.versions(), it.last_acked_ts() - it.watermark())),
-        measured: metric_names.map(|name| MetricsCollector::aggregate(name, &clusters, Time::ZERO)),
+        measured: metric_names
+            .map(|name| MetricsCollector::aggregate(name, &cluster_metrics, Time::ZERO)),
         // The formulas do not model multiple versions.
         expected: process
             .filter(|_| !spec.workload.mvcc)

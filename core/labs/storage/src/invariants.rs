@@ -62,6 +62,6 @@ impl Invariant<Process> for StorageInvariant {
 
     /// The sequence number of each cluster's first violating trace event.
     fn evidence(self, clusters: &[StorageCheckInput<'_>]) -> Vec<u32> {
-        clusters.iter().filter_map(|input| self.violations(*input).first_event).collect()
+        clusters.iter().filter_map(|input| self.violations(*input).first_event_seq).collect()
     }
 }

@@ -107,8 +107,9 @@ impl Process {
 
     /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
     fn step_snapshot_reader(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
-        let EngineWorkload { snapshot, keys, scan_length, .. } = self.config.workload;
-        let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot) else { return };
+        let EngineWorkload { snapshot: snapshot_period, key_count, scan_length, .. } =
+            self.config.workload;
+        let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot_period) else { return };
         if ctx.now < from {
             ctx.set_timer(Timer::NextOp { worker }, from.since(ctx.now));
         } else if ctx.now < until {
@@ -118,7 +119,7 @@ impl Process {
             }
             self.submit(
                 worker,
-                StorageOp::Scan { start: ctx.rng.below(keys.into()), limit: scan_length },
+                StorageOp::Scan { start: ctx.rng.below(key_count.into()), limit: scan_length },
                 self.snapshot,
                 ctx,
             );
@@ -158,10 +159,11 @@ impl Process {
             let bytes_written = core::mem::take(&mut self.unreported_bytes_written);
             let bytes_read = core::mem::take(&mut self.unreported_bytes_read);
             let (latency, file_bytes) = (ctx.now.since(started_at), self.files.bytes());
-            let EngineWorkload { workers, scan_length, .. } = self.config.workload;
-            let versions = MvccInfo {
+            let EngineWorkload { workers: snapshot_reader_index, scan_length, .. } =
+                self.config.workload;
+            let mvcc_info = MvccInfo {
                 version_count: self.mvcc().map(Mvcc::versions),
-                snapshot_scan_limit: (worker == workers).then_some(scan_length),
+                snapshot_scan_limit: (worker == snapshot_reader_index).then_some(scan_length),
             };
             let completed = CompletedStorageOp {
                 worker,
@@ -172,7 +174,7 @@ impl Process {
                 bytes_written,
                 bytes_read,
                 file_bytes: file_bytes,
-                mvcc: versions,
+                mvcc: mvcc_info,
             };
             ctx.trace(EngineEvent::Completed(Rc::new(completed)));
             ctx.set_timer(Timer::NextOp { worker }, self.config.workload.think_time);
@@ -238,14 +240,14 @@ impl Machine for Process {
             entries: entries.into(),
         })));
         ctx.read_disk(Timer::Recovered, bytes_read);
-        let EngineWorkload { workers, keys, distribution, snapshot, .. } = config.workload;
+        let EngineWorkload { workers, key_count, distribution, snapshot, .. } = config.workload;
         Self {
             config: config.clone(),
             engine,
             mvcc,
             snapshot: None,
             files: disk.files.clone(),
-            keys: KeyGenerator::new("", keys, distribution),
+            keys: KeyGenerator::new("", key_count, distribution),
             workers: alloc::vec![None; workers as usize + usize::from(snapshot.is_some())],
             pending_reads: Vec::new(),
             started_ops: 0,

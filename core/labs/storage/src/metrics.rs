@@ -41,21 +41,21 @@ pub struct EngineMetrics {
     pub wrong_reads: Violations,
     /// Number of stored versions; `None` without MVCC.
     versions: Option<u64>,
-    last_event: Option<u32>,
+    last_event_seq: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Violations {
     pub count: u64,
     /// Sequence number of the first violating trace event.
-    pub first_event: Option<u32>,
+    pub first_event_seq: Option<u32>,
 }
 
 impl Violations {
     fn record(&mut self, count: u64, seq: u32) {
         if count > 0 {
             self.count += count;
-            self.first_event.get_or_insert(seq);
+            self.first_event_seq.get_or_insert(seq);
         }
     }
 }
@@ -151,7 +151,7 @@ impl MetricsCollector for EngineMetrics {
         event: &EngineEvent,
         common: &mut CommonMetrics,
     ) {
-        self.last_event = Some(seq);
+        self.last_event_seq = Some(seq);
         match event {
             EngineEvent::Opened(recovery) => {
                 self.open_count += 1;
@@ -159,7 +159,9 @@ impl MetricsCollector for EngineMetrics {
                 self.lost_writes.record(lost, seq);
             }
             EngineEvent::Completed(completed) => self.record_op(at, seq, completed, common),
-            EngineEvent::Snapshot(snapshot_ts) => self.model.set_snapshot(snapshot_ts.is_some()),
+            EngineEvent::Snapshot(snapshot_ts) => {
+                self.model.set_snapshot_open(snapshot_ts.is_some())
+            }
             EngineEvent::Background { event: background, compaction_debt: debt } => {
                 self.compaction_debt = *debt;
                 match background {
@@ -205,10 +207,10 @@ impl MetricsCollector for EngineMetrics {
 
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         match name {
-            "lost-writes" => self.lost_writes.first_event,
-            "wrong-reads" => self.wrong_reads.first_event,
+            "lost-writes" => self.lost_writes.first_event_seq,
+            "wrong-reads" => self.wrong_reads.first_event_seq,
             _ => self
-                .last_event
+                .last_event_seq
                 .filter(|_| super::keywords::METRICS.iter().any(|(it, _)| *it == name)),
         }
     }

@@ -59,7 +59,7 @@ impl ReferenceModel {
         self.keys.put((entry.key, AckedWrites { last: (at, entry), previous }));
     }
 
-    pub fn set_snapshot(&mut self, is_open: bool) {
+    pub fn set_snapshot_open(&mut self, is_open: bool) {
         self.snapshot = if is_open { self.keys.snapshot() } else { CowTree::default() };
     }
 

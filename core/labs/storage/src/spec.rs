@@ -79,7 +79,7 @@ impl Spec {
             return Ok(());
         }
         let keyword = reader.peek_text();
-        let mut size = |description: &str, min_bytes: u64| {
+        let mut parse_size = |description: &str, min_bytes: u64| {
             reader.next_token();
             match reader.bytes(description, MAX_SIZE_BYTES)? {
                 bytes if bytes < min_bytes => {
@@ -90,13 +90,17 @@ impl Spec {
         };
         match (&mut self.engine, keyword) {
             (EngineConfig::Lsm(lsm), "memtable") => {
-                lsm.memtable_bytes = size("a memtable size", 1_000)?;
+                lsm.memtable_bytes = parse_size("a memtable size", 1_000)?;
             }
-            (EngineConfig::Lsm(lsm), "cache") => lsm.cache_bytes = size("a cache size", 0)?,
-            (EngineConfig::Btree(tree), "cache") => tree.cache_bytes = size("a cache size", 0)?,
-            (EngineConfig::Btree(tree), "log") => tree.max_wal_bytes = size("a WAL size", 1_000)?,
+            (EngineConfig::Lsm(lsm), "cache") => lsm.cache_bytes = parse_size("a cache size", 0)?,
+            (EngineConfig::Btree(tree), "cache") => {
+                tree.cache_bytes = parse_size("a cache size", 0)?
+            }
+            (EngineConfig::Btree(tree), "log") => {
+                tree.max_wal_bytes = parse_size("a WAL size", 1_000)?
+            }
             (EngineConfig::Btree(tree), "page") => {
-                let page = size("a page size", 256)?;
+                let page = parse_size("a page size", 256)?;
                 if page > 64_000 {
                     return reader.expected("a page size of at most `64kB`");
                 }

@@ -21,7 +21,7 @@ const MIN_THINK_TIME: Duration = Duration::micros(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EngineWorkload {
     pub workers: u32,
-    pub keys: u32,
+    pub key_count: u32,
     pub value_bytes: u32,
     /// The operation mix, in parts per million. The remaining operations are puts.
     pub reads_ppm: u32,
@@ -41,7 +41,7 @@ impl Default for EngineWorkload {
     fn default() -> Self {
         Self {
             workers: 8,
-            keys: 10_000,
+            key_count: 10_000,
             value_bytes: 100,
             reads_ppm: 0,
             scans_ppm: 0,
@@ -67,7 +67,7 @@ impl EngineWorkload {
                 reader.next_token();
                 return Ok(true);
             }
-            self.keys = reader.count("a number of keys", 1, MAX_KEYS)? as u32;
+            self.key_count = reader.count("a number of keys", 1, MAX_KEYS)? as u32;
             if !reader.accept("keys") {
                 return reader.expected_next("`keys` or `workers`");
             }
@@ -173,7 +173,7 @@ impl EngineWorkload {
         inserted: &mut u32,
         rng: &mut Rng,
     ) -> (StorageOp, Option<StorageOp>) {
-        if self.ycsb.is_some() && op_index < u64::from(self.keys) {
+        if self.ycsb.is_some() && op_index < u64::from(self.key_count) {
             return (StorageOp::Put { key: op_index as Key, value_len: self.value_bytes }, None);
         }
         // In YCSB, the writes of D and E insert new keys, E's scans have a uniformly random length,
@@ -181,7 +181,10 @@ impl EngineWorkload {
         match (self.ycsb, self.random_op(keys, op_index, *inserted, rng)) {
             (Some(b'd' | b'e'), StorageOp::Put { value_len: len, .. }) => {
                 *inserted += 1;
-                (StorageOp::Put { key: (self.keys + *inserted - 1).into(), value_len: len }, None)
+                (
+                    StorageOp::Put { key: (self.key_count + *inserted - 1).into(), value_len: len },
+                    None,
+                )
             }
             (Some(b'e'), StorageOp::Scan { start: key, limit: max_length }) => (
                 StorageOp::Scan { start: key, limit: 1 + rng.below(max_length.into()) as u32 },
@@ -207,12 +210,12 @@ impl EngineWorkload {
         };
         let (is_read, is_scan, is_delete) =
             (falls_in(self.reads_ppm), falls_in(self.scans_ppm), falls_in(self.deletes_ppm));
-        let number = match self.distribution {
-            KeyDistribution::Sequential => op_index % u64::from(self.keys.max(1)),
+        let key_index = match self.distribution {
+            KeyDistribution::Sequential => op_index % u64::from(self.key_count.max(1)),
             // All workers share one insert counter, so they sample as client 0 of 1.
             _ => keys.sample(OpKind::Get, rng, inserted.into(), (0, 1)),
         };
-        let key = number as Key;
+        let key = key_index as Key;
         match (is_read, is_scan, is_delete) {
             (true, ..) => StorageOp::Get(key),
             (_, true, _) => StorageOp::Scan { start: key, limit: self.scan_length },

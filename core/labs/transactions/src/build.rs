@@ -113,14 +113,14 @@ impl Setup for Spec {
         });
         let session_node = (self.replicas > 1).then(|| builder.register_node("s", Role::Client));
         let workload = self.workload.map(|workload| {
-            let rows = self.rows.iter().map(|(name, _)| name.clone()).collect();
+            let row_names = self.rows.iter().map(|(name, _)| name.clone()).collect();
             let client_node = builder.register_node("c", Role::Client);
             (
                 client_node,
                 Config::Clients(Rc::new(clients::Config {
                     databases: nodes.clone(),
                     workload,
-                    rows,
+                    row_names,
                 })),
             )
         });
@@ -191,7 +191,7 @@ impl ClusterSyntax for Spec {
         }
     }
 
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         let example = |(keyword, _)| {
             let mut products = level::PRODUCTS.iter().map(|(product, _)| *product);
             let product = products.find(|product| product.level(keyword).is_some());
@@ -252,7 +252,7 @@ impl CommandHooks for Spec {
 impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
-    fn leader_term(process: &Process) -> Option<u32> {
+    fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
         (node.role() == RaftRole::Leader).then(|| node.term().0)

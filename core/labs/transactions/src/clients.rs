@@ -23,7 +23,7 @@ use shardlab_runtime::client::workload::KeyGenerator;
 pub struct Config {
     pub databases: Rc<[NodeId]>,
     pub workload: TxnWorkload,
-    pub rows: Rc<[Arc<str>]>,
+    pub row_names: Rc<[Arc<str>]>,
 }
 
 const TIMEOUT: Duration = Duration::seconds(1);
@@ -78,7 +78,7 @@ type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 impl WorkloadClients {
     pub(super) fn boot(config: &Rc<Config>, ctx: Ctx<'_, '_>) -> Self {
         let TxnWorkload { clients, key_distribution, .. } = config.workload;
-        let keys = KeyGenerator::new("", config.rows.len() as u32, key_distribution);
+        let keys = KeyGenerator::new("", config.row_names.len() as u32, key_distribution);
         // Derive attempt IDs from the clock so that they keep increasing across restarts.
         let first_attempt = (ctx.now.0 >> ATTEMPT_ID_TIME_SHIFT) as u32;
         for client in 0..clients {
@@ -125,8 +125,8 @@ impl WorkloadClients {
 
     /// Starts a random transaction.
     fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
-        let TxnWorkload { txn_kind, secondary, .. } = self.config.workload;
-        let txn_kind = secondary
+        let TxnWorkload { txn_kind, secondary: secondary_kind, .. } = self.config.workload;
+        let txn_kind = secondary_kind
             .filter(|(_, share)| ctx.rng.bernoulli(*share))
             .map_or(txn_kind, |(kind, _)| kind);
         // All clients share one insert sequence, so they count as client 0 of 1.
@@ -138,7 +138,7 @@ impl WorkloadClients {
         let from = sample_row();
         let mut to = sample_row();
         if to == from {
-            to = (from + 1) % self.config.rows.len().max(1);
+            to = (from + 1) % self.config.row_names.len().max(1);
         }
         let max_amount = if txn_kind == TxnKind::Scan { MAX_SCAN_ROWS } else { AMOUNT_LIMIT - 1 };
         let amount = 1 + ctx.rng.below(max_amount) as i64;
@@ -159,7 +159,7 @@ impl WorkloadClients {
     /// Sends the client's next statement.
     fn send(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
         let Some(client) = self.clients.get_mut(client_id as usize) else { return };
-        let (rows, for_update) = (&self.config.rows, self.config.workload.for_update);
+        let (rows, for_update) = (&self.config.row_names, self.config.workload.for_update);
         if (client.txn_kind, client.step) == (TxnKind::Insert, 0) {
             // Use a fresh name for each attempt, as the previous one may exist by now.
             // Once the names run out, increment the first row instead.

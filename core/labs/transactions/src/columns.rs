@@ -22,17 +22,18 @@ pub fn parse(text: &str) -> (&str, String) {
         |cell: &str| COMMANDS.iter().any(|(keyword, _)| cell.split(' ').next() == Some(keyword));
     let mut lines =
         text.lines().filter(|line| line.bytes().any(|it| it.is_ascii_alphanumeric())).peekable();
-    let rows = lines.next_if(|line| !line.contains(['|', '\t']) && !is_step(line.trim()));
-    let names = lines.next_if(|line| !cells(line).any(is_step));
+    let initial_rows = lines.next_if(|line| !line.contains(['|', '\t']) && !is_step(line.trim()));
+    let header_line = lines.next_if(|line| !cells(line).any(is_step));
     let mut steps = Vec::new();
     for (column, step) in lines.flat_map(|line| cells(line).enumerate()) {
-        match names.and_then(|names| cells(names).nth(column)).filter(|name| !name.is_empty()) {
+        match header_line.and_then(|names| cells(names).nth(column)).filter(|name| !name.is_empty())
+        {
             _ if step.is_empty() => {}
             Some(name) => steps.push(format!("{name}: {step}")),
             None => steps.push(format!("t{}: {step}", column + 1)),
         }
     }
-    (rows.map_or("", str::trim), steps.join("\n"))
+    (initial_rows.map_or("", str::trim), steps.join("\n"))
 }
 
 fn cells(line: &str) -> impl Iterator<Item = &str> {

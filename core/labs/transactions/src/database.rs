@@ -52,7 +52,7 @@ pub struct Database {
     savepoint_names: Vec<Arc<str>>,
     sessions: Vec<Session>,
     /// The session of each transaction.
-    owners: BTreeMap<TransactionId, Arc<str>>,
+    session_names: BTreeMap<TransactionId, Arc<str>>,
     /// Workload clients by node and client ID.
     pub(super) clients: BTreeMap<(NodeId, u32), ClientConnection>,
     /// The workload client of each transaction that the engine still tracks.
@@ -98,7 +98,7 @@ impl Database {
         }
         let names: Vec<Arc<str>> = rows.into_iter().map(|(name, _)| name).collect();
         let DatabaseConfig { product, level, early_ack, log_read_only, .. } = *db_config;
-        let (sessions, owners, clients) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let (sessions, session_names, clients) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         let (has_restarted, access_log) =
             (durable.initialized, db_config.has_workload.then(AccessLog::default));
         let savepoint_names = Vec::new();
@@ -109,7 +109,7 @@ impl Database {
             row_names: names,
             savepoint_names,
             sessions,
-            owners,
+            session_names,
             clients,
             client_ids: BTreeMap::new(),
             access_log,
@@ -220,7 +220,7 @@ impl Database {
         Some(make_op(index as SavepointName))
     }
 
-    fn session_index(&mut self, name: &Arc<str>) -> usize {
+    fn find_or_add_session(&mut self, name: &Arc<str>) -> usize {
         if let Some(index) = self.sessions.iter().position(|session| session.name == *name) {
             return index;
         }
@@ -239,20 +239,20 @@ impl Database {
     }
 
     pub(super) fn owner_name(&self, id: TransactionId) -> Arc<str> {
-        self.owners.get(&id).cloned().unwrap_or_else(|| "a client".into())
+        self.session_names.get(&id).cloned().unwrap_or_else(|| "a client".into())
     }
 
-    fn begin(&mut self, index: usize, level: IsolationLevel) -> TransactionId {
-        let id = match self.sessions[index].previous_txn {
+    fn begin(&mut self, session_index: usize, level: IsolationLevel) -> TransactionId {
+        let id = match self.sessions[session_index].previous_txn {
             Some(previous_txn) => self.engine.begin_after(previous_txn, level),
             None => self.engine.begin(level),
         };
-        self.attach(index, id)
+        self.attach(session_index, id)
     }
 
     fn begin_read_only(
         &mut self,
-        index: usize,
+        session_index: usize,
         level: IsolationLevel,
         snapshot: SnapshotChoice,
     ) -> Result<IsolationLevel, StepError> {
@@ -270,7 +270,7 @@ impl Database {
             }
         };
         let id = self.engine.begin_read_only(level, mode).map_err(|_| StepError::NoSnapshot)?;
-        self.attach(index, id);
+        self.attach(session_index, id);
         Ok(level)
     }
 
@@ -281,29 +281,29 @@ impl Database {
     }
 
     /// Makes `id` the session's current transaction.
-    fn attach(&mut self, index: usize, id: TransactionId) -> TransactionId {
-        self.engine.inherit_age(id, *self.sessions[index].first_attempt.get_or_insert(id));
-        self.owners.insert(id, self.sessions[index].name.clone());
-        self.sessions[index].transaction = Some(id);
+    fn attach(&mut self, session_index: usize, id: TransactionId) -> TransactionId {
+        self.engine.inherit_age(id, *self.sessions[session_index].first_attempt.get_or_insert(id));
+        self.session_names.insert(id, self.sessions[session_index].name.clone());
+        self.sessions[session_index].transaction = Some(id);
         id
     }
 
     /// Registers a session that is known to be new.
     pub(super) fn connect(&mut self, name: &Arc<str>) {
-        let index = self.session_index(name);
+        let index = self.find_or_add_session(name);
         self.sessions[index].disconnected = false;
     }
 
     /// Queues a step, which runs as soon as its session is unblocked.
     pub(super) fn on_command(&mut self, command: &SessionCommand, ctx: Ctx<'_, '_>) {
         self.observe_clock(ctx);
-        let index = self.session_index(&command.session);
+        let index = self.find_or_add_session(&command.session);
         self.sessions[index].queue.push_back(command.step.clone());
-        self.run_ready(ctx);
+        self.run_unblocked_statements(ctx);
     }
 
     /// Resumes unblocked statements and runs queued steps until none can proceed.
-    pub(super) fn run_ready(&mut self, ctx: Ctx<'_, '_>) {
+    pub(super) fn run_unblocked_statements(&mut self, ctx: Ctx<'_, '_>) {
         loop {
             while let Some((id, result)) = self.engine.resume_next() {
                 let client = self.clients.iter().find(|(_, it)| it.txn == Some(id));
@@ -315,7 +315,7 @@ impl Database {
                 let Some(index) = self.sessions.iter().position(owns_txn) else { continue };
                 if let Some(step) = self.sessions[index].blocked_step.take() {
                     let result = self.to_step_result(result);
-                    self.report(index, step, result, None, ctx);
+                    self.report_step(index, step, result, None, ctx);
                 }
             }
             let is_ready = |it: &Session| it.blocked_step.is_none() && !it.queue.is_empty();
@@ -326,14 +326,16 @@ impl Database {
         }
     }
 
-    fn execute_step(&mut self, index: usize, step: SessionStep, ctx: Ctx<'_, '_>) {
-        let session = &mut self.sessions[index];
+    fn execute_step(&mut self, session_index: usize, step: SessionStep, ctx: Ctx<'_, '_>) {
+        let session = &mut self.sessions[session_index];
         if core::mem::take(&mut session.disconnected)
             && !matches!(step, SessionStep::Begin(_) | SessionStep::BeginReadOnly(..))
         {
-            return self.report(
-                index,
-                step, StepResult::Failed(StepError::ConnectionLost), None,
+            return self.report_step(
+                session_index,
+                step,
+                StepResult::Failed(StepError::ConnectionLost),
+                None,
                 ctx,
             );
         }
@@ -348,7 +350,7 @@ impl Database {
             (SessionStep::Begin(level), None) => {
                 match level.map_or(Some(self.level), |keyword| self.product.level(keyword)) {
                     Some(level) => {
-                        self.begin(index, level);
+                        self.begin(session_index, level);
                         (StepResult::Begun, Some(level))
                     }
                     None => (StepResult::Failed(StepError::UnsupportedLevel), None),
@@ -358,7 +360,7 @@ impl Database {
                 let level = level.map_or(Some(self.level), |keyword| self.product.level(keyword));
                 match level
                     .ok_or(StepError::UnsupportedLevel)
-                    .and_then(|it| self.begin_read_only(index, it, *snapshot))
+                    .and_then(|it| self.begin_read_only(session_index, it, *snapshot))
                 {
                     Ok(level) => (StepResult::Begun, Some(level)),
                     Err(reason) => (StepResult::Failed(reason), None),
@@ -375,7 +377,7 @@ impl Database {
             (_, open_txn) => {
                 let (id, begin_level) = match open_txn {
                     Some(id) => (id, None),
-                    None => (self.begin(index, self.level), Some(self.level)),
+                    None => (self.begin(session_index, self.level), Some(self.level)),
                 };
                 match (self.savepoint_op(&step), self.statement(&step)) {
                     (Some(op), _) => {
@@ -390,7 +392,7 @@ impl Database {
                 }
             }
         };
-        self.report(index, step, result, begin_level, ctx);
+        self.report_step(session_index, step, result, begin_level, ctx);
     }
 
     fn to_step_result(&self, status: isolation::StatementStatus) -> StepResult {
@@ -429,9 +431,9 @@ impl Database {
 
     /// Updates the session, persists a commit, and emits the step's result once all commits so far
     /// are durable. `begin_level` is set if the step began a transaction.
-    fn report(
+    fn report_step(
         &mut self,
-        index: usize,
+        session_index: usize,
         step: SessionStep,
         result: StepResult,
         begin_level: Option<IsolationLevel>,
@@ -459,7 +461,7 @@ impl Database {
                 }
             }
         }
-        let session = &mut self.sessions[index];
+        let session = &mut self.sessions[session_index];
         let transaction = session.transaction;
         let is_open = transaction.is_some_and(|id| self.engine.is_open(id));
         let ends_txn = matches!(step, SessionStep::Commit | SessionStep::Abort);

@@ -146,7 +146,7 @@ pub fn describe_outcome(outcome: &StepOutcome) -> String {
     match &outcome.result {
         StepResult::Begun => match outcome.begin_level {
             Some(level) => {
-                let (_product, keyword) = level::name(level);
+                let (_product, keyword) = level::product_and_keyword(level);
                 format!("begins a {keyword} transaction")
             }
             None => String::from("begins"),
@@ -181,7 +181,7 @@ pub fn describe_outcome(outcome: &StepOutcome) -> String {
     }
 }
 
-fn kind(outcome: &StepOutcome) -> &'static str {
+fn event_kind(outcome: &StepOutcome) -> &'static str {
     match &outcome.result {
         StepResult::Begun => "began",
         StepResult::Rows(_) => "read",
@@ -221,7 +221,7 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
         ),
         DatabaseEvent::StepExecuted(outcome) => {
             let text = format!("{} {}", outcome.session, describe_outcome(outcome));
-            EventDescription::new(TimelineLane::Protocol, kind(outcome), text)
+            EventDescription::new(TimelineLane::Protocol, event_kind(outcome), text)
         }
         DatabaseEvent::CommitRecovered(_, commit) => {
             let session =
@@ -282,7 +282,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
         | DatabaseEvent::AttemptEnded(_)
         | DatabaseEvent::RolledBack(_)
         | DatabaseEvent::CommitRecovered(..) => None,
-        DatabaseEvent::StepExecuted(outcome) => match kind(outcome) {
+        DatabaseEvent::StepExecuted(outcome) => match event_kind(outcome) {
             kind @ ("blocked" | "committed" | "aborted") => Some((kind, node)),
             _ => None,
         },
@@ -294,7 +294,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
 pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
     match event {
         DatabaseEvent::Raft(event) if raft::display::event_keyword(event).is_some() => {
-            TimelineMarker::WithNode
+            TimelineMarker::LabelledWithNode
         }
         DatabaseEvent::Opened(_)
         | DatabaseEvent::WorkloadCommitted(_)
@@ -303,7 +303,7 @@ pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
         | DatabaseEvent::Raft(_)
         | DatabaseEvent::CommitRecovered(..) => TimelineMarker::Hidden,
         DatabaseEvent::StepExecuted(outcome) => match &outcome.result {
-            StepResult::Blocked(_) | StepResult::Failed(_) => TimelineMarker::WithNode,
+            StepResult::Blocked(_) | StepResult::Failed(_) => TimelineMarker::LabelledWithNode,
             StepResult::Begun
             | StepResult::Rows(_)
             | StepResult::RowsAffected(_)

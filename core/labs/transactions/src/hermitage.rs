@@ -70,7 +70,8 @@ const CASES: [(&str, &str); 14] = [
 /// Builds a scenario from initial rows and newline-separated steps.
 #[must_use]
 pub fn scenario(level: IsolationLevel, rows: &str, steps: &str) -> String {
-    let ((product, level), end_seconds) = (level::name(level), steps.lines().count() + 1);
+    let ((product, level), end_seconds) =
+        (level::product_and_keyword(level), steps.lines().count() + 1);
     let (product, comma) = (product.keyword(), if rows.is_empty() { "" } else { ", " });
     format!(
         "title    {product} {level}\nend      {end_seconds}s\ndatabase like {product} {level}{comma}{rows}\n{steps}\n"
@@ -114,17 +115,17 @@ pub fn cell(
     run: impl Fn(&str) -> Option<DatabaseView>,
 ) -> Option<HermitageCell> {
     let anomaly = *ANOMALIES.get(column)?;
-    let mut example = None;
+    let mut result = None;
     for (_, steps) in CASES.iter().filter(|(case_anomaly, _)| *case_anomaly == anomaly) {
         let scenario_text = scenario(level, "x = 10, y = 20", &steps.replace("; ", "\n"));
         if has_anomaly(&run(&scenario_text)?, anomaly) {
-            let prevented = if example.is_some() { Prevented::Sometimes } else { Prevented::Never };
-            example = Some((prevented, scenario_text));
+            let prevented = if result.is_some() { Prevented::Sometimes } else { Prevented::Never };
+            result = Some((prevented, scenario_text));
             break;
         }
-        example.get_or_insert((Prevented::Always, scenario_text));
+        result.get_or_insert((Prevented::Always, scenario_text));
     }
-    example.map(|(prevented, scenario_text)| HermitageCell {
+    result.map(|(prevented, scenario_text)| HermitageCell {
         prevented,
         published: published(level, column),
         scenario_text,
@@ -192,14 +193,18 @@ fn has_otv(db: &DatabaseView) -> bool {
         let mut observed_writers: Vec<usize> = Vec::new();
         steps_of(reader).any(|step| {
             let versions = |row: usize| &db.rows[row].versions;
-            let missed = step.reads.iter().any(|(row, index)| {
-                let later = versions(*row)[index + 1..].iter().filter_map(|version| version.writer);
+            let missed = step.reads.iter().any(|(row, version_index)| {
+                let later =
+                    versions(*row)[version_index + 1..].iter().filter_map(|version| version.writer);
                 later
                     .into_iter()
                     .any(|writer| writer != reader && observed_writers.contains(&writer))
             });
-            observed_writers
-                .extend(step.reads.iter().filter_map(|(row, index)| versions(*row)[*index].writer));
+            observed_writers.extend(
+                step.reads
+                    .iter()
+                    .filter_map(|(row, version_index)| versions(*row)[*version_index].writer),
+            );
             missed
         })
     })

@@ -27,7 +27,7 @@ pub struct TxnRecord {
     /// One-based position among the session's transactions.
     pub ordinal: u32,
     /// Epoch and engine transaction ID.
-    id: (u32, u32),
+    epoch_and_id: (u32, u32),
     pub level: IsolationLevel,
     /// Index of the first step.
     pub start_step: u32,
@@ -42,7 +42,7 @@ pub struct StepRecord {
     /// Time of the first execution.
     pub at: Time,
     /// Index of the latest step when this one completed; `None` while blocked.
-    pub completed_at: Option<u32>,
+    pub completion_step: Option<u32>,
     /// The sessions that the step has waited for.
     pub blocked_by: Vec<Arc<str>>,
     /// Sequence number of the event that reported the outcome.
@@ -60,9 +60,9 @@ pub struct VersionRecord {
     /// Transaction index; `None` for an initial version or one written by the workload.
     pub writer: Option<u32>,
     /// Index of the latest step when the version was written.
-    pub written_at: u32,
+    pub write_step: u32,
     /// The step that undid the version by rolling back to a savepoint.
-    pub rolled_back_at: Option<u32>,
+    pub rollback_step: Option<u32>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -145,7 +145,7 @@ impl History {
                 *row == version.row && version.ids.contains(&(self.epoch, *id))
             };
             if rollback.versions.iter().any(is_target) {
-                version.rolled_back_at = Some(current_step);
+                version.rollback_step = Some(current_step);
             }
         }
     }
@@ -156,7 +156,7 @@ impl History {
             let is_committed = |writer: u32| {
                 self.transactions[writer as usize].status == TransactionStatus::Committed
             };
-            if version.rolled_back_at.is_none() && version.writer.is_none_or(is_committed) {
+            if version.rollback_step.is_none() && version.writer.is_none_or(is_committed) {
                 rows.insert(&version.row, version.value.unwrap_or(0));
             }
         }
@@ -173,8 +173,8 @@ impl History {
             (transaction.status, transaction.end_step) =
                 (TransactionStatus::Aborted, Some(current_step));
         }
-        for step in self.steps.iter_mut().filter(|step| step.completed_at.is_none()) {
-            step.completed_at = Some(current_step);
+        for step in self.steps.iter_mut().filter(|step| step.completion_step.is_none()) {
+            step.completion_step = Some(current_step);
         }
         self.detect_lost_rows(rows);
         for row in rows {
@@ -259,7 +259,7 @@ impl History {
 
     /// Looks up an engine transaction ID in the current epoch.
     pub(super) fn transaction_by_id(&self, id: u32) -> Option<&TxnRecord> {
-        self.transactions.iter().rfind(|it| it.id == (self.epoch, id))
+        self.transactions.iter().rfind(|it| it.epoch_and_id == (self.epoch, id))
     }
 
     /// Index of the row's latest committed version.
@@ -269,13 +269,13 @@ impl History {
             |writer: u32| self.transactions[writer as usize].status == TransactionStatus::Committed;
         let is_committed_version = |version: &VersionRecord| {
             *version.row == *row
-                && version.rolled_back_at.is_none()
+                && version.rollback_step.is_none()
                 && version.writer.is_none_or(is_committed)
         };
         self.versions.iter().rposition(is_committed_version)
     }
 
-    fn add_version(&mut self, written_at: u32, written: &WrittenVersion, writer: Option<u32>) {
+    fn add_version(&mut self, write_step: u32, written: &WrittenVersion, writer: Option<u32>) {
         let WrittenVersion { row, version, value } = written.clone();
         let ids = Vec::from([(self.epoch, version)]);
         self.versions.push(VersionRecord {
@@ -283,8 +283,8 @@ impl History {
             ids,
             value,
             writer,
-            written_at,
-            rolled_back_at: None,
+            write_step,
+            rollback_step: None,
         });
     }
 
@@ -295,9 +295,10 @@ impl History {
     /// Returns true if the step ended its transaction.
     fn record_step(&mut self, at: Time, seq: u32, outcome: &Rc<StepOutcome>) -> bool {
         // A resumed step updates its existing record.
-        let in_epoch = |txn_index: u32| self.transactions[txn_index as usize].id.0 == self.epoch;
+        let in_epoch =
+            |txn_index: u32| self.transactions[txn_index as usize].epoch_and_id.0 == self.epoch;
         let is_blocked = |step: &StepRecord| {
-            step.completed_at.is_none()
+            step.completion_step.is_none()
                 && step.outcome.session == outcome.session
                 && step.transaction.is_some_and(in_epoch)
         };
@@ -308,20 +309,21 @@ impl History {
             let session = outcome.session.clone();
             let earlier_txn_count =
                 self.transactions.iter().filter(|it| it.session == session).count();
-            let (ordinal, id) = (earlier_txn_count as u32 + 1, (self.epoch, id));
+            let (ordinal, epoch_and_id) = (earlier_txn_count as u32 + 1, (self.epoch, id));
             let (start_step, end_step, status) = (current_step, None, TransactionStatus::Open);
-            let txn = TxnRecord { session, ordinal, id, level, start_step, end_step, status };
+            let txn =
+                TxnRecord { session, ordinal, epoch_and_id, level, start_step, end_step, status };
             self.transactions.push(txn);
         }
         let id = outcome.transaction.map(|id| (self.epoch, id));
-        let txn_index = self.transactions.iter().rposition(|it| Some(it.id) == id);
+        let txn_index = self.transactions.iter().rposition(|it| Some(it.epoch_and_id) == id);
         let transaction = txn_index.map(|txn_index| txn_index as u32);
         for written in &outcome.writes {
             // A write buffered until commit is ordered after those committed in the meantime.
             let is_own_version = |version: &VersionRecord| {
                 version.writer == transaction
                     && version.row == written.row
-                    && version.rolled_back_at.is_none()
+                    && version.rollback_step.is_none()
             };
             match self.versions.iter().rposition(is_own_version) {
                 Some(index) if outcome.result == StepResult::Ended { committed: true } => {
@@ -332,13 +334,14 @@ impl History {
                 _ => self.add_version(current_step, written, transaction),
             }
         }
-        let (completed_at, blocked_by) = match &outcome.result {
+        let (completion_step, blocked_by) = match &outcome.result {
             StepResult::Blocked(other) => (None, Some(other.clone())),
             _ => (Some(current_step), None),
         };
         match blocked_index.map(|index| &mut self.steps[index]) {
             Some(step) => {
-                (step.completed_at, step.seq, step.outcome) = (completed_at, seq, outcome.clone());
+                (step.completion_step, step.seq, step.outcome) =
+                    (completion_step, seq, outcome.clone());
                 step.blocked_by.extend(blocked_by);
             }
             None => {
@@ -346,7 +349,7 @@ impl History {
                 self.steps.push(StepRecord {
                     transaction,
                     at,
-                    completed_at,
+                    completion_step,
                     blocked_by,
                     seq,
                     outcome,
@@ -374,7 +377,7 @@ impl History {
     /// Indexes of deletions from before the transaction's epoch. The transaction observes them, but
     /// the engine has no version for them.
     pub fn implicit_tombstones(&self, transaction: u32) -> impl Iterator<Item = usize> + '_ {
-        let txn_epoch = self.transactions.get(transaction as usize).map(|it| it.id.0);
+        let txn_epoch = self.transactions.get(transaction as usize).map(|it| it.epoch_and_id.0);
         self.tombstones
             .iter()
             .filter(move |(epoch, _)| Some(*epoch) == txn_epoch)
@@ -384,7 +387,7 @@ impl History {
     /// Resolves an engine version ID in the transaction's epoch.
     #[must_use]
     pub fn version_index(&self, transaction: u32, id: VersionId) -> Option<usize> {
-        let (epoch, _) = self.transactions.get(transaction as usize)?.id;
+        let (epoch, _) = self.transactions.get(transaction as usize)?.epoch_and_id;
         self.versions.iter().position(|version| version.ids.contains(&(epoch, id)))
     }
 }

@@ -93,7 +93,7 @@ pub struct DatabaseView {
     pub findings: Vec<AnomalyFinding>,
     pub is_serializable: bool,
     /// The weakest isolation levels that the history violates.
-    pub weakest_violated: Vec<&'static str>,
+    pub weakest_violated_levels: Vec<&'static str>,
     /// The latest conflict that aborted a workload client.
     pub conflict: Option<String>,
     /// Numbers of workload clients and of their commits.
@@ -188,7 +188,7 @@ pub struct RowVersionView {
 
 #[must_use]
 pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
-    let (spec, metrics) = (view.spec.kind.get::<Process>()?, view.lab_metrics()?);
+    let (spec, metrics) = (view.spec.lab_spec.get::<Process>()?, view.lab_metrics()?);
     let (history, verdict) = (&metrics.history, &metrics.verdict);
     let mut sessions: Vec<Arc<str>> = Vec::new();
     let mut session_index = |name: &Arc<str>| {
@@ -208,8 +208,8 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
             step: outcome.step.clone(),
             result: outcome.result.clone(),
             blocked_by: record.blocked_by.clone(),
-            completed_at: record.completed_at,
-            reads: chains.read(history, record),
+            completed_at: record.completion_step,
+            reads: chains.reads(history, record),
             writes: chains.writes(history, record),
             examined: chains.examined(history, record),
             conflict: outcome.conflict.clone(),
@@ -227,8 +227,8 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         status: txn.status,
     });
     let transactions = spans.collect();
-    let (product, keyword) = level::name(spec.level);
-    let open_database = metrics.primary.filter(|_| spec.workload.is_none()).and_then(|node| {
+    let (product, keyword) = level::product_and_keyword(spec.level);
+    let scripted_database = metrics.primary.filter(|_| spec.workload.is_none()).and_then(|node| {
         match view.cluster.machine(node)? {
             Process::Database(database) => Some(&**database),
             Process::Replica(replica) => replica.database(),
@@ -245,11 +245,11 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         rows: chains.rows,
         findings: verdict.findings.clone(),
         clients: spec.workload.map(|workload| (workload.clients, metrics.workload.committed)),
-        weakest_violated: weakest(&verdict.violated_levels),
+        weakest_violated_levels: weakest(&verdict.violated_levels),
         conflict: reason.text.as_ref().map(|reason| format!("client {}: {reason}", client + 1)),
         replicas: replicas(view.cluster),
-        locks: open_database.map(Database::locks).unwrap_or_default(),
-        watermark: open_database.and_then(|database| watermark(database, history)),
+        locks: scripted_database.map(Database::locks).unwrap_or_default(),
+        watermark: scripted_database.and_then(|database| watermark(database, history)),
         is_serializable: !verdict.violated_levels.contains(&"serializable"),
     })
 }
@@ -279,14 +279,14 @@ impl VersionChains {
             });
             let writer = version.writer.map(|writer| &history.transactions[writer as usize]);
             let writer_status = writer.map_or(TransactionStatus::Committed, |writer| writer.status);
-            let status = if version.rolled_back_at.is_some() {
+            let status = if version.rollback_step.is_some() {
                 TransactionStatus::Aborted
             } else {
                 writer_status
             };
             let resolved_at = version
-                .rolled_back_at
-                .or(writer.map_or(Some(version.written_at), |writer| writer.end_step));
+                .rollback_step
+                .or(writer.map_or(Some(version.write_step), |writer| writer.end_step));
             let versions = &mut rows[row].versions;
             if status == TransactionStatus::Committed {
                 let is_current = |version: &&mut RowVersionView| {
@@ -299,7 +299,7 @@ impl VersionChains {
             }
             positions.push((row, versions.len()));
             let (value, writer) = (version.value, version.writer.map(|writer| writer as usize));
-            let (written_at, superseded_at) = (version.written_at, None);
+            let (written_at, superseded_at) = (version.write_step, None);
             versions.push(RowVersionView {
                 value,
                 writer,
@@ -313,7 +313,7 @@ impl VersionChains {
     }
 
     /// The versions that a step returned.
-    fn read(&self, history: &History, record: &super::history::StepRecord) -> Vec<(usize, usize)> {
+    fn reads(&self, history: &History, record: &super::history::StepRecord) -> Vec<(usize, usize)> {
         let (Some(txn), Some(examined)) = (record.transaction, &record.outcome.examined) else {
             return Vec::new();
         };
@@ -360,7 +360,7 @@ pub struct AlignedStepView {
 pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
     let mut lines: Vec<AlignedStepView> = Vec::new();
     for (column, database) in databases.iter().enumerate() {
-        let mut next = 0;
+        let mut insert_at = 0;
         for (index, step_view) in database.steps.iter().enumerate() {
             let session = &database.sessions[step_view.session];
             let is_same_step = |line: &AlignedStepView| {
@@ -371,11 +371,11 @@ pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
             let at = lines.iter().position(is_same_step).unwrap_or_else(|| {
                 let cells = alloc::vec![None; databases.len()];
                 let (session, step) = (session.clone(), step_view.step.clone());
-                lines.insert(next, AlignedStepView { session, step, cells });
-                next
+                lines.insert(insert_at, AlignedStepView { session, step, cells });
+                insert_at
             });
             lines[at].cells[column] = Some(index);
-            next = at + 1;
+            insert_at = at + 1;
         }
     }
     lines

@@ -5,7 +5,7 @@
 //! from workload clients, whose generated transactions an online checker examines.
 
 use super::history::TransactionStatus;
-use super::keywords::{INVARIANTS, RECOVERED, STRICT_SERIALIZABLE};
+use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use super::metrics::DatabaseMetrics;
 use crate::Process;
 use alloc::format;
@@ -30,7 +30,7 @@ impl DatabaseInvariant {
 
     /// Whether this is the durability invariant; all others are isolation levels.
     fn is_recovery(self) -> bool {
-        self.scenario_keyword() == RECOVERED
+        self.scenario_keyword() == DURABILITY_INVARIANT
     }
 
     /// The sequence number of the trace event that revealed a violation.

@@ -66,7 +66,7 @@ pub const METRICS: &[KeywordDoc] = &[
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed", "retries"];
 
 /// The durability invariant. All other entries of `INVARIANTS` are isolation levels.
-pub const RECOVERED: &str = "recovered";
+pub const DURABILITY_INVARIANT: &str = "recovered";
 
 pub const STRICT_SERIALIZABLE: &str = "strict-serializable";
 
@@ -86,7 +86,7 @@ pub const INVARIANTS: &[KeywordDoc] = &[
         "consistent-view",
         "no lost updates, and no transaction observes only part of another (G-single)",
     ),
-    (RECOVERED, "committed writes survive a restart or failover"),
+    (DURABILITY_INVARIANT, "committed writes survive a restart or failover"),
     (
         "snapshot-isolation",
         "consistent view, and all transactions observe commits in the same order",

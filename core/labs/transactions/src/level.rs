@@ -155,7 +155,7 @@ impl DatabaseProduct {
 
 /// The product and keyword of a level.
 #[must_use]
-pub fn name(level: IsolationLevel) -> (DatabaseProduct, &'static str) {
+pub fn product_and_keyword(level: IsolationLevel) -> (DatabaseProduct, &'static str) {
     let entry = LEVELS.iter().find(|(_, candidate, _)| *candidate == level);
     entry.map_or((DatabaseProduct::Postgres, ""), |(product, _, (keyword, _))| (*product, keyword))
 }

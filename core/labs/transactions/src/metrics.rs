@@ -6,7 +6,7 @@
 
 use super::DatabaseEvent;
 use super::history::{History, TransactionStatus};
-use super::keywords::RECOVERED;
+use super::keywords::DURABILITY_INVARIANT;
 use super::message::{StepError, StepOutcome, StepResult, TxnAttemptOutcome};
 use super::online_checker::OnlineChecker;
 use super::verdict::{IsolationVerdict, check_history};
@@ -56,9 +56,9 @@ impl DatabaseMetrics {
 
     fn record_data_loss(&mut self, seq: u32) {
         if !self.history.lost_rows.is_empty()
-            && !self.violations.iter().any(|(invariant, _)| *invariant == RECOVERED)
+            && !self.violations.iter().any(|(invariant, _)| *invariant == DURABILITY_INVARIANT)
         {
-            self.violations.push((RECOVERED, seq));
+            self.violations.push((DURABILITY_INVARIANT, seq));
         }
     }
 
@@ -186,7 +186,9 @@ impl MetricsCollector for DatabaseMetrics {
         }
         // `total` is the sum of all rows. `drift` is its distance from the sum that the committed
         // transactions intended, and reveals lost updates.
-        if keyword == "drift" && clusters.clone().any(|metrics| metrics.workload.is_active()) {
+        if keyword == "drift"
+            && clusters.clone().any(|metrics| metrics.workload.has_recorded_work())
+        {
             let drift =
                 |metrics: &Self| metrics.history.total.abs_diff(metrics.history.expected_total);
             return Some(Number::count(clusters.clone().map(drift).sum()));

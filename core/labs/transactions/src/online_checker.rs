@@ -166,8 +166,8 @@ impl OnlineChecker {
     /// Returns true on a new anomaly or violated level.
     fn check_window(&mut self) -> bool {
         let (mut symbols, row_names) = (SymbolTable::default(), &self.row_names);
-        let name = |key: Key| usize::try_from(key).ok().and_then(|index| row_names.get(index));
-        let row = |symbols: &mut SymbolTable, key: Key| match name(key) {
+        let row_name = |key: Key| usize::try_from(key).ok().and_then(|index| row_names.get(index));
+        let intern_row_name = |symbols: &mut SymbolTable, key: Key| match row_name(key) {
             Some(name) => symbols.intern(name),
             None => symbols.intern(&alloc::format!("row {}", key + 1)),
         };
@@ -177,7 +177,7 @@ impl OnlineChecker {
             for access in &txn.accesses {
                 let AccessKind::Write(key, version_id, value) = access else { continue };
                 let (key, version_id, txn_index) =
-                    (row(&mut symbols, *key), *version_id, Some(txn_index));
+                    (intern_row_name(&mut symbols, *key), *version_id, Some(txn_index));
                 let value = value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
                 let is_retained = !txn.rolled_back(version_id);
                 versions.push(Version {
@@ -196,7 +196,7 @@ impl OnlineChecker {
             for statement in txn.reads() {
                 let mut visible = Vec::new();
                 for (key, version_id) in statement {
-                    let key = row(&mut symbols, key);
+                    let key = intern_row_name(&mut symbols, key);
                     if known_versions.insert(version_id) {
                         // The writer is outside the window.
                         let value = symbols.intern("an older value");

@@ -222,7 +222,7 @@ impl Replica {
             match effect {
                 Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
                     let session_step =
-                        remaining.iter().find_map(|effect| leader_state.commit_step(effect));
+                        remaining.iter().find_map(|effect| leader_state.committed_step(effect));
                     let commit = Rc::new(CommitRecord { rows, session_step });
                     let proposed = ctx.run_embedded(|inner| {
                         self.log.node_mut().propose(Vec::from([commit]), inner)
@@ -254,7 +254,7 @@ impl Replica {
     /// leader change.
     fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
         // Load a pending snapshot, if any, before applying entries.
-        self.log.restore();
+        self.log.restore_from_snapshot();
         while let Some((entry_id, commit)) = self.log.apply() {
             let is_leader = self.raft().role() == Role::Leader;
             self.applied_term = entry_id.term;
@@ -313,7 +313,7 @@ impl Replica {
 
 impl LeaderState {
     /// The outcome and step sequence number, if the effect reports a session's commit.
-    fn commit_step(&self, effect: &Effect<Process>) -> Option<(Rc<StepOutcome>, u32)> {
+    fn committed_step(&self, effect: &Effect<Process>) -> Option<(Rc<StepOutcome>, u32)> {
         let Effect::Trace(NodeEvent::Lab(DatabaseEvent::StepExecuted(outcome))) = effect else {
             return None;
         };

@@ -126,7 +126,7 @@ impl Database {
             }
             (_, result) => self.respond(client_key, id, result, ctx),
         }
-        self.run_ready(ctx);
+        self.run_unblocked_statements(ctx);
     }
 
     /// Sends a statement's result, unless it is blocked.

@@ -216,8 +216,8 @@ fn parse_lock_clause(reader: &mut Reader<'_, '_>) -> ParseResult<Option<WaitPoli
 /// Parses `x = 11`, `x = x + 5`, `value = value + 10` or `value = 12 where value = 10`.
 fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     const EXAMPLE: &str = "`write x = 11` or `write x = x + 5`";
-    let targets_all_rows = reader.accept("value");
-    let (mut rows, target) = match targets_all_rows {
+    let is_predicate_write = reader.accept("value");
+    let (mut rows, target) = match is_predicate_write {
         true => (RowPredicate::All, Arc::from("value")),
         false => {
             let name = parse_row_name(reader)?;
@@ -235,7 +235,7 @@ fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
         _ if relative => return reader.expected_next("`+` or `-`"),
         _ => Assignment::To(parse_value(reader)?),
     };
-    if targets_all_rows && reader.accept("where") {
+    if is_predicate_write && reader.accept("where") {
         rows = parse_condition(reader)?;
     }
     Ok(SessionStep::Write(rows, assignment))

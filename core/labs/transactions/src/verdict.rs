@@ -125,7 +125,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         decoded.entry(key).or_default().0 = version.row.clone();
         let value = version.value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
         decoded.entry(value).or_default().1 = version.value.unwrap_or_default();
-        let (txn_index, is_retained) = (version.writer, version.rolled_back_at.is_none());
+        let (txn_index, is_retained) = (version.writer, version.rollback_step.is_none());
         versions.push(isolation::Version {
             writer: txn_index,
             key,
@@ -139,7 +139,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let (Some(txn_index), Some(seen)) = (step.transaction, &step.outcome.examined) else {
             continue;
         };
-        let Some(rows) = predicate_of(&step.outcome.step) else { continue };
+        let Some(predicate) = predicate_of(&step.outcome.step) else { continue };
         let resolve_version = |(row, version_id): &(Arc<str>, u64)| {
             Some((symbols.intern(row), history.version_index(txn_index, *version_id)? as u64))
         };
@@ -147,7 +147,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let tombstones = history
             .implicit_tombstones(txn_index)
             .map(|index| (&history.versions[index].row, index as u64));
-        let in_scope = |row: &Arc<str>| match &rows {
+        let in_scope = |row: &Arc<str>| match &predicate {
             RowPredicate::Named(names) => names.contains(row),
             RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => true,
         };
@@ -157,7 +157,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let mut seen: Vec<_> = seen.iter().filter_map(resolve_version).collect();
         seen.extend(tombstones.into_iter().map(|(row, index)| (symbols.intern(row), index)));
         let visible = seen.into_iter().collect();
-        let keys = match &rows {
+        let keys = match &predicate {
             RowPredicate::Named(names) => {
                 Some(names.iter().map(|name| symbols.intern(name)).collect())
             }
@@ -166,7 +166,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         predicate_reads.push(StatementRead {
             reader: txn_index,
             keys,
-            predicate: matcher(rows, &decoded),
+            predicate: matcher(predicate, &decoded),
             visible,
         });
     }
@@ -228,13 +228,13 @@ pub(super) fn predicate_of(step: &SessionStep) -> Option<RowPredicate> {
 
 /// Evaluates a predicate on an interned row name and value.
 fn matcher(
-    rows: RowPredicate,
+    predicate: RowPredicate,
     decoded: &BTreeMap<Symbol, (Arc<str>, i64)>,
 ) -> impl Fn(Symbol, Symbol) -> bool + '_ {
     move |key, value| {
         let (name, number) = (decoded.get(&key), decoded.get(&value));
         let number = number.map_or(0, |(_, number)| *number);
-        match &rows {
+        match &predicate {
             RowPredicate::All => true,
             RowPredicate::Named(names) => name.is_some_and(|(name, _)| names.contains(name)),
             RowPredicate::Value(expected) => number == *expected,

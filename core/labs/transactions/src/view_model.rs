@@ -36,5 +36,5 @@ pub fn zipf_exponent(session: &Session) -> Option<u32> {
 }
 
 fn workloads(session: &Session) -> impl Iterator<Item = TxnWorkload> {
-    session.views::<Process>().filter_map(|view| view.spec.kind.get::<Process>()?.workload)
+    session.views::<Process>().filter_map(|view| view.spec.lab_spec.get::<Process>()?.workload)
 }

@@ -89,9 +89,9 @@ impl TxnWorkload {
             "transfer" => (TxnKind::Transfer, None),
             "sibench" => (TxnKind::Min, Some((TxnKind::Add, 50 * PERCENT))),
             "ycsb" => {
-                let is_named = !matches!(reader.peek_text(), "" | "," | "for");
+                let has_letter = !matches!(reader.peek_text(), "" | "," | "for");
                 let letter =
-                    if is_named { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
+                    if has_letter { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
                 key_distribution = if letter == "d" {
                     KeyDistribution::Latest(YCSB_ZIPF_THOUSANDTHS)
                 } else {

@@ -75,7 +75,7 @@ impl WorkloadMetrics {
     }
 
     #[must_use]
-    pub fn is_active(&self) -> bool {
+    pub fn has_recorded_work(&self) -> bool {
         self.committed > 0 || self.attempts() > 0
     }
 

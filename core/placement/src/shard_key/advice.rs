@@ -45,11 +45,11 @@ enum Flaw {
 
 impl Flaw {
     fn of(candidate: &Candidate, requirements: &ShardingRequirements) -> Self {
-        if candidate.distinct < MIN_VALUES_PER_NODE * requirements.nodes as usize {
+        if candidate.distinct_values < MIN_VALUES_PER_NODE * requirements.nodes as usize {
             Self::LowCardinality
         } else if candidate.imbalance > MAX_IMBALANCE
             && candidate
-                .isolation
+                .hot_value_isolation
                 .as_ref()
                 .is_none_or(|isolation| isolation.imbalance > MAX_IMBALANCE)
         {
@@ -98,24 +98,24 @@ pub fn describe_flaw(candidate: &Candidate, requirements: &ShardingRequirements)
             )
         }
         Flaw::Skewed => format!("max/mean load is {:.1}", candidate.imbalance),
-        Flaw::LowCardinality if candidate.distinct == 1 => {
+        Flaw::LowCardinality if candidate.distinct_values == 1 => {
             String::from("only one distinct value, so one node would hold every row")
         }
         Flaw::LowCardinality => {
             format!(
                 "{} distinct values are too few for {} nodes",
-                candidate.distinct, requirements.nodes
+                candidate.distinct_values, requirements.nodes
             )
         }
     })
 }
 
 fn has_single_hot_value(candidate: &Candidate) -> bool {
-    candidate.isolation.as_ref().is_some_and(|isolation| isolation.hot_values.len() == 1)
+    candidate.hot_value_isolation.as_ref().is_some_and(|isolation| isolation.hot_values.len() == 1)
 }
 
 fn format_hot_values(candidate: &Candidate) -> Option<String> {
-    let hot_values = candidate.isolation.as_ref()?.hot_values.iter();
+    let hot_values = candidate.hot_value_isolation.as_ref()?.hot_values.iter();
     Some(hot_values.map(|hot| format!("“{}”", hot.value)).collect::<Vec<_>>().join(", "))
 }
 
@@ -127,8 +127,8 @@ fn percent(share: f64) -> String {
 }
 
 #[must_use]
-pub fn candidate_name(candidate: &Candidate, names: &[String]) -> String {
-    let columns = candidate.key.columns.iter().filter_map(|column| names.get(*column));
+pub fn candidate_name(candidate: &Candidate, column_names: &[String]) -> String {
+    let columns = candidate.key.columns.iter().filter_map(|column| column_names.get(*column));
     let columns = columns.cloned().collect::<Vec<_>>().join(" + ");
     if candidate.key.by_range { format!("ranges of {columns}") } else { columns }
 }
@@ -138,7 +138,7 @@ pub fn candidate_name(candidate: &Candidate, names: &[String]) -> String {
 #[must_use]
 pub fn advise(
     candidates: &[Candidate],
-    names: &[String],
+    column_names: &[String],
     requirements: &ShardingRequirements,
 ) -> Option<Advice> {
     let mut ranking: Vec<usize> = (0..candidates.len()).collect();
@@ -163,23 +163,27 @@ pub fn advise(
             .then(left.mean_fan_out.total_cmp(&right.mean_fan_out))
             .then(left.key.columns.len().cmp(&right.key.columns.len()))
             // Higher cardinality leaves more room to grow.
-            .then(right.distinct.cmp(&left.distinct))
+            .then(right.distinct_values.cmp(&left.distinct_values))
             .then(left.imbalance.total_cmp(&right.imbalance))
     });
     let best = &candidates[*ranking.first()?];
     Some(Advice {
-        headline: headline(best, names, requirements),
+        headline: headline(best, column_names, requirements),
         is_acceptable: is_acceptable(best, requirements),
-        reasons: reasons(candidates, &ranking, names, requirements),
-        steps: steps(candidates, best, names),
-        caveats: caveats(candidates, &ranking, names, requirements),
+        reasons: reasons(candidates, &ranking, column_names, requirements),
+        steps: steps(candidates, best, column_names),
+        caveats: caveats(candidates, &ranking, column_names, requirements),
         ranking,
     })
 }
 
-fn headline(best: &Candidate, names: &[String], requirements: &ShardingRequirements) -> String {
-    let key = candidate_name(best, names);
-    let dedicated = match &best.isolation {
+fn headline(
+    best: &Candidate,
+    column_names: &[String],
+    requirements: &ShardingRequirements,
+) -> String {
+    let key = candidate_name(best, column_names);
+    let dedicated = match &best.hot_value_isolation {
         Some(isolation) if isolation.hot_values.iter().map(|hot| hot.nodes).sum::<u32>() == 1 => {
             "a dedicated node"
         }
@@ -204,7 +208,7 @@ fn headline(best: &Candidate, names: &[String], requirements: &ShardingRequireme
 fn reasons(
     candidates: &[Candidate],
     ranking: &[usize],
-    names: &[String],
+    column_names: &[String],
     requirements: &ShardingRequirements,
 ) -> Vec<String> {
     let best = &candidates[ranking[0]];
@@ -242,7 +246,7 @@ fn reasons(
         reasons.push(format!(
             "The busiest node serves {} of the queries; sharded by {}, it would serve {}.",
             percent(best.peak_query_share),
-            candidate_name(runner_up, names),
+            candidate_name(runner_up, column_names),
             percent(runner_up.peak_query_share)
         ));
     }
@@ -274,9 +278,9 @@ fn reasons(
     reasons
 }
 
-fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<String> {
+fn steps(candidates: &[Candidate], best: &Candidate, column_names: &[String]) -> Vec<String> {
     let mut steps = Vec::new();
-    if let Some(isolation) = &best.isolation {
+    if let Some(isolation) = &best.hot_value_isolation {
         // A secondary column needs high cardinality to split a hot value.
         let secondary = candidates
             .iter()
@@ -288,7 +292,7 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
             .max_by(|left, right| {
                 left.single_node_share
                     .total_cmp(&right.single_node_share)
-                    .then(left.distinct.cmp(&right.distinct))
+                    .then(left.distinct_values.cmp(&right.distinct_values))
             });
         for hot in &isolation.hot_values {
             let (value, share, nodes) = (&hot.value, percent(hot.share), hot.nodes);
@@ -299,7 +303,7 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
                 Some(secondary) => format!(
                     "“{value}” has {share} of the rows, too many for one node: split it by {} \
                      across {nodes} dedicated nodes.",
-                    candidate_name(secondary, names)
+                    candidate_name(secondary, column_names)
                 ),
                 None => format!(
                     "“{value}” has {share} of the rows, too many for one node: split it across \
@@ -322,7 +326,7 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
         steps.push(format!(
             "Hash {}. It increases monotonically, so range sharding would send every new row to \
              the last node.",
-            candidate_name(best, names)
+            candidate_name(best, column_names)
         ));
     }
     steps
@@ -331,7 +335,7 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
 fn caveats(
     candidates: &[Candidate],
     ranking: &[usize],
-    names: &[String],
+    column_names: &[String],
     requirements: &ShardingRequirements,
 ) -> Vec<String> {
     let mut caveats = Vec::new();
@@ -367,7 +371,8 @@ fn caveats(
         };
         let break_even = (alternative_share + best_share) * bypass_share(best)
             / (bypass_share(best) + bypass_share(alternative));
-        let (alternative, best) = (candidate_name(alternative, names), candidate_name(best, names));
+        let (alternative, best) =
+            (candidate_name(alternative, column_names), candidate_name(best, column_names));
         caveats.push(if alternative_share + TIE_TOLERANCE > break_even {
             format!("{alternative} is as good: about as many queries filter on it. Refine the query \
              mix to decide.")

@@ -50,14 +50,14 @@ impl ShardKey {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Candidate {
     pub key: ShardKey,
-    pub distinct: usize,
+    pub distinct_values: usize,
     pub is_unique: bool,
     /// The most frequent value and its share of rows.
     pub top_value: (String, f64),
     /// Max/mean rows per node.
     pub imbalance: f64,
     /// The effect of moving the most frequent values to dedicated nodes.
-    pub isolation: Option<HotValueIsolation>,
+    pub hot_value_isolation: Option<HotValueIsolation>,
     /// Factor by which the top value can grow before its node exceeds `MAX_IMBALANCE`; `None` if
     /// unlimited.
     pub headroom: Option<f64>,
@@ -91,14 +91,19 @@ pub struct ShardingRequirements {
 /// Lists the keys to evaluate: a hash of each column, ranges of each range-queried column, and each
 /// column pair that a query fully specifies. With `every_pair`, all pairs are included.
 #[must_use]
-pub fn candidates(columns: usize, queries: &[QueryPattern], every_pair: bool) -> Vec<ShardKey> {
-    let columns = columns.min(MAX_COLUMNS);
-    let mut keys: Vec<ShardKey> = (0..columns).map(|column| ShardKey::hashed(&[column])).collect();
+pub fn candidates(
+    column_count: usize,
+    queries: &[QueryPattern],
+    every_pair: bool,
+) -> Vec<ShardKey> {
+    let column_count = column_count.min(MAX_COLUMNS);
+    let mut keys: Vec<ShardKey> =
+        (0..column_count).map(|column| ShardKey::hashed(&[column])).collect();
     let is_ranged =
         |column: &usize| queries.iter().any(|query| query.range_columns.contains(column));
-    keys.extend((0..columns).filter(is_ranged).map(ShardKey::ranges));
-    for first in 0..columns {
-        keys.extend((first + 1..columns).map(|second| ShardKey::hashed(&[first, second])));
+    keys.extend((0..column_count).filter(is_ranged).map(ShardKey::ranges));
+    for first in 0..column_count {
+        keys.extend((first + 1..column_count).map(|second| ShardKey::hashed(&[first, second])));
     }
     keys.retain(|key| every_pair || is_eligible(key, queries));
     keys
@@ -154,7 +159,7 @@ pub fn measure(
     rows.sort();
     let total = rows.len() as f64;
     let mut loads = vec![0_u32; nodes as usize];
-    let (mut distinct, mut moved_rows, mut moved_bytes) = (0, 0, 0);
+    let (mut distinct_values, mut moved_rows, mut moved_bytes) = (0, 0, 0);
     let mut top_rows: &[(u64, u32)] = &[];
     // Returns the node of a group of rows with equal keys, and whether the group moves on resize.
     let locate = |group: &[(u64, u32)]| match key.by_range {
@@ -168,7 +173,7 @@ pub fn measure(
     for group in rows.chunk_by(|row, next| row.0 == next.0) {
         let (node, moves) = locate(group);
         loads[node as usize] += group.len() as u32;
-        distinct += 1;
+        distinct_values += 1;
         if moves {
             moved_rows += group.len();
             moved_bytes += group.iter().map(|row| sample.row_bytes(row.1)).sum::<u64>();
@@ -190,11 +195,11 @@ pub fn measure(
     let imbalance = max_load / mean;
     Some(Candidate {
         key: key.clone(),
-        distinct,
-        is_unique: distinct == rows.len(),
+        distinct_values,
+        is_unique: distinct_values == rows.len(),
         top_value: (format_value(first.1), top_rows.len() as f64 / total),
         imbalance,
-        isolation: (!key.by_range)
+        hot_value_isolation: (!key.by_range)
             .then(|| hot_values::isolate_hot_values(&rows, nodes, imbalance, format_value))
             .flatten(),
         headroom: growth_headroom(node_load, total, top_rows.len() as f64, nodes),
@@ -214,10 +219,10 @@ pub fn measure(
 
 /// Solves `(node_load + extra) / (total + extra) = MAX_IMBALANCE / nodes` for the value's growth
 /// factor.
-fn growth_headroom(node_load: f64, total: f64, rows: f64, nodes: u32) -> Option<f64> {
+fn growth_headroom(node_load: f64, total: f64, value_rows: f64, nodes: u32) -> Option<f64> {
     let share = MAX_IMBALANCE / f64::from(nodes);
     let extra = (share * total - node_load) / (1.0 - share);
-    (share < 1.0).then_some(1.0 + extra.max(0.0) / rows)
+    (share < 1.0).then_some(1.0 + extra.max(0.0) / value_rows)
 }
 
 fn format_cell(cell: &[u8]) -> String {

@@ -37,7 +37,7 @@ impl QueryPattern {
 ///
 /// # Errors
 /// Fails on an unknown column or invalid share.
-pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, String> {
+pub fn parse_queries(text: &str, column_names: &[String]) -> Result<Vec<QueryPattern>, String> {
     let mut queries = Vec::new();
     let mut all_percentages = true;
     for part in text.split([',', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
@@ -45,7 +45,8 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
         all_percentages &= part.ends_with('%');
         // A trailing number is the share, with or without `%`.
         let ends_with_number = part.rsplit_once(char::is_whitespace).is_some_and(|(_, last)| {
-            last.parse::<f64>().is_ok() && !names.iter().any(|name| name.eq_ignore_ascii_case(part))
+            last.parse::<f64>().is_ok()
+                && !column_names.iter().any(|name| name.eq_ignore_ascii_case(part))
         });
         if let Some(without_percent) = part.strip_suffix('%').or(ends_with_number.then_some(part)) {
             let at = without_percent.rfind(char::is_whitespace).unwrap_or(0);
@@ -59,22 +60,22 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
                 ));
             }
         }
-        let (mut equality_columns, mut ranges) = (Vec::new(), Vec::new());
+        let (mut equality_columns, mut range_columns) = (Vec::new(), Vec::new());
         for term in terms.split('+').map(str::trim) {
             let (name, ranged) =
                 term.strip_suffix(" range").map_or((term, false), |name| (name.trim(), true));
             let matches_name = |candidate: &String| candidate.eq_ignore_ascii_case(name);
-            let Some(column) = names.iter().position(matches_name) else {
-                let known_columns = names.join(", ");
+            let Some(column) = column_names.iter().position(matches_name) else {
+                let known_columns = column_names.join(", ");
                 return Err(format!(
                     "unknown column `{name}`; expected one of: {known_columns}; write a share as in `{} \
                      80%`, and combine columns with `+`",
-                    names.first().map_or("id", String::as_str)
+                    column_names.first().map_or("id", String::as_str)
                 ));
             };
-            if ranged { &mut ranges } else { &mut equality_columns }.push(column);
+            if ranged { &mut range_columns } else { &mut equality_columns }.push(column);
         }
-        queries.push(QueryPattern { equality_columns, range_columns: ranges, share });
+        queries.push(QueryPattern { equality_columns, range_columns: range_columns, share });
     }
     let mut total: f64 = queries.iter().map(|query| query.share).sum();
     // Tolerate rounding, as in three times 33%.
@@ -94,14 +95,15 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
 
 /// Default mix: equally frequent lookups by each identifier-like column.
 #[must_use]
-pub fn guess_queries(names: &[String]) -> String {
+pub fn guess_queries(column_names: &[String]) -> String {
     let is_identifier = |name: &&String| {
         let name = name.to_lowercase();
         ["id", "key", "tenant", "user", "customer", "account"].iter().any(|end| name.ends_with(end))
     };
-    let mut columns: Vec<&str> = names.iter().filter(is_identifier).map(String::as_str).collect();
+    let mut columns: Vec<&str> =
+        column_names.iter().filter(is_identifier).map(String::as_str).collect();
     if columns.is_empty() {
-        columns = names.first().map_or_else(Vec::new, |first| vec![first.as_str()]);
+        columns = column_names.first().map_or_else(Vec::new, |first| vec![first.as_str()]);
     }
     columns.truncate(4);
     columns.join(", ")
@@ -111,13 +113,14 @@ pub fn guess_queries(names: &[String]) -> String {
 mod tests {
     use super::*;
 
-    fn names() -> Vec<String> {
+    fn column_names() -> Vec<String> {
         ["order id", "tenant", "created"].map(String::from).to_vec()
     }
 
     #[test]
     fn parses_columns_and_shares() {
-        let found = parse_queries("tenant 60%, Tenant + order id 20%\ncreated range 20%", &names());
+        let found =
+            parse_queries("tenant 60%, Tenant + order id 20%\ncreated range 20%", &column_names());
         // Equality columns, range columns and share of each query.
         let expected = [(vec![1], vec![], 0.6), (vec![1, 0], vec![], 0.2), (vec![], vec![2], 0.2)];
         assert_eq!(
@@ -130,18 +133,19 @@ mod tests {
                 })
                 .to_vec())
         );
-        let even = parse_queries("tenant, created", &names()).expect("the query mix should parse");
+        let even =
+            parse_queries("tenant, created", &column_names()).expect("the query mix should parse");
         assert!(even.iter().all(|query| query.share == 0.5));
         assert_eq!(
-            parse_queries("tenant 60, created 20", &names()),
-            parse_queries("tenant 75%, created 25%", &names())
+            parse_queries("tenant 60, created 20", &column_names()),
+            parse_queries("tenant 75%, created 25%", &column_names())
         );
-        assert_eq!(parse_queries(" , ", &names()), Ok(Vec::new()));
+        assert_eq!(parse_queries(" , ", &column_names()), Ok(Vec::new()));
     }
 
     #[test]
     fn remaining_percentage_scatters() {
-        let read = |text| parse_queries(text, &names());
+        let read = |text| parse_queries(text, &column_names());
         let rest =
             QueryPattern { equality_columns: Vec::new(), range_columns: Vec::new(), share: 0.2 };
         assert_eq!(read("tenant 80%").map(|mut all| all.pop()), Ok(Some(rest)));
@@ -150,8 +154,9 @@ mod tests {
 
     #[test]
     fn invalid_queries_are_rejected() {
-        let error =
-            |text| parse_queries(text, &names()).expect_err("the query mix should be rejected");
+        let error = |text| {
+            parse_queries(text, &column_names()).expect_err("the query mix should be rejected")
+        };
         assert!(error("region 5%").contains("unknown column `region`"));
         for share in ["tenant 0%", "tenant x%", "tenant NaN%", "tenant 700%", "%"] {
             assert!(error(share).contains("expected a share"), "{share}");
@@ -177,7 +182,7 @@ mod tests {
 
     #[test]
     fn guess_prefers_identifier_columns() {
-        assert_eq!(guess_queries(&names()), "order id, tenant");
+        assert_eq!(guess_queries(&column_names()), "order id, tenant");
         assert_eq!(guess_queries(&["colour".into()]), "colour");
         assert_eq!(guess_queries(&[]), "");
     }

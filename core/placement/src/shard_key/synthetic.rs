@@ -236,11 +236,13 @@ mod tests {
             })
             .collect();
         assert!(
-            candidates[0].is_unique && candidates[3].is_monotonic && candidates[2].distinct == 6
+            candidates[0].is_unique
+                && candidates[3].is_monotonic
+                && candidates[2].distinct_values == 6
         );
         let (_, top_tenant_share) = candidates[1].top_value;
-        assert!(candidates[1].distinct.abs_diff(400) < 20 && top_tenant_share < 0.02);
-        assert!(candidates[4].distinct > 5_000);
+        assert!(candidates[1].distinct_values.abs_diff(400) < 20 && top_tenant_share < 0.02);
+        assert!(candidates[4].distinct_values > 5_000);
     }
 
     #[test]

@@ -47,7 +47,10 @@ fn metrics_match_rows() {
     // No query filters on two columns, so no pair is a candidate.
     assert_eq!(results.len(), 3);
     let [order, tenant, region] = [&results[0], &results[1], &results[2]];
-    assert_eq!((order.distinct, tenant.distinct, region.distinct), (50_000, 998, 3));
+    assert_eq!(
+        (order.distinct_values, tenant.distinct_values, region.distinct_values),
+        (50_000, 998, 3)
+    );
     assert!(order.is_monotonic && !tenant.is_monotonic && !region.is_monotonic);
     assert!(order.is_unique && !tenant.is_unique && !region.is_unique);
     let (top_value, top_share) = &tenant.top_value;
@@ -73,7 +76,10 @@ fn range_queries_add_range_candidates() {
             && (results[0].mean_fan_out - 8.0).abs() < 1e-9
     );
     // Rows with the same value stay in one range.
-    assert!(tenant.imbalance >= 2.0 && tenant.distinct == results[1].distinct, "{tenant:?}");
+    assert!(
+        tenant.imbalance >= 2.0 && tenant.distinct_values == results[1].distinct_values,
+        "{tenant:?}"
+    );
     let advice =
         advise(&results, &sample.column_names, &requirements).expect("the sample has rows");
     assert_eq!(advice.headline, "Shard by ranges of order.");
@@ -102,7 +108,7 @@ fn extra_pairs_do_not_change_advice() {
         assert_eq!(keys[3..], [[0, 1], [0, 2], [1, 2]].map(|pair| ShardKey::hashed(&pair)));
         let results: Vec<_> =
             keys.iter().filter_map(|key| measure(&sample, key, &requirements)).collect();
-        assert_eq!(results[3].distinct, 3_000);
+        assert_eq!(results[3].distinct_values, 3_000);
         let [with_all_pairs, with_queried_pairs] =
             [&results, &measure_candidates(&sample, &requirements)].map(|candidates| {
                 let advice = advise(candidates, &sample.column_names, &requirements)
@@ -194,8 +200,9 @@ fn isolating_hot_value_restores_balance() {
     let requirements = requirements(&sample, "tenant 80%, order 20%");
     let tenant =
         measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
-    let isolation =
-        tenant.isolation.expect("a value with twice the mean node load should be isolated");
+    let isolation = tenant
+        .hot_value_isolation
+        .expect("a value with twice the mean node load should be isolated");
     assert_eq!((isolation.hot_values.len(), isolation.hot_values[0].nodes), (1, 2));
     assert!(
         tenant.imbalance > MAX_IMBALANCE && isolation.imbalance < 1.3,
@@ -209,14 +216,14 @@ fn isolating_hot_value_restores_balance() {
     assert_eq!(
         measure(&sample, &ShardKey::hashed(&[0]), &requirements)
             .expect("the sample has rows")
-            .isolation,
+            .hot_value_isolation,
         None
     );
     let requirements = ShardingRequirements { nodes: 1, ..requirements };
     assert_eq!(
         measure(&sample, &ShardKey::hashed(&[1]), &requirements)
             .expect("the sample has rows")
-            .isolation,
+            .hot_value_isolation,
         None
     );
 }

@@ -11,7 +11,7 @@ fn table() -> impl Strategy<Value = Table> {
     let bytes = prop_oneof![0..100_u64, 1_000..100_000_u64, Just(u64::MAX)];
     (prop::collection::vec(bytes, 0..12), 0..1_000_000_u64, 0..70_000_u64, 0..100_u64).prop_map(
         |(column_bytes, rows, page, header)| Table {
-            columns: column_bytes,
+            column_bytes: column_bytes,
             rows,
             page_bytes: page,
             header_bytes: header,
@@ -29,16 +29,16 @@ proptest! {
         let chosen: Vec<usize> = chosen.into_iter().collect();
         let access = if scan { AccessPattern::Scan } else { AccessPattern::PointLookup };
         let query = Query { columns: chosen.clone(), access, share: 1_000_000 };
-        let rest = (0..table.columns.len()).filter(|column| !chosen.contains(column)).collect();
+        let rest = (0..table.column_bytes.len()).filter(|column| !chosen.contains(column)).collect();
         let groups = vec![chosen, rest];
         let (before, after) = (table.bytes_read(&table.unpartitioned(), &query), table.bytes_read(&groups, &query));
-        prop_assert!(after <= before || table.columns.is_empty(), "partitioned: {after} bytes, unpartitioned: {before} bytes");
+        prop_assert!(after <= before || table.column_bytes.is_empty(), "partitioned: {after} bytes, unpartitioned: {before} bytes");
         prop_assert_eq!(table.mean_bytes_read(&groups, &[query]), after);
     }
 
     #[test]
     fn a_query_of_every_group_reads_them_all(table in table(), split in 0..12_usize) {
-        let all: Vec<usize> = (0..table.columns.len()).collect();
+        let all: Vec<usize> = (0..table.column_bytes.len()).collect();
         let (left, right) = all.split_at(split.min(all.len()));
         let groups = vec![left.to_vec(), right.to_vec()];
         let query = Query { columns: all.clone(), access: AccessPattern::Scan, share: 1 };

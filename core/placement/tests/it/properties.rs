@@ -41,7 +41,7 @@ fn owners(placement: &PlacementMap, key: u64, count: usize) -> BTreeSet<NodeId> 
 }
 
 /// Strategies that move keys only to a joining node.
-fn minimal_strategy() -> impl Strategy<Value = PlacementStrategy> {
+fn minimal_movement_strategy() -> impl Strategy<Value = PlacementStrategy> {
     prop_oneof![
         (1..200_u32).prop_map(PlacementStrategy::ring),
         Just(PlacementStrategy::Rendezvous),
@@ -55,7 +55,7 @@ fn minimal_strategy() -> impl Strategy<Value = PlacementStrategy> {
 
 fn any_strategy() -> impl Strategy<Value = PlacementStrategy> {
     prop_oneof![
-        minimal_strategy(),
+        minimal_movement_strategy(),
         Just(PlacementStrategy::Modulo),
         (2..9_u32).prop_map(|fanout| PlacementStrategy::Skeleton { fanout }),
         (7..3_000_u32).prop_map(|size| PlacementStrategy::Maglev { size }),
@@ -87,7 +87,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(scale::count(16, 300) as u32))]
 
     #[test]
-    fn keys_move_only_to_the_joining_node(strategy in minimal_strategy(), nodes in nodes()) {
+    fn keys_move_only_to_the_joining_node(strategy in minimal_movement_strategy(), nodes in nodes()) {
         // Use equal weights; otherwise quota rounding can move a slot between existing nodes.
         let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
         let before = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));
@@ -132,7 +132,7 @@ proptest! {
     }
 
     #[test]
-    fn only_the_keys_of_a_leaving_node_move(strategy in minimal_strategy(), nodes in nodes(), pick in any::<u32>()) {
+    fn only_the_keys_of_a_leaving_node_move(strategy in minimal_movement_strategy(), nodes in nodes(), pick in any::<u32>()) {
         prop_assume!(strategy != PlacementStrategy::Jump && nodes.len() > 1);
         let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
         let before = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));

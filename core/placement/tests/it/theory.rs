@@ -45,14 +45,14 @@ fn measure_join(strategy: &Strategy, count: usize) -> (f64, bool) {
 }
 
 /// Coefficient of variation and max/mean ratio.
-fn evenness(values: &[f64]) -> (f64, f64) {
+fn imbalance(values: &[f64]) -> (f64, f64) {
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     let variance = values.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>();
     let max = values.iter().copied().fold(0.0, f64::max);
     ((variance / values.len() as f64).sqrt() / mean, max / mean)
 }
 
-fn counts(map: &PlacementMap, count: usize) -> Vec<f64> {
+fn keys_per_node(map: &PlacementMap, count: usize) -> Vec<f64> {
     let mut counts = vec![0.0; count];
     for key in 0..KEYS {
         if let Some(node) = map.owner(hashed_key(key)) {
@@ -88,7 +88,7 @@ fn strategies_match_theoretical_predictions() {
             0.003,
         );
         assert!(moved_elsewhere);
-        for (name, strategy, tolerance) in [
+        for (name, strategy, relative_tolerance) in [
             ("ring, 150 vnodes", Strategy::ring(150), 0.35),
             ("rendezvous", Strategy::Rendezvous, 0.06),
             ("jump", Strategy::Jump, 0.06),
@@ -106,7 +106,7 @@ fn strategies_match_theoretical_predictions() {
                 &format!("{name}, {count} to {}: moved", count + 1),
                 expected,
                 moved,
-                expected * tolerance,
+                expected * relative_tolerance,
             );
             assert!(!moved_elsewhere, "{name}: keys moved between old nodes");
         }
@@ -118,7 +118,7 @@ fn strategies_match_theoretical_predictions() {
             let ring = build_map(&Strategy::ring(vnodes), layout, &[100; 100]);
             let shares: Vec<f64> =
                 ring.shares_ppm(&nodes(100)).into_iter().map(f64::from).collect();
-            let (variation, _) = evenness(&shares);
+            let (variation, _) = imbalance(&shares);
             sum += variation;
         }
         // With n nodes of v vnodes each, stddev/mean is √((n - 1) / (nv + 1)).
@@ -126,7 +126,7 @@ fn strategies_match_theoretical_predictions() {
         let claim = format!("ring, 100 nodes, {vnodes} vnodes: stddev/mean");
         table.check_row(&claim, theory, sum / f64::from(LAYOUTS), theory * 0.12);
     }
-    let (spread, _) = evenness(&counts(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
+    let (spread, _) = imbalance(&keys_per_node(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
     // The prediction is √((n - 1) / KEYS).
     table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, spread, 0.005);
     // `excess_movement` is the share of keys that Maglev moves beyond the optimal 1 / (n + 1).
@@ -152,25 +152,25 @@ fn strategies_match_theoretical_predictions() {
             let name = format!("n{node}");
             ring.join(&NodeSpec { node: NodeId(node), name: &name, weight: 100 });
         }
-        let bound = ring.bound(KEYS as u32);
+        let bound = ring.load_bound(KEYS as u32);
         for key in 0..KEYS {
             ring.assign_key(mix(key), bound);
         }
         let max = ring.loads().values().max().copied().unwrap_or(0);
-        assert!(max <= ring.bound(KEYS as u32));
+        assert!(max <= ring.load_bound(KEYS as u32));
         let claim = format!("bounded, {slack_percent} % slack, one vnode: max/mean");
         table.check_row(&claim, theory, f64::from(max) * 100.0 / KEYS as f64, 0.001);
     }
     // With k probes, the predicted max/mean is k / (k - 1).
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
         let layout = |layout| build_map(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
-        let peak = |layout_index| evenness(&counts(&layout(layout_index), 100)).1;
+        let peak = |layout_index| imbalance(&keys_per_node(&layout(layout_index), 100)).1;
         let claim = format!("multi-probe, {probes} probes: max/mean");
         // With 2,000 keys per node, sampling noise raises the peak by a few percent.
         table.check_row(&claim, theory, (0..6).map(peak).sum::<f64>() / 6.0, 0.12);
     }
     let weighted = build_map(&Strategy::Rendezvous, 0, &[100, 200, 300, 400]);
-    for (node, count) in counts(&weighted, 4).into_iter().enumerate() {
+    for (node, count) in keys_per_node(&weighted, 4).into_iter().enumerate() {
         let theory = (node + 1) as f64 / 10.0;
         let claim = format!("rendezvous, weights 1 2 3 4: share of n{}", node + 1);
         table.check_row(&claim, theory, count / KEYS as f64, 0.004);

@@ -108,7 +108,7 @@ impl<A: App> Host<A> {
             self.outbox.send(from, group, reply, after_write);
             return;
         }
-        let quiesced = self.member(group).filter(|member| member.quiesced);
+        let quiesced = self.replica(group).filter(|member| member.quiesced);
         let is_quiesced = quiesced.is_some();
         if quiesced.is_some_and(|member| member.node().is_redundant_reply(from, message)) {
             return;
@@ -151,10 +151,10 @@ impl<A: App> Host<A> {
         }
     }
 
-    fn on_stored(&mut self, write_seq: u32, ctx: &mut HostContext<'_, A>) {
-        while let Some((group, generation, write_seq)) = self.outbox.pop_completed(write_seq) {
+    fn on_stored(&mut self, batch_seq: u32, ctx: &mut HostContext<'_, A>) {
+        while let Some((group, generation, write_seq)) = self.outbox.pop_completed(batch_seq) {
             // Ignore writes of an earlier, destroyed replica of the same group.
-            if self.members.get(&group).is_some_and(|member| member.generation == generation) {
+            if self.replicas.get(&group).is_some_and(|member| member.generation == generation) {
                 let timer = crate::Timer::Stored(write_seq);
                 self.step_group(group, ctx, |node, node_ctx| node.on_timer(timer, node_ctx));
             }

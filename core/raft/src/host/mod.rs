@@ -131,7 +131,7 @@ pub struct Host<A: App> {
     config: Rc<Config>,
     /// Changes on every restart.
     incarnation: u64,
-    members: BTreeMap<GroupId, Box<GroupReplica<A>>>,
+    replicas: BTreeMap<GroupId, Box<GroupReplica<A>>>,
     tombstones: BTreeMap<GroupId, Tombstone>,
     /// The disk was erased, so an absent group may have existed before.
     wiped: bool,
@@ -155,7 +155,7 @@ impl<A: App> Host<A> {
         let mut host = Self {
             config: config.clone(),
             incarnation,
-            members: BTreeMap::new(),
+            replicas: BTreeMap::new(),
             tombstones: durable.tombstones.clone(),
             wiped: durable.wiped,
             last_generation: 0,
@@ -198,7 +198,7 @@ impl<A: App> Host<A> {
             let mut sink = effect_sink(owner, &mut self.outbox, &mut self.timers, ctx);
             Node::start(&config, disk, &mut Context::with_callback(id, now, &mut rng, &mut sink))
         };
-        let member = GroupReplica {
+        let hosted = GroupReplica {
             replica: Replica::new(node, A::initial_state(), A::Options::default()),
             rng,
             generation: self.last_generation,
@@ -206,7 +206,7 @@ impl<A: App> Host<A> {
             idle_ticks: 0,
             last_entry: EntryId::default(),
         };
-        self.members.insert(group, Box::new(member));
+        self.replicas.insert(group, Box::new(hosted));
         // An empty step applies the snapshot and committed entries that the node recovered.
         self.step_group(group, ctx, |_, _| {});
     }
@@ -223,8 +223,8 @@ impl<A: App> Host<A> {
     }
 
     #[must_use]
-    pub fn member(&self, group: GroupId) -> Option<&GroupReplica<A>> {
-        self.members.get(&group).map(|member| &**member)
+    pub fn replica(&self, group: GroupId) -> Option<&GroupReplica<A>> {
+        self.replicas.get(&group).map(|member| &**member)
     }
 
     #[must_use]
@@ -232,8 +232,8 @@ impl<A: App> Host<A> {
         self.tombstones.contains_key(&group)
     }
 
-    pub fn members(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<A>)> {
-        self.members.iter().map(|(group, member)| (*group, &**member))
+    pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<A>)> {
+        self.replicas.iter().map(|(group, member)| (*group, &**member))
     }
 
     /// Pops the output of the next command applied in the last step.
@@ -249,7 +249,7 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
         action: impl FnOnce(&mut Node<A>, &mut NodeContext<'_, A>) -> T,
     ) -> Option<T> {
-        let GroupReplica { replica, rng, generation, .. } = &mut **self.members.get_mut(&group)?;
+        let GroupReplica { replica, rng, generation, .. } = &mut **self.replicas.get_mut(&group)?;
         let result = {
             let (id, now) = (ctx.id, ctx.now);
             let mut sink =
@@ -280,7 +280,7 @@ impl<A: App> Host<A> {
         may_have_existed: bool,
         ctx: &mut HostContext<'_, A>,
     ) -> Reply {
-        if self.members.contains_key(&group) {
+        if self.replicas.contains_key(&group) {
             return Reply::AlreadyExists;
         }
         let members = Rc::new(Membership::from_voters(voters));
@@ -301,8 +301,8 @@ impl<A: App> Host<A> {
     #[cold]
     fn destroy(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
         self.untrack_quiesced(group);
-        let Some(member) = self.members.remove(&group) else { return false };
-        let tombstone = Tombstone { replica: member.node().replica() };
+        let Some(hosted) = self.replicas.remove(&group) else { return false };
+        let tombstone = Tombstone { replica: hosted.node().replica() };
         self.timers.cancel_group(group);
         self.outbox.discard_deferred(group);
         self.tombstones.insert(group, tombstone);
@@ -323,7 +323,7 @@ impl<A: App> Host<A> {
     }
 
     fn next_deadline(&mut self) -> Option<Time> {
-        let members = &self.members;
+        let members = &self.replicas;
         // Leader contact postpones an election without re-arming its timer.
         let election_deadline =
             |group| members.get(&group).and_then(|member| member.node().election_deadline());
@@ -339,7 +339,7 @@ fn apply<A: App>(
     replica: &mut Replica<A>,
     applied: &mut VecDeque<(GroupId, EntryId, A::Output)>,
 ) {
-    replica.restore();
+    replica.restore_from_snapshot();
     while let Some((entry_id, output)) = replica.apply() {
         if let Some(output) = output {
             applied.push_back((group, entry_id, output));

@@ -95,18 +95,18 @@ impl<A: App> Host<A> {
         let required_idle_ticks = self.config.quiesce_after;
         let timeout = self.config.raft.min_election_timeout();
         let (now, peers) = (self.timers.now(), &self.peers);
-        let Some(member) = self.members.get_mut(&group) else { return false };
-        let node = member.replica.node();
+        let Some(hosted) = self.replicas.get_mut(&group) else { return false };
+        let node = hosted.replica.node();
         let is_live = |peer| {
             peers.last_contact(peer).is_some_and(|last_contact| now.since(last_contact) < timeout)
         };
         let idle = required_idle_ticks > 0
-            && node.log.last() == member.last_entry
+            && node.log.last() == hosted.last_entry
             && node.leader_can_quiesce()
             && node.progress().iter().all(|(peer, _)| is_live(*peer));
-        member.last_entry = node.log.last();
-        member.idle_ticks = if idle { member.idle_ticks + 1 } else { 0 };
-        if !idle || member.idle_ticks < required_idle_ticks {
+        hosted.last_entry = node.log.last();
+        hosted.idle_ticks = if idle { hosted.idle_ticks + 1 } else { 0 };
+        if !idle || hosted.idle_ticks < required_idle_ticks {
             return false;
         }
         let (term, last) = (node.term, node.log.last());
@@ -126,11 +126,11 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
     ) {
         let (term, to, last) = request;
-        let Some(member) = self.members.get(&group) else { return };
-        let node = member.node();
+        let Some(hosted) = self.replicas.get(&group) else { return };
+        let node = hosted.node();
         let from_current_leader =
             node.leader == Some(from) && (node.term, node.replica) == (term, to);
-        if member.quiesced
+        if hosted.quiesced
             || !from_current_leader
             || !node.follower_can_quiesce(last)
             || self.config.quiesce_after == 0
@@ -143,17 +143,17 @@ impl<A: App> Host<A> {
     }
 
     fn quiesce(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) {
-        let Some(member) = self.members.get_mut(&group) else { return };
-        member.quiesced = true;
-        ctx.trace(HostEvent::Quiesced(group, member.node().term));
+        let Some(hosted) = self.replicas.get_mut(&group) else { return };
+        hosted.quiesced = true;
+        ctx.trace(HostEvent::Quiesced(group, hosted.node().term));
         self.timers.cancel_group(group);
         self.track_quiesced(group, true);
     }
 
     /// Adds a group to its peers' counts and digests, or removes it.
     fn track_quiesced(&mut self, group: GroupId, quiesced: bool) {
-        let Some(member) = self.members.get(&group) else { return };
-        let node = member.node();
+        let Some(hosted) = self.replicas.get(&group) else { return };
+        let node = hosted.node();
         let group_digest = group_digest(group, node.term);
         let change = |QuiescedGroups { count, digest }: &mut QuiescedGroups| {
             *count = if quiesced { *count + 1 } else { count.saturating_sub(1) };
@@ -173,7 +173,7 @@ impl<A: App> Host<A> {
     }
 
     pub(super) fn untrack_quiesced(&mut self, group: GroupId) {
-        if self.members.get(&group).is_some_and(|member| member.quiesced) {
+        if self.replicas.get(&group).is_some_and(|hosted| hosted.quiesced) {
             self.track_quiesced(group, false);
         }
     }
@@ -184,17 +184,17 @@ impl<A: App> Host<A> {
         reason: WakeReason,
         ctx: &mut HostContext<'_, A>,
     ) {
-        let Some(member) = self.members.get_mut(&group) else { return };
+        let Some(hosted) = self.replicas.get_mut(&group) else { return };
         if reason == WakeReason::Request {
-            member.idle_ticks = 0;
+            hosted.idle_ticks = 0;
         }
-        if !member.quiesced {
+        if !hosted.quiesced {
             return;
         }
         self.track_quiesced(group, false);
-        let Some(member) = self.members.get_mut(&group) else { return };
-        (member.quiesced, member.idle_ticks) = (false, 0);
-        let last_contact = member.node().leader.and_then(|leader| self.peers.last_contact(leader));
+        let Some(hosted) = self.replicas.get_mut(&group) else { return };
+        (hosted.quiesced, hosted.idle_ticks) = (false, 0);
+        let last_contact = hosted.node().leader.and_then(|leader| self.peers.last_contact(leader));
         ctx.trace(HostEvent::Woke(group, reason));
         self.step_group(group, ctx, |node, node_ctx| node.unquiesce(last_contact, node_ctx));
     }
@@ -207,9 +207,9 @@ impl<A: App> Host<A> {
             _ => node.leader == Some(peer),
         };
         let affected = self
-            .members
+            .replicas
             .iter()
-            .filter(|(_, member)| member.quiesced && depends_on_peer(member.node()));
+            .filter(|(_, hosted)| hosted.quiesced && depends_on_peer(hosted.node()));
         let affected: Vec<GroupId> = affected.map(|(group, _)| *group).collect();
         for group in affected {
             self.wake(group, WakeReason::PeerLost, ctx);
@@ -272,10 +272,15 @@ impl<A: App> Host<A> {
         if !reconcile {
             return;
         }
-        for (group, member) in self.members.iter() {
-            let node = member.node();
-            if member.quiesced && node.role != Role::Leader && node.leader == Some(from) {
-                self.outbox.send(from, *group, GroupMessage::CheckQuiesced(node.term), SEND_IMMEDIATELY);
+        for (group, hosted) in self.replicas.iter() {
+            let node = hosted.node();
+            if hosted.quiesced && node.role != Role::Leader && node.leader == Some(from) {
+                self.outbox.send(
+                    from,
+                    *group,
+                    GroupMessage::CheckQuiesced(node.term),
+                    SEND_IMMEDIATELY,
+                );
             }
         }
     }
@@ -283,8 +288,8 @@ impl<A: App> Host<A> {
     #[cold]
     pub(super) fn on_check_quiesced(&mut self, from: NodeId, group: GroupId, term: Term) {
         let is_leader_in_term = |node: &Node<A>| node.role == Role::Leader && node.term == term;
-        let member = self.members.get(&group);
-        if !member.is_some_and(|member| member.quiesced && is_leader_in_term(member.node())) {
+        let hosted = self.replicas.get(&group);
+        if !hosted.is_some_and(|hosted| hosted.quiesced && is_leader_in_term(hosted.node())) {
             self.outbox.send(from, group, GroupMessage::Unquiesce(term), SEND_IMMEDIATELY);
         }
     }
@@ -298,7 +303,7 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
     ) {
         let follows_sender = |node: &Node<A>| node.leader == Some(from) && node.term == term;
-        if self.members.get(&group).is_some_and(|member| follows_sender(member.node())) {
+        if self.replicas.get(&group).is_some_and(|hosted| follows_sender(hosted.node())) {
             self.wake(group, WakeReason::LeaderNotQuiesced, ctx);
         }
     }
@@ -341,7 +346,7 @@ impl<P: Payload> Node<P> {
                 && progress.matched == last
                 && progress.sent_commit == last
                 && matches!(progress.state, ProgressState::Replicate)
-                && progress.round + MAX_UNACKED_ROUNDS >= self.leader_state.round
+                && progress.acked_heartbeat_round + MAX_UNACKED_ROUNDS >= self.leader_state.round
         };
         self.role == Role::Leader
             && self.is_io_idle()

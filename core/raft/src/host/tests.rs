@@ -73,7 +73,7 @@ impl TestCluster {
     fn leaders(&self, group: u32) -> Vec<NodeId> {
         let hosts = (0..self.world.len() as u32).map(NodeId);
         let is_leader = |host: &NodeId| {
-            let member = self.world.machine(*host).and_then(|it| it.member(GroupId(group)));
+            let member = self.world.machine(*host).and_then(|it| it.replica(GroupId(group)));
             member.is_some_and(|member| member.node().role() == Role::Leader)
         };
         hosts.filter(is_leader).collect()
@@ -83,13 +83,13 @@ impl TestCluster {
         self.world.request(host, Request::Group(GroupId(group), request), &mut self.events);
     }
 
-    fn propose(&mut self, group: u32, number: u32) {
+    fn propose(&mut self, group: u32, command: u32) {
         let leader = self.leaders(group)[0];
-        self.send_request(leader, group, RaftRequest::Propose(alloc::vec![number]));
+        self.send_request(leader, group, RaftRequest::Propose(alloc::vec![command]));
     }
 
     fn state(&self, host: NodeId, group: u32) -> Vec<u32> {
-        let member = self.world.machine(host).and_then(|it| it.member(GroupId(group)));
+        let member = self.world.machine(host).and_then(|it| it.replica(GroupId(group)));
         member.map_or_else(Vec::new, |member| member.state().clone())
     }
 
@@ -99,7 +99,7 @@ impl TestCluster {
             let mut hosts =
                 (0..self.world.len() as u32).filter_map(|it| self.world.machine(NodeId(it)));
             hosts.all(|host| {
-                host.member(GroupId(*group)).is_some_and(super::GroupReplica::is_quiesced)
+                host.replica(GroupId(*group)).is_some_and(super::GroupReplica::is_quiesced)
             })
         };
         (0..groups).filter(quiesced).count()
@@ -202,7 +202,7 @@ fn groups_are_independent() {
 #[test]
 fn idle_groups_quiesce() {
     // `quiesce_after` counts idle heartbeats; zero disables quiescence.
-    let count_events_and_messages = |groups, quiesce_after| {
+    let count_events = |groups, quiesce_after| {
         let mut cluster =
             TestCluster::new(1, 3, groups, |config| config.quiesce_after = quiesce_after);
         cluster.run(Duration::seconds(5));
@@ -214,19 +214,13 @@ fn idle_groups_quiesce() {
         cluster.run(Duration::seconds(1));
         cluster.events.len()
     };
-    let (single_group, awake, quiesced) = (
-        count_events_and_messages(1, 0),
-        count_events_and_messages(100, 0),
-        count_events_and_messages(100, 8),
-    );
+    let (single_group, awake, quiesced) =
+        (count_events(1, 0), count_events(100, 0), count_events(100, 8));
     assert!(
         quiesced <= 3 * single_group,
         "100 quiesced groups: {quiesced:?}, one group: {single_group:?}"
     );
-    assert!(
-        awake <= 4 * single_group,
-        "100 awake groups: {awake:?}, one group: {single_group:?}"
-    );
+    assert!(awake <= 4 * single_group, "100 awake groups: {awake:?}, one group: {single_group:?}");
 }
 
 #[test]
@@ -333,7 +327,7 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
     cluster.propose(1, 2);
     cluster.run(Duration::seconds(1));
     assert_eq!(cluster.state(old_leader, 1), [1, 2]);
-    let member = cluster.world.machine(old_leader).and_then(|it| it.member(GroupId(1)));
+    let member = cluster.world.machine(old_leader).and_then(|it| it.replica(GroupId(1)));
     let node = member.expect("the replica should be recreated").node();
     assert_ne!(node.replica(), crate::ReplicaId::FIRST);
     assert!(!node.needs_readmission(), "the replica should be readmitted");
@@ -412,17 +406,17 @@ fn returning_group_gets_new_replica_id() {
     assert_eq!(cluster.state(NodeId(3), 0), [1]);
     cluster.world.request(NodeId(0), Request::Destroy(GroupId(0)), &mut cluster.events);
     cluster.run(Duration::seconds(1));
-    assert!(cluster.world.machine(NodeId(0)).is_some_and(|host| host.members().next().is_none()));
+    assert!(cluster.world.machine(NodeId(0)).is_some_and(|host| host.replicas().next().is_none()));
     // The tombstone survives a restart.
     cluster.world.crash(NodeId(0), &mut cluster.events);
     cluster.world.start(NodeId(0), &mut cluster.events);
     cluster.run(Duration::seconds(1));
-    assert!(cluster.world.machine(NodeId(0)).is_some_and(|host| host.members().next().is_none()));
+    assert!(cluster.world.machine(NodeId(0)).is_some_and(|host| host.replicas().next().is_none()));
     cluster.world.request(NodeId(0), Request::Create(GroupId(0), Vec::new()), &mut cluster.events);
     set_voters(&mut cluster, &[0, 1, 2]);
     cluster.propose(0, 2);
     cluster.run(Duration::seconds(2));
-    let member = cluster.world.machine(NodeId(0)).and_then(|it| it.member(GroupId(0)));
+    let member = cluster.world.machine(NodeId(0)).and_then(|it| it.replica(GroupId(0)));
     let node = member.expect("the replica should be recreated").node();
     assert_ne!(node.replica(), crate::ReplicaId::FIRST);
     assert!(node.members().is_voter(NodeId(0)) && !node.needs_readmission());
@@ -451,7 +445,7 @@ fn wiped_host_does_not_vote_in_recreated_group() {
     cluster.run(Duration::seconds(1));
     let has_new_replica_id = |cluster: &TestCluster| {
         let host = cluster.world.machine(NodeId(others[1])).expect("the node should be running");
-        host.member(GroupId(7)).expect("the replica should exist").node().replica()
+        host.replica(GroupId(7)).expect("the replica should exist").node().replica()
             != crate::ReplicaId::FIRST
     };
     assert!(has_new_replica_id(&cluster));
@@ -505,7 +499,7 @@ fn partially_created_replica_is_ignored() {
     let mut rng = Rng::derive(1, 1);
     let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);
     let host = Host::boot(&Rc::new(Config::default()), &durable, &mut ctx);
-    assert_eq!(host.members().count(), 0);
+    assert_eq!(host.replicas().count(), 0);
     // Writes after a tombstone are ignored too.
     let mut durable = Durable::default();
     let replica = crate::ReplicaId(5);

@@ -23,7 +23,7 @@ const TIMERS: [RaftTimer; 4] =
     [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::CheckQuorum, RaftTimer::Transfer];
 
 /// Packs a timer into a sort key; earlier deadlines are greater.
-fn key(due: Time, group: GroupId, slot: usize) -> u128 {
+fn sort_key(due: Time, group: GroupId, slot: usize) -> u128 {
     !(u128::from(due.0) << 64 | u128::from(group.0) << 32 | slot as u128)
 }
 
@@ -91,10 +91,10 @@ impl TimerQueue {
         let Some(slot_index) = slot(timer) else { return };
         let deadline = &mut self.by_group.entry(group).or_insert([None; 4])[slot_index];
         if let Some(previous) = core::mem::replace(deadline, due) {
-            self.queue.remove(&key(previous, group, slot_index));
+            self.queue.remove(&sort_key(previous, group, slot_index));
         }
         if let Some(due) = due {
-            self.queue.insert(key(due, group, slot_index));
+            self.queue.insert(sort_key(due, group, slot_index));
         }
     }
 
@@ -106,7 +106,11 @@ impl TimerQueue {
 
     fn peek(&self) -> Option<(Time, GroupId, RaftTimer)> {
         let key = !*self.queue.last()?;
-        Some((Time((key >> 64) as u64), GroupId((key >> 32) as u32), TIMERS[key as usize % TIMERS.len()]))
+        Some((
+            Time((key >> 64) as u64),
+            GroupId((key >> 32) as u32),
+            TIMERS[key as usize % TIMERS.len()],
+        ))
     }
 
     pub(super) fn pop_expired(&mut self) -> Option<(GroupId, RaftTimer)> {

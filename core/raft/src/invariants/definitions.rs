@@ -65,9 +65,11 @@ impl RaftInvariant {
     #[must_use]
     pub fn exercised(self, coverage: &RaftCoverage) -> (&'static str, bool) {
         match self {
-            Self::ElectionSafety => ("no leader was elected", coverage.leaders > 0),
-            Self::OneVote => ("no vote was cast", coverage.votes > 0 || coverage.leaders > 0),
-            Self::LeaderAppendOnly => ("no leader appended anything", coverage.leaders > 0),
+            Self::ElectionSafety => ("no leader was elected", coverage.leaders_elected > 0),
+            Self::OneVote => {
+                ("no vote was cast", coverage.votes > 0 || coverage.leaders_elected > 0)
+            }
+            Self::LeaderAppendOnly => ("no leader appended anything", coverage.leaders_elected > 0),
             Self::LogMatching => ("no entry was replicated", coverage.replicated_entries > 0),
             Self::LeaderCompleteness => {
                 ("no leader was elected after a commit", coverage.leaders_after_commit > 0)
@@ -104,7 +106,7 @@ pub struct Violation {
 /// Counts the events that exercise the invariants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RaftCoverage {
-    pub leaders: u32,
+    pub leaders_elected: u32,
     pub candidates: u32,
     pub pre_candidates: u32,
     /// Excludes votes for oneself.
@@ -116,10 +118,10 @@ pub struct RaftCoverage {
     pub commits: u64,
     pub compactions: u32,
     pub snapshots_sent: u32,
-    pub installs: u32,
-    pub memberships: u32,
+    pub snapshots_installed: u32,
+    pub membership_changes: u32,
     pub joint_memberships: u32,
-    pub transfers: u32,
+    pub leadership_transfers: u32,
     /// Restarts with a non-empty log.
     pub restarts: u32,
     pub replicated_entries: u64,

@@ -88,7 +88,7 @@ pub struct RaftChecker {
     coverage: RaftCoverage,
     violations: Rc<Vec<Violation>>,
     violation_count: u32,
-    states: DigestHistory,
+    state_digests: DigestHistory,
 }
 
 /// Violations recorded per invariant; further ones are only counted.
@@ -212,7 +212,7 @@ impl RaftChecker {
 
     /// Compares a replica's state digest with the first one reported at `index`.
     pub fn on_applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
-        match self.states.lookup_or_record(index, (digest, node, seq)) {
+        match self.state_digests.lookup_or_record(index, (digest, node, seq)) {
             None => {}
             Some((expected, other, conflicting_seq)) => {
                 self.coverage.state_comparisons += u64::from(other != node);
@@ -276,14 +276,14 @@ impl RaftChecker {
             RaftEvent::Truncated { after } => self.on_truncated(origin, *after),
             RaftEvent::Committed { upto, .. } => self.on_committed(origin, *upto),
             RaftEvent::SnapshotInstalled { last_included: entry_id, .. } => {
-                self.on_installed(origin, *entry_id);
+                self.on_snapshot_installed(origin, *entry_id);
             }
             RaftEvent::Compacted { .. } => coverage.compactions += 1,
             RaftEvent::Members { members, .. } => {
-                coverage.memberships += 1;
+                coverage.membership_changes += 1;
                 coverage.joint_memberships += u32::from(members.is_joint());
             }
-            RaftEvent::Transferring { .. } => coverage.transfers += 1,
+            RaftEvent::Transferring { .. } => coverage.leadership_transfers += 1,
             RaftEvent::QuorumLost { .. } => coverage.quorums_lost += 1,
             RaftEvent::SnapshotSent { .. } => coverage.snapshots_sent += 1,
             RaftEvent::DiskLost { .. } => self.on_disk_lost(origin),
@@ -316,7 +316,7 @@ impl RaftChecker {
             Role::PreCandidate => self.coverage.pre_candidates += 1,
             Role::Candidate => self.coverage.candidates += 1,
             Role::Leader => {
-                self.coverage.leaders += 1;
+                self.coverage.leaders_elected += 1;
                 self.check_election_safety(origin, term);
                 self.check_leader_completeness(origin, term);
                 if self.leaders.len() >= MAX_TERMS {
@@ -503,8 +503,8 @@ impl RaftChecker {
         self.nodes[origin.node.index()].log.truncate(after);
     }
 
-    fn on_installed(&mut self, origin: EventOrigin, entry_id: EntryId) {
-        self.coverage.installs += 1;
+    fn on_snapshot_installed(&mut self, origin: EventOrigin, entry_id: EntryId) {
+        self.coverage.snapshots_installed += 1;
         let node = origin.node;
         let commit = self.nodes[node.index()].commit;
         if entry_id.index < commit.index {

@@ -109,8 +109,8 @@ fn detects_commit_old_terms() {
 }
 
 #[test]
-fn detects_vote_blindly() {
-    assert_caught(Bug::VoteBlindly, RaftInvariant::LeaderCompleteness, |bugs| {
+fn detects_vote_for_outdated_log() {
+    assert_caught(Bug::SkipUpToDateCheck, RaftInvariant::LeaderCompleteness, |bugs| {
         let mut net = with_leader(3, bugs);
         net.isolate(2);
         net.propose(0, 1).expect("the leader should accept the request");
@@ -169,7 +169,7 @@ fn detects_truncate_matching() {
 }
 
 #[test]
-fn detects_forget_members() {
+fn detects_snapshot_with_initial_membership() {
     assert_caught(Bug::ForgetMembers, RaftInvariant::StateMachineSafety, |bugs| {
         let mut net = TestNetwork::with_config(3, |config| {
             config.bugs = bugs;
@@ -199,8 +199,8 @@ fn detects_forget_members() {
 }
 
 #[test]
-fn detects_one_step() {
-    assert_caught(Bug::OneStep, RaftInvariant::StateMachineSafety, |bugs| {
+fn detects_reconfiguration_without_joint_consensus() {
+    assert_caught(Bug::SkipJointConsensus, RaftInvariant::StateMachineSafety, |bugs| {
         let mut net = with_leader(3, bugs);
         add_node(&mut net, bugs);
         add_node(&mut net, bugs);
@@ -218,7 +218,7 @@ fn detects_one_step() {
 }
 
 #[test]
-fn detects_stale_append() {
+fn detects_accepted_append_from_earlier_term() {
     assert_caught(Bug::StaleAppend, RaftInvariant::CommitStability, |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");
@@ -233,7 +233,7 @@ fn detects_stale_append() {
 }
 
 #[test]
-fn detects_learner_counts() {
+fn detects_learners_counted_in_quorum() {
     assert_caught(Bug::LearnerCounts, RaftInvariant::LeaderCompleteness, |bugs| {
         let mut net = with_leader(3, bugs);
         add_node(&mut net, bugs);
@@ -258,7 +258,7 @@ fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
 }
 
 #[test]
-fn early_read_is_stale() {
+fn read_before_first_commit_of_term_is_stale() {
     let script = |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");

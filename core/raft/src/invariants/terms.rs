@@ -36,7 +36,7 @@ impl TermRuns {
 
     pub(super) fn push(&mut self, term: Term) {
         self.last = self.last.next();
-        if self.runs.last().is_none_or(|(_, run)| *run != term) {
+        if self.runs.last().is_none_or(|(_, run_term)| *run_term != term) {
             self.runs.push((self.last, term));
         }
     }

@@ -82,7 +82,7 @@ impl History {
         self.observe(node, &RaftEvent::Committed { upto: Index(upto), quorum_members: None })
     }
 
-    fn installs(&mut self, node: u32, entry_id: (u64, u32)) -> &mut Self {
+    fn installs_snapshot(&mut self, node: u32, entry_id: (u64, u32)) -> &mut Self {
         let entry_id = EntryId::new(Index(entry_id.0), Term(entry_id.1));
         self.observe(node, &RaftEvent::SnapshotInstalled { last_included: entry_id, digest: 1 })
     }
@@ -147,7 +147,7 @@ fn rejects_leader_truncation() {
     let mut history = History::new(3);
     history
         .becomes_leader(0, 1, (0, 0))
-        .installs(0, (4, 1))
+        .installs_snapshot(0, (4, 1))
         .assert_violations(&[(RaftInvariant::LeaderAppendOnly, None)]);
 }
 
@@ -226,7 +226,7 @@ fn rejects_truncating_committed_entries() {
         .assert_violations(&[]);
     history.truncates(0, 1).assert_violations(&[(RaftInvariant::CommitStability, Some(3))]);
     let mut history = History::new(2);
-    history.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).installs(0, (1, 1));
+    history.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).installs_snapshot(0, (1, 1));
     history.assert_violations(&[(RaftInvariant::CommitStability, Some(3))]);
 }
 
@@ -271,14 +271,14 @@ fn snapshot_covers_log_prefix() {
     let mut history = History::new(3);
     history.becomes_leader(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8), (1, 9)]).commits(0, 3);
     history
-        .installs(1, (2, 1))
+        .installs_snapshot(1, (2, 1))
         .commits(1, 2)
         .appends(1, 2, &[(1, 9)])
         .commits(1, 3)
         .assert_violations(&[]);
     history.becomes_leader(1, 2, (3, 1)).assert_violations(&[]);
     history
-        .installs(2, (2, 2))
+        .installs_snapshot(2, (2, 2))
         .commits(2, 2)
         .assert_violations(&[(RaftInvariant::StateMachineSafety, Some(5))]);
 }
@@ -287,7 +287,9 @@ fn snapshot_covers_log_prefix() {
 fn counts_coverage() {
     let mut history = History::new(2);
     let members = Rc::new(
-        Membership::from_voters([NodeId(0)]).enter_joint(&[], /* auto_leave */ true).expect("a voter should remain"),
+        Membership::from_voters([NodeId(0)])
+            .enter_joint(&[], /* auto_leave */ true)
+            .expect("a voter should remain"),
     );
     let entry_id = EntryId::new(Index(1), Term(1));
     history.changes_role(0, Role::PreCandidate, 0, (0, 0)).changes_role(
@@ -308,13 +310,13 @@ fn counts_coverage() {
         .observe(0, &RaftEvent::QuorumLost { term: Term(1) });
     history
         .observe(0, &RaftEvent::SnapshotSent { to: NodeId(1), last_included: entry_id, bytes: 3 })
-        .installs(1, (1, 1));
+        .installs_snapshot(1, (1, 1));
     history
         .observe(0, &RaftEvent::Transferring { to: NodeId(1) })
         .observe(0, &RaftEvent::TransferAborted)
         .assert_violations(&[]);
     let expected = RaftCoverage {
-        leaders: 1,
+        leaders_elected: 1,
         candidates: 1,
         pre_candidates: 1,
         votes: 1,
@@ -324,10 +326,10 @@ fn counts_coverage() {
         commits: 1,
         compactions: 1,
         snapshots_sent: 1,
-        installs: 1,
-        memberships: 1,
+        snapshots_installed: 1,
+        membership_changes: 1,
         joint_memberships: 1,
-        transfers: 1,
+        leadership_transfers: 1,
         restarts: 0,
         replicated_entries: 0,
         leaders_after_commit: 0,
@@ -363,6 +365,6 @@ fn tolerates_many_violations_and_extreme_indexes() {
         u64::MAX - 1,
         &[(1, 1), (2, 2)],
     );
-    history.installs(0, (u64::MAX, u32::MAX)).start(0, u32::MAX, (u64::MAX, u32::MAX));
+    history.installs_snapshot(0, (u64::MAX, u32::MAX)).start(0, u32::MAX, (u64::MAX, u32::MAX));
     history.appends(0, 0, &[(1, 1)]).commits(0, u64::MAX);
 }

@@ -147,8 +147,8 @@ impl<P: Payload> Node<P> {
     #[must_use]
     pub fn is_promotable(&self) -> bool {
         let committed = self.memberships.partition_point(|(from, _)| *from <= self.commit);
-        let mut candidates = self.memberships[committed.saturating_sub(1)..].iter();
-        candidates.any(|(_, members)| {
+        let mut possible_memberships = self.memberships[committed.saturating_sub(1)..].iter();
+        possible_memberships.any(|(_, members)| {
             members.is_voter(self.id) && members.replica_of(self.id) == self.replica
         })
     }

@@ -145,9 +145,9 @@ impl<P: Payload> Node<P> {
 
     pub(crate) fn message(&self, to: NodeId, body: Body<P>) -> Message<P> {
         let peer = self.leader_state.progress.iter().find(|(node, _)| *node == to);
-        let to =
+        let to_replica =
             peer.map_or_else(|| self.members().replica_of(to), |(_, progress)| progress.replica);
-        Message { term: self.term, replica: self.replica, to, body }
+        Message { term: self.term, replica: self.replica, to: to_replica, body }
     }
 
     /// Suspends flushing until `end_batch`, so that several operations share one write.

@@ -91,9 +91,9 @@ fn leader_detects_lying_disk() {
     net.start(2);
     assert!(!net.node(2).needs_readmission(), "the node cannot detect the loss itself");
     net.propose(0, 9).expect("the leader should accept the request");
-    let before = net.delivered;
+    let before = net.delivered_count;
     net.deliver_all();
-    assert!(net.delivered - before < 30, "{} messages", net.delivered - before);
+    assert!(net.delivered_count - before < 30, "{} messages", net.delivered_count - before);
     let data_lost = |event: &(u32, RaftEvent<TestPayload>)| {
         matches!(event, (0, RaftEvent::FollowerLostData { node: NodeId(2), .. }))
     };
@@ -325,17 +325,17 @@ fn messages_to_old_replica_are_ignored() {
     let old_replica = ReplicaId::FIRST;
     let (term, last) = (net.node(0).term(), net.last_entry(0));
     let snapshot = net.node(0).snapshot.clone().expect("the leader should have a snapshot");
-    let (entry, last_included) = (net.node(0).log().slice(Index(6), 100), snapshot.last_included);
+    let (entries, last_included) = (net.node(0).log().slice(Index(6), 100), snapshot.last_included);
     wipe(&mut net, 2);
     let delayed_messages = [
         Body::Heartbeat { commit: last, round: 0, timestamp: net.now },
         Body::Append {
             prev: entry_id(0, 0),
-            entries: entry.clone(),
+            entries: entries.clone(),
             commit: last.index,
             prev_acked: false,
         },
-        Body::Append { prev: last, entries: entry, commit: last.index, prev_acked: true },
+        Body::Append { prev: last, entries: entries, commit: last.index, prev_acked: true },
         Body::InstallSnapshot { last_included, offset: 0, bytes: 9, snapshot: Some(snapshot) },
         Body::DataLost,
         Body::TimeoutNow,

@@ -111,7 +111,7 @@ fn votes_once_per_term_across_restart() {
 #[test]
 fn vote_requires_up_to_date_log() {
     // Each case gives the (index, term) of the candidate's last entry. The voter's is (2, 2).
-    for (candidate_last, expected) in [
+    for (candidate_last, should_grant) in [
         ((0, 0), false),
         ((1, 2), false),
         ((2, 2), true),
@@ -128,10 +128,10 @@ fn vote_requires_up_to_date_log() {
             }
             let last = entry_id(candidate_last.0, candidate_last.1);
             net.inject(1, 0, 9, Body::RequestVote { pre_vote: false, last, forced: false });
-            let granted = Body::Vote { pre_vote: false, granted: expected };
+            let expected_vote = Body::Vote { pre_vote: false, granted: should_grant };
             assert_eq!(
                 net.take_message(0, 1).map(|it| it.body),
-                Some(granted),
+                Some(expected_vote),
                 "{candidate_last:?}"
             );
         }

@@ -109,7 +109,7 @@ fn backtracking_takes_few_round_trips() {
     net.elect(0);
     let event_count = net.events.len();
     assert!(event_count > 0);
-    net.delivered = 0;
+    net.delivered_count = 0;
     net.heartbeat(0);
     assert_eq!(net.log_terms(1), net.log_terms(0));
     let mut rerun = TestNetwork::from_logs(&[&leader_log, &follower_log, &leader_log], |_| {});
@@ -509,7 +509,7 @@ fn replication_sends_each_entry_once_per_follower() {
     net.elect(0);
     net.heartbeat(0);
     for number in 0..10 {
-        net.delivered = 0;
+        net.delivered_count = 0;
         net.propose(0, number).expect("the leader should accept the request");
         let bytes: u64 = net.in_flight.iter().map(|(_, _, message)| message.bytes()).sum();
         assert_eq!(
@@ -518,14 +518,14 @@ fn replication_sends_each_entry_once_per_follower() {
             "one message header, entry header and command per follower"
         );
         net.deliver_all();
-        assert_eq!(net.delivered, 6, "two appends, two acks and two commit notifications");
+        assert_eq!(net.delivered_count, 6, "two appends, two acks and two commit notifications");
     }
     // A batch takes as many messages as a single entry.
-    net.delivered = 0;
+    net.delivered_count = 0;
     net.step(0, |node, ctx| node.propose((0..64).collect(), ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
-    assert_eq!(net.delivered, 6);
+    assert_eq!(net.delivered_count, 6);
 }
 
 #[test]

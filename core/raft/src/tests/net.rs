@@ -42,7 +42,7 @@ pub(crate) struct TestNetwork {
     pub(crate) events: Vec<(u32, TestEvent)>,
     /// Length of `events` at each node start.
     pub(crate) starts: Vec<usize>,
-    pub(crate) delivered: usize,
+    pub(crate) delivered_count: usize,
     /// Sender and receiver of each link that drops messages.
     blocked_links: Vec<(u32, u32)>,
 }
@@ -83,7 +83,7 @@ impl TestNetwork {
             in_flight: VecDeque::new(),
             events: Vec::new(),
             starts: Vec::new(),
-            delivered: 0,
+            delivered_count: 0,
             blocked_links: Vec::new(),
         };
         for (node, terms) in logs.iter().enumerate() {
@@ -291,8 +291,8 @@ impl TestNetwork {
         self.fire_timer(node, Timer::Election);
     }
 
-    pub(crate) fn propose(&mut self, node: u32, number: u32) -> Result<EntryId, RaftError> {
-        self.step(node, |node, ctx| node.propose(alloc::vec![number], ctx))
+    pub(crate) fn propose(&mut self, node: u32, command: u32) -> Result<EntryId, RaftError> {
+        self.step(node, |node, ctx| node.propose(alloc::vec![command], ctx))
     }
 
     pub(crate) fn read(&mut self, node: u32, read_id: u64, lease: bool) {
@@ -312,15 +312,19 @@ impl TestNetwork {
     }
 
     pub(crate) fn in_flight_between(&self, from: u32, to: u32) -> Vec<&TestMessage> {
-        let matching =
-            self.in_flight.iter().filter(|(sender, receiver, _)| (*sender, *receiver) == (from, to));
+        let matching = self
+            .in_flight
+            .iter()
+            .filter(|(sender, receiver, _)| (*sender, *receiver) == (from, to));
         matching.map(|(_, _, message)| message).collect()
     }
 
     /// Removes the first in-flight message between two nodes.
     pub(crate) fn take_message(&mut self, from: u32, to: u32) -> Option<TestMessage> {
-        let position =
-            self.in_flight.iter().position(|(sender, receiver, _)| (*sender, *receiver) == (from, to))?;
+        let position = self
+            .in_flight
+            .iter()
+            .position(|(sender, receiver, _)| (*sender, *receiver) == (from, to))?;
         self.in_flight.remove(position).map(|(_, _, message)| message)
     }
 
@@ -332,7 +336,7 @@ impl TestNetwork {
 
     pub(crate) fn deliver_message(&mut self, from: u32, to: u32, message: TestMessage) {
         if self.nodes.get(to as usize).is_some_and(|test_node| test_node.node.is_some()) {
-            self.delivered += 1;
+            self.delivered_count += 1;
             self.step(to, move |node, ctx| node.receive(NodeId(from), &message, ctx));
         }
     }

@@ -59,8 +59,7 @@ fn pre_vote_and_check_quorum_matrix() {
             net.deliver(0, 1);
             net.drop_all();
             let term = net.term(2) + u32::from(pre_vote);
-            let body =
-                Body::RequestVote { pre_vote, last: net.last_entry(2), forced: false };
+            let body = Body::RequestVote { pre_vote, last: net.last_entry(2), forced: false };
             net.inject(2, 1, term, body.clone());
             net.inject(2, 0, term, body);
             net.deliver_all();
@@ -153,10 +152,10 @@ fn pre_candidate_has_no_leader() {
 #[test]
 fn mixed_pre_vote_cluster_elects() {
     for pre_vote in [[true, false, false], [true, true, false], [false, true, true]] {
-        let count = core::cell::Cell::new(0);
+        let next_node = core::cell::Cell::new(0);
         let mut net = TestNetwork::with_config(3, |config| {
-            config.pre_vote = pre_vote[count.get()];
-            count.set(count.get() + 1);
+            config.pre_vote = pre_vote[next_node.get()];
+            next_node.set(next_node.get() + 1);
         });
         for node in [0, 1, 2] {
             net.elect(node);

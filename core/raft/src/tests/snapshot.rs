@@ -63,9 +63,9 @@ fn snapshot_is_sent_in_chunks_before_log() {
         net.in_flight_between(0, 2).iter().all(|it| !matches!(it.body, Body::Append { .. })),
         "appends should pause during a snapshot transfer"
     );
-    net.delivered = 0;
+    net.delivered_count = 0;
     net.deliver_all();
-    assert!(net.delivered > 6, "56 bytes should take four chunks");
+    assert!(net.delivered_count > 6, "56 bytes should take four chunks");
     assert!(!is_sending_snapshot(&net));
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
     assert_eq!(net.nodes[2].applied.last(), Some(&77));
@@ -179,7 +179,8 @@ fn interrupted_snapshot_does_not_block_campaign() {
 fn late_duplicate_chunk_does_not_stall_transfer() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
-    let (from, to, first_chunk) = net.in_flight.front().cloned().expect("the first chunk should be in flight");
+    let (from, to, first_chunk) =
+        net.in_flight.front().cloned().expect("the first chunk should be in flight");
     for _ in 0..2 {
         net.deliver(0, 2);
         net.deliver(2, 0);

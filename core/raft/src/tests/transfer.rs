@@ -7,8 +7,8 @@ use super::net::{TestNetwork, ids};
 use crate::{Body, Index, RaftError, RaftEvent, Role, Timer};
 use shardlab_base::NodeId;
 
-fn transfer(net: &mut TestNetwork, node: u32, to: u32) -> Result<(), RaftError> {
-    net.step(node, |node, ctx| node.transfer(NodeId(to), ctx))
+fn transfer(net: &mut TestNetwork, from: u32, to: u32) -> Result<(), RaftError> {
+    net.step(from, |node, ctx| node.transfer(NodeId(to), ctx))
 }
 
 fn with_leader(count: u32) -> TestNetwork {

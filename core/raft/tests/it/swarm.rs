@@ -42,8 +42,8 @@ fn safe_and_live_under_random_faults() {
     println!("runs that lost a quorum of disks: {quorum_lost}");
     assert!(quorum_lost * 2 < runs.len(), "{quorum_lost} runs skipped the liveness check");
     let counters: [(&str, Counter); 29] = [
-        ("leaders", |run| run.coverage.leaders),
-        ("leader changes", |run| run.coverage.leaders.saturating_sub(1)),
+        ("leaders", |run| run.coverage.leaders_elected),
+        ("leader changes", |run| run.coverage.leaders_elected.saturating_sub(1)),
         ("candidates", |run| run.coverage.candidates),
         ("pre-candidates", |run| run.coverage.pre_candidates),
         ("votes", |run| run.coverage.votes),
@@ -53,10 +53,10 @@ fn safe_and_live_under_random_faults() {
         ("commits", |run| run.coverage.commits as u32),
         ("compactions", |run| run.coverage.compactions),
         ("snapshots sent", |run| run.coverage.snapshots_sent),
-        ("snapshots installed", |run| run.coverage.installs),
-        ("memberships", |run| run.coverage.memberships),
+        ("snapshots installed", |run| run.coverage.snapshots_installed),
+        ("memberships", |run| run.coverage.membership_changes),
         ("joint memberships", |run| run.coverage.joint_memberships),
-        ("transfers", |run| run.coverage.transfers),
+        ("transfers", |run| run.coverage.leadership_transfers),
         ("restarts", |run| run.coverage.restarts),
         ("reads", |run| run.reads),
         ("reads on followers", |run| run.follower_reads),
@@ -83,18 +83,22 @@ fn runs_are_deterministic() {
     for seed in scale::seeds(2, 0..=4) {
         let first = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
         let second = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
-        assert_eq!((first.hash, first.events), (second.hash, second.events), "seed {seed}");
+        assert_eq!(
+            (first.trace_hash, first.events),
+            (second.trace_hash, second.events),
+            "seed {seed}"
+        );
     }
 }
 
 /// Bugs that random search finds quickly. See `invariants::planted_bugs` for scripted cases.
 const SHALLOW_BUGS: [Bug; 8] = [
-    Bug::VoteBlindly,
+    Bug::SkipUpToDateCheck,
     Bug::AckUnsynced,
     Bug::EarlyRead,
     Bug::TruncateMatching,
     Bug::ForgetMembers,
-    Bug::OneStep, // Changes the membership without joint consensus.
+    Bug::SkipJointConsensus, // Changes the membership without joint consensus.
     Bug::StaleAppend,
     Bug::LearnerCounts,
 ];

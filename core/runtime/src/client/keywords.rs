@@ -70,10 +70,7 @@ pub const PERCENTILES: &[KeywordDoc] = &[
         "staleness-p50",
         "median read staleness; zero means fresh; histogram estimate, up to 3.1% too high",
     ),
-    (
-        "staleness-p99",
-        "99th percentile of read staleness; histogram estimate, up to 3.1% too high",
-    ),
+    ("staleness-p99", "99th percentile of read staleness; histogram estimate, up to 3.1% too high"),
     (
         "staleness-p999",
         "99.9th percentile of read staleness; histogram estimate, up to 3.1% too high",

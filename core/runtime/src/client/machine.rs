@@ -106,7 +106,7 @@ impl<R: Router> Client<R> {
             }
             Input::Timer(timer) => match R::client_timer(timer) {
                 Some(ClientTimer::NextOp) => {
-                    self.generate(ctx);
+                    self.submit_workload_op(ctx);
                     if self.workload.as_ref().is_some_and(|workload| !workload.closed_loop) {
                         self.schedule_next(ctx);
                     }
@@ -147,7 +147,7 @@ impl<R: Router> Client<R> {
         }
     }
 
-    fn generate(&mut self, ctx: &mut RouterContext<'_, R>) {
+    fn submit_workload_op(&mut self, ctx: &mut RouterContext<'_, R>) {
         let Some(workload) = &self.workload else { return };
         let kind = R::supported_kind(workload.sample_kind(ctx.rng));
         let write_pattern =

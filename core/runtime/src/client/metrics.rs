@@ -358,10 +358,10 @@ pub fn aggregate<'m>(
     overdue: impl Fn() -> u64,
 ) -> Option<Number> {
     let sum = |f: fn(&ClientMetrics) -> u64| -> u64 { clusters.clone().map(f).sum() };
-    let mean = |f: fn(&ClientMetrics) -> &Histogram| {
+    let max_mean = |f: fn(&ClientMetrics) -> &Histogram| {
         Number::time(clusters.clone().map(|m| f(m).mean().0).max().unwrap_or(0))
     };
-    let quantile = |f: fn(&ClientMetrics) -> &Histogram, per_mille| {
+    let max_quantile = |f: fn(&ClientMetrics) -> &Histogram, per_mille| {
         Number::time(clusters.clone().map(|m| f(m).quantile(per_mille).0).max().unwrap_or(0))
     };
     let answered = || sum(ClientMetrics::answered_count);
@@ -381,18 +381,18 @@ pub fn aggregate<'m>(
         }
         "shed-operations" => Number::count(sum(|m| m.rejected)),
         "stale-reads" => Number::count(sum(|m| m.stale_reads)),
-        "latency" => mean(|m| &m.latency),
-        "p50" => quantile(|m| &m.latency, 500),
-        "p99" => quantile(|m| &m.latency, 990),
-        "p999" => quantile(|m| &m.latency, 999),
-        "read-p50" => quantile(|m| &m.read_latency, 500),
-        "read-p99" => quantile(|m| &m.read_latency, 990),
-        "read-p999" => quantile(|m| &m.read_latency, 999),
-        "staleness" => mean(|m| &m.staleness),
-        "staleness-p50" => quantile(|m| &m.staleness, 500),
-        "staleness-p99" => quantile(|m| &m.staleness, 990),
-        "staleness-p999" => quantile(|m| &m.staleness, 999),
-        "staleness-max" => quantile(|m| &m.staleness, 1_000),
+        "latency" => max_mean(|m| &m.latency),
+        "p50" => max_quantile(|m| &m.latency, 500),
+        "p99" => max_quantile(|m| &m.latency, 990),
+        "p999" => max_quantile(|m| &m.latency, 999),
+        "read-p50" => max_quantile(|m| &m.read_latency, 500),
+        "read-p99" => max_quantile(|m| &m.read_latency, 990),
+        "read-p999" => max_quantile(|m| &m.read_latency, 999),
+        "staleness" => max_mean(|m| &m.staleness),
+        "staleness-p50" => max_quantile(|m| &m.staleness, 500),
+        "staleness-p99" => max_quantile(|m| &m.staleness, 990),
+        "staleness-p999" => max_quantile(|m| &m.staleness, 999),
+        "staleness-max" => max_quantile(|m| &m.staleness, 1_000),
         "throughput" => {
             let started_at =
                 clusters.clone().filter_map(|m| m.started_at).min().unwrap_or(Time::ZERO);

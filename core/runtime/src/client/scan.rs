@@ -72,7 +72,7 @@ pub fn scan_local<T: Keyed + Borrow<Item>>(
     let within = |item: &&Item| end.is_none_or(|end| item.key.text() < end.text());
     let is_visible = |item: &&Item| item.value != Value::Tombstone && is_owned(&item.key);
     items
-        .by_text(from.text())
+        .iter_in_text_order(from.text())
         .map(T::borrow)
         .take_while(within)
         .filter(is_visible)
@@ -102,7 +102,7 @@ pub struct ScanCursor {
     found: Vec<Item>,
     /// Start key of the current round.
     pub from: Key,
-    pub remaining: u16,
+    pub remaining_rows: u16,
     round_items: Vec<Item>,
     /// Sorted partitions that have responded in this round.
     responded: Vec<u32>,
@@ -118,7 +118,7 @@ impl ScanCursor {
                 start_key,
                 found: Vec::new(),
                 from,
-                remaining: count,
+                remaining_rows: count,
                 round_items: Vec::new(),
                 responded: Vec::new(),
             }
@@ -140,7 +140,7 @@ impl ScanCursor {
     /// Returns `None` if the response belongs to an earlier round.
     pub fn add_response(&mut self, rows: &ScanRows) -> Option<()> {
         (rows.from == self.from).then(|| {
-            merge(&mut self.round_items, &rows.items, self.remaining);
+            merge(&mut self.round_items, &rows.items, self.remaining_rows);
             self.responded.extend_from_slice(&rows.partitions);
             self.responded.sort();
         })
@@ -150,10 +150,10 @@ impl ScanCursor {
         &mut self,
         last_response: &ScanRows,
     ) -> ResponseAction<A> {
-        self.remaining -= self.round_items.len() as u16;
+        self.remaining_rows -= self.round_items.len() as u16;
         self.found.append(&mut self.round_items);
         self.reset_round();
-        if let Some(next) = last_response.next.as_ref().filter(|_| self.remaining > 0) {
+        if let Some(next) = last_response.next.as_ref().filter(|_| self.remaining_rows > 0) {
             self.from = next.clone();
             return ResponseAction::Continue;
         }

@@ -205,9 +205,9 @@ impl<const SERIAL: bool> Harness<SERIAL> {
         self.step(Input::Message { from: NodeId(9), message })
     }
 
-    fn timer(&mut self, millis: u64, timer: Timer) -> String {
+    fn fire_timer_at(&mut self, millis: u64, fire_timer_at: Timer) -> String {
         self.now = Time::ZERO + Duration::millis(millis);
-        self.step(Input::Timer(timer))
+        self.step(Input::Timer(fire_timer_at))
     }
 }
 
@@ -242,13 +242,13 @@ where
 fn retries_until_deadline() {
     let mut harness = Harness::<false>::new();
     assert_eq!(harness.request(7, "x"), "invoked 1 x, Timeout(1) in 100ms, Request(1) to 0");
-    let retry = harness.timer(100, Timer::Timeout(1));
+    let retry = harness.fire_timer_at(100, Timer::Timeout(1));
     assert_eq!(retry, "retried 1, Timeout(1) in 100ms, Request(1) to 11");
-    let gave_up = harness.timer(200, Timer::Timeout(1));
+    let gave_up = harness.fire_timer_at(200, Timer::Timeout(1));
     assert_eq!(gave_up, "cancel Timeout(1), reply 7 Unknown, completed 1 Unknown");
     // Late responses and timers are ignored.
     assert_eq!(harness.deliver(Message::Absent(1)), "");
-    assert_eq!(harness.timer(300, Timer::Timeout(1)), "");
+    assert_eq!(harness.fire_timer_at(300, Timer::Timeout(1)), "");
     assert_eq!(harness.process.0.pending_count(), 0);
 }
 
@@ -288,7 +288,7 @@ fn serial_client_queues_and_backs_off_without_retry() {
         harness.deliver(Message::Redirect { op: 1, immediate: false }),
         "redirected 1, Resend in 20ms"
     );
-    assert_eq!(harness.timer(20, Timer::Resend), "Timeout(1) in 100ms, Request(1) to 2");
+    assert_eq!(harness.fire_timer_at(20, Timer::Resend), "Timeout(1) in 100ms, Request(1) to 2");
     let next = "cancel Timeout(1), cancel Resend, reply 1 Absent, completed 1 Absent, \
                 invoked 2 y, Timeout(2) in 100ms, Request(2) to 0";
     assert_eq!(harness.deliver(Message::Absent(1)), next);

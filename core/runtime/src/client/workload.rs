@@ -139,7 +139,11 @@ impl KeyGenerator {
     pub fn from_list(keys: Vec<Key>, pattern: &str, distribution: KeyDistribution) -> Self {
         let count = u32::try_from(keys.len()).unwrap_or(u32::MAX);
         let hash = StableHasher::of(&keys);
-        Self { explicit_keys: keys.into(), explicit_keys_hash: hash, ..Self::new(pattern, count, distribution) }
+        Self {
+            explicit_keys: keys.into(),
+            explicit_keys_hash: hash,
+            ..Self::new(pattern, count, distribution)
+        }
     }
 
     /// Reuses the allocations of the longest prefix of `keys` that matches the pattern.
@@ -154,8 +158,7 @@ impl KeyGenerator {
     #[must_use]
     pub fn key(&self, number: u64) -> Key {
         let index = usize::try_from(number).ok();
-        let known =
-            index.and_then(|i| self.explicit_keys.get(i).or_else(|| self.interned.get(i)));
+        let known = index.and_then(|i| self.explicit_keys.get(i).or_else(|| self.interned.get(i)));
         known.cloned().unwrap_or_else(|| Key::new(&self.parsed_pattern.text(number)))
     }
 

@@ -37,7 +37,7 @@ pub trait ClusterSyntax: Setup {
     }
 
     /// Checks limits shared with the scenario's other clusters of this lab.
-    fn check<'s>(
+    fn check_shared_limits<'s>(
         &'s self,
         _reader: &mut Reader<'_, '_>,
         _other_clusters: impl Iterator<Item = &'s Self>,
@@ -62,7 +62,7 @@ pub trait ClusterSyntax: Setup {
     }
 
     /// Additional chapters of the language reference.
-    fn chapters() -> Vec<ReferenceSection> {
+    fn reference_sections() -> Vec<ReferenceSection> {
         Vec::new()
     }
 }
@@ -137,7 +137,7 @@ pub trait RequestHooks: Setup {
 
     /// Precomputes part of an expensive request within a work budget; returns true when done.
     /// Simulated time does not advance.
-    fn prepare(
+    fn precompute_request(
         _process: &mut Self::Process,
         _request: &<Self::Process as Machine>::Request,
         _budget: &mut u64,
@@ -145,8 +145,8 @@ pub trait RequestHooks: Setup {
         true
     }
 
-    /// Completed and total units of `prepare`.
-    fn prepare_progress(_process: &Self::Process) -> Option<(usize, usize)> {
+    /// Completed and total units of `precompute_request`.
+    fn precompute_progress(_process: &Self::Process) -> Option<(usize, usize)> {
         None
     }
 
@@ -190,7 +190,7 @@ pub trait InspectionHooks: Setup {
 
     /// The term in which the node leads. A lab with several Raft groups returns the number of
     /// groups that the node leads instead. The name `leader` selects the highest value.
-    fn leader_term(_process: &Self::Process) -> Option<u32> {
+    fn leader_rank(_process: &Self::Process) -> Option<u32> {
         None
     }
 

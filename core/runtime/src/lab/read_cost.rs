@@ -32,7 +32,7 @@ pub enum MessageRole {
     /// A response to the client operation with this ID.
     Response(u32),
     /// Counts by this share, in parts per million, and propagates it.
-    Partial(u32),
+    Weighted(u32),
     /// Counts fully, without propagating.
     Read,
     /// Inherits the share of its cause, without propagating.
@@ -40,7 +40,7 @@ pub enum MessageRole {
     /// Inherits the share of its cause and propagates it.
     Propagate,
     /// Counts fully and propagates, unless the round is periodic.
-    Round,
+    HeartbeatRound,
 }
 
 /// How the messages sent on a timer are attributed to reads.
@@ -52,7 +52,7 @@ pub enum TimerRole {
     /// caused the write.
     WriteCompleted,
     /// Starts a periodic round.
-    Round,
+    HeartbeatRound,
 }
 
 /// Classifies the messages, timers and trace events (`N`) of a lab.
@@ -155,7 +155,7 @@ impl ReadCost {
                     let share = take_share(&mut self.arrivals, event.cause);
                     self.begin_step(event, share, /* is_periodic */ false);
                 }
-                TimerRole::Round => self.begin_step(event, 0, /* is_periodic */ true),
+                TimerRole::HeartbeatRound => self.begin_step(event, 0, /* is_periodic */ true),
                 TimerRole::Other => self.begin_step(event, 0, /* is_periodic */ false),
             },
             SimEventKind::Traced(traced) if traced.starts_periodic_round() => {
@@ -188,11 +188,11 @@ impl ReadCost {
                 (self.record_request(event.node, op, is_read), propagates)
             }
             MessageRole::Response(op) => (self.record_response(to, op), false),
-            MessageRole::Partial(share) => (share, true),
+            MessageRole::Weighted(share) => (share, true),
             MessageRole::Read => (FULL_SHARE, false),
             MessageRole::Inherit => (inherited, false),
             MessageRole::Propagate => (inherited, true),
-            MessageRole::Round => (if is_periodic { 0 } else { FULL_SHARE }, true),
+            MessageRole::HeartbeatRound => (if is_periodic { 0 } else { FULL_SHARE }, true),
         }
     }
 

@@ -55,7 +55,7 @@ impl Registration {
                     .map(|(nodes, lab_command)| (nodes, LabCommand::new::<L>(lab_command)))
             },
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
-            chapters: L::Spec::chapters,
+            chapters: L::Spec::reference_sections,
             bugs: || {
                 L::BUGS.iter().map(|(_, keyword, description)| (*keyword, *description)).collect()
             },

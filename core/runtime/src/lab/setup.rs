@@ -26,7 +26,7 @@ pub struct ClusterSpec {
     /// Empty for an unnamed cluster.
     pub name: String,
     /// Lab-specific configuration.
-    pub kind: Spec,
+    pub lab_spec: Spec,
     pub common: CommonConfig,
 }
 
@@ -116,7 +116,7 @@ pub struct ScenarioActivity {
     /// Keys are deleted.
     pub deletes: bool,
     /// Keys migrate between nodes.
-    pub moves: bool,
+    pub migrates_keys: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,7 +181,7 @@ pub trait BuildContext {
     fn start(&mut self, node: NodeId);
     fn request(&mut self, node: NodeId, request: Request);
     /// Sends an expensive request once the node has precomputed it, outside simulated time.
-    fn prepare(&mut self, node: NodeId, request: Request);
+    fn request_after_precompute(&mut self, node: NodeId, request: Request);
 }
 
 /// A [`BuildContext`] that takes and returns the types of lab `L`.
@@ -210,9 +210,9 @@ impl<'a, L: Lab> Builder<'a, L> {
         self.context.request(node, Request::new::<L>(request));
     }
 
-    /// See [`BuildContext::prepare`].
-    pub fn prepare(&mut self, node: NodeId, request: L::Request) {
-        self.context.prepare(node, Request::new::<L>(request));
+    /// See [`BuildContext::request_after_precompute`].
+    pub fn request_after_precompute(&mut self, node: NodeId, request: L::Request) {
+        self.context.request_after_precompute(node, Request::new::<L>(request));
     }
 
     /// Modifies a node's disk directly, without simulating a write.
@@ -304,7 +304,7 @@ pub trait Capabilities {
     }
 
     /// Replica groups can join and leave like nodes.
-    fn members(&self) -> Vec<String> {
+    fn initial_group_names(&self) -> Vec<String> {
         Vec::new()
     }
 

@@ -111,11 +111,11 @@ fn parse_keyword_option(
         (Strategy::ManualRing { points }, _) if is_explicit_point => {
             let name = Rc::<str>::from(reader.word("a node name")?);
             reader.accept("at");
-            let share = reader.fraction("a ring position")?;
+            let position_ppm = reader.fraction("a ring position")?;
             let mut updated = points.to_vec();
             updated.push((
                 name,
-                ((u128::from(share) << 64) / 1_000_000).min(u128::from(u64::MAX)) as u64,
+                ((u128::from(position_ppm) << 64) / 1_000_000).min(u128::from(u64::MAX)) as u64,
             ));
             if updated.len() > MAX_VALUES {
                 return reader.fail(format!("too many ring points; the limit is {MAX_VALUES}"));
@@ -249,10 +249,10 @@ fn parse_numeric_option(
     is_simulated: bool,
 ) -> ParseResult<()> {
     if reader.peek_text().ends_with('%') {
-        let share = reader.fraction("the allowed load above the mean")?;
+        let slack_ppm = reader.fraction("the allowed load above the mean")?;
         return match (&mut config.strategy, reader.accept("over")) {
             (Strategy::Bounded { slack_percent, .. }, true) => {
-                *slack_percent = (share / 10_000).max(1);
+                *slack_percent = (slack_ppm / 10_000).max(1);
                 Ok(())
             }
             _ => reader.fail(String::from(

@@ -80,7 +80,7 @@ impl ReplicaLedger {
         }
         let mut status = KeyStatus { is_live: true, lost: true, unavailable: true };
         for KeyReplica { version, node, .. } in &entry.replicas {
-            if *version >= entry.acknowledged {
+            if *version >= entry.highest_acked_version {
                 status.lost = false;
                 if node_usage.get(node).is_some_and(|usage| usage.running) {
                     status.unavailable = false;
@@ -90,7 +90,8 @@ impl ReplicaLedger {
         if status.lost
             && let Some(hints) = hints.get(&entry.key.position())
         {
-            status.lost = !hints.iter().any(|(.., version)| *version >= entry.acknowledged);
+            status.lost =
+                !hints.iter().any(|(.., version)| *version >= entry.highest_acked_version);
         }
         status
     }
@@ -113,7 +114,7 @@ impl ReplicaLedger {
     ) {
         let entry = self.entries.get_or_insert_with(key, || LedgerEntry {
             key: key.clone(),
-            acknowledged: Version(0),
+            highest_acked_version: Version(0),
             is_tombstone: false,
             last_write_start: Time::ZERO,
             moved_in_epoch: 0,
@@ -123,17 +124,17 @@ impl ReplicaLedger {
             *number = *number + u64::from(after) - u64::from(before);
         };
         if let Some(logs) = &mut self.logs {
-            let before = (entry.acknowledged, entry.is_tombstone);
+            let before = (entry.highest_acked_version, entry.is_tombstone);
             change(entry, &mut self.node_usage, &mut self.hints);
-            let after = (entry.acknowledged, entry.is_tombstone);
+            let after = (entry.highest_acked_version, entry.is_tombstone);
             if before == after {
                 return;
             }
             let (old_version, was_tombstone) = before;
             adjust(&mut self.keys, old_version > Version(0) && !was_tombstone, entry.is_live());
             // Move the key from the count of its old version to that of its new one.
-            logs.adjust_count(before, false);
-            logs.adjust_count(after, true);
+            logs.adjust_key_count(before, false);
+            logs.adjust_key_count(after, true);
             self.recount_from_logs(now);
             return;
         }
@@ -203,7 +204,9 @@ impl ReplicaLedger {
         // A log's keys become unavailable together, so track them under a single dummy hash.
         match self.unavailable {
             0 => self.unavailability.end(0, now),
-            _ if self.unavailability.since.is_empty() => self.unavailability.begin(0, now),
+            _ if self.unavailability.unavailable_since.is_empty() => {
+                self.unavailability.begin(0, now)
+            }
             _ => {}
         }
     }
@@ -237,8 +240,8 @@ impl ReplicaLedger {
     pub fn acknowledge(&mut self, item: &Item, started_at: Time, now: Time) {
         self.update_entry(&item.key, now, |entry, _| {
             entry.last_write_start = entry.last_write_start.max(started_at);
-            if item.version >= entry.acknowledged {
-                entry.acknowledged = item.version;
+            if item.version >= entry.highest_acked_version {
+                entry.highest_acked_version = item.version;
                 entry.is_tombstone = item.value == Value::Tombstone;
             }
         });
@@ -247,7 +250,7 @@ impl ReplicaLedger {
     /// Keys in lexicographic order, starting at `from`, while `predicate` holds.
     pub fn keys_from(&mut self, from: &Key, predicate: &dyn Fn(&Key) -> bool) -> Vec<Key> {
         self.entries
-            .by_text(from.text())
+            .iter_in_text_order(from.text())
             .map(|entry| entry.key.clone())
             .take_while(predicate)
             .collect()
@@ -279,7 +282,8 @@ impl ReplicaLedger {
             // `moved_in_epoch` is one-based, because zero means that the key never moved.
             let (mut is_first_move, epoch) = (false, self.rebalance_epoch + 1);
             if let Some(entry) = self.entries.get_mut(&item.key) {
-                is_first_move = entry.moved_in_epoch != epoch && entry.acknowledged > Version(0);
+                is_first_move =
+                    entry.moved_in_epoch != epoch && entry.highest_acked_version > Version(0);
                 entry.moved_in_epoch = if is_first_move { epoch } else { entry.moved_in_epoch };
             }
             self.moved += u64::from(is_first_move);
@@ -366,15 +370,15 @@ mod tests {
         let mut disks: [BTreeMap<u64, Item>; 3] = Default::default();
         let (mut grown, mut shrunk) = (0, 0);
         for step in 0..5_000 {
-            let (node, number) = (rng.below(3), rng.below(8));
+            let (node, key_number) = (rng.below(3), rng.below(8));
             let (id, disk) = (NodeId(node as u32), &mut disks[node as usize]);
-            let key = Key::new(&format!("k{number}"));
+            let key = Key::new(&format!("k{key_number}"));
             let value = Value::Filler { stamp: step, bytes: 1 << rng.below(14) };
             let version = Version(1 + rng.below(u64::from(step) + 1));
             let item = Item { key: key.clone(), version, value };
             match rng.below(20) {
                 0 => {
-                    disk.remove(&number);
+                    disk.remove(&key_number);
                     ledger.drop_key(id, &key, Time(0));
                 }
                 1 => {
@@ -382,11 +386,11 @@ mod tests {
                     ledger.resync(id, disk.values(), Time(0));
                 }
                 _ => {
-                    let old = disk.get(&number).map(|old| (old.version, old.bytes()));
+                    let old = disk.get(&key_number).map(|old| (old.version, old.bytes()));
                     if old.is_none_or(|(old, _)| old <= version) {
                         grown += u32::from(old.is_some_and(|(_, old)| old < item.bytes()));
                         shrunk += u32::from(old.is_some_and(|(_, old)| old > item.bytes()));
-                        disk.insert(number, item.clone());
+                        disk.insert(key_number, item.clone());
                     }
                     ledger.record_replica(id, &item, Time(0));
                 }

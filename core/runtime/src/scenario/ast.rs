@@ -55,7 +55,7 @@ impl Scenario {
     /// Appends a cluster, keeping those that hold keys first. This order determines node IDs, and
     /// so the trace hash.
     pub fn add_cluster(&mut self, spec: ClusterSpec) {
-        let index = match spec.kind.lab().holds_keys {
+        let index = match spec.lab_spec.lab().holds_keys {
             true => self.stores().count(),
             false => self.clusters.len(),
         };
@@ -73,13 +73,13 @@ impl Scenario {
 
     /// The clusters that hold keys; a prefix of `clusters`.
     pub fn stores(&self) -> impl Iterator<Item = &ClusterSpec> {
-        self.clusters.iter().filter(|cluster| cluster.kind.lab().holds_keys)
+        self.clusters.iter().filter(|cluster| cluster.lab_spec.lab().holds_keys)
     }
 
     /// The clusters that hold keys, have a built-in workload or elect a leader.
     pub fn active_clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         self.clusters.iter().filter(|cluster| {
-            let kind = &cluster.kind;
+            let kind = &cluster.lab_spec;
             kind.lab().holds_keys
                 || kind.capabilities().has_builtin_workload()
                 || kind.capabilities().has_leader()
@@ -108,9 +108,9 @@ impl Scenario {
         // Precomputed labs only place keys before the run, so their traffic does not count.
         let has_traffic =
             self.statements.iter().any(|it| matches!(it.command, Command::Traffic(_)))
-                && !self.active_clusters().all(|it| it.kind.lab().is_precomputed);
+                && !self.active_clusters().all(|it| it.lab_spec.lab().is_precomputed);
         let has_builtin_workload =
-            self.active_clusters().any(|it| it.kind.capabilities().has_builtin_workload());
+            self.active_clusters().any(|it| it.lab_spec.capabilities().has_builtin_workload());
         self.vary.as_ref().is_some_and(|it| it.parameter == "vnodes")
             || !has_traffic && !has_builtin_workload
     }
@@ -122,14 +122,14 @@ impl Scenario {
 
     #[must_use]
     pub fn has_invariant(&self, cluster: usize, keyword: &str) -> bool {
-        let Some(kind) = self.cluster(cluster).map(|spec| &spec.kind) else { return false };
+        let Some(kind) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
         contains_keyword(kind.lab().invariants, keyword)
             || kind.lab().has_clients && contains_keyword(client::keywords::INVARIANTS, keyword)
     }
 
     #[must_use]
     pub fn has_metric(&self, cluster: usize, keyword: &str) -> bool {
-        let Some(kind) = self.cluster(cluster).map(|spec| &spec.kind) else { return false };
+        let Some(kind) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
         contains_keyword(kind.lab().metrics, keyword)
             || kind.lab().has_clients && contains_keyword(client::keywords::METRICS, keyword)
             || kind.capabilities().reports_client_metric(keyword)
@@ -161,7 +161,8 @@ impl Scenario {
     /// The default time of the next session step (a statement such as `t1: commit`).
     #[must_use]
     pub fn next_step_time(&self) -> Time {
-        let steps = self.statements.iter().rev().filter(|statement| statement.command.is_step());
+        let steps =
+            self.statements.iter().rev().filter(|statement| statement.command.is_session_step());
         let mut times = steps.filter_map(|statement| match statement.when {
             When::At(at) => Some(at),
             When::Start | When::Every { .. } | When::On { .. } => None,
@@ -172,7 +173,7 @@ impl Scenario {
     /// An `expect` line to suggest when the scenario has none.
     #[must_use]
     pub fn suggested_expectation(&self) -> Option<&'static str> {
-        self.cluster(0).map(|spec| spec.kind.lab().suggested_expectation)
+        self.cluster(0).map(|spec| spec.lab_spec.lab().suggested_expectation)
     }
 
     /// The distinct metrics that expectations name, in source order.
@@ -414,7 +415,7 @@ pub enum Command {
     /// Injects randomly generated faults.
     Nemesis(NemesisSpec),
     /// Shows a caption.
-    Say(String),
+    Caption(String),
     /// Ends the run.
     Stop,
 }
@@ -422,7 +423,7 @@ pub enum Command {
 impl Command {
     /// Whether the command is a step of a session, such as `t1: commit`.
     #[must_use]
-    pub fn is_step(&self) -> bool {
+    pub fn is_session_step(&self) -> bool {
         matches!(self, Self::Lab(it) if it.command.session().is_some())
     }
 }
@@ -508,7 +509,7 @@ pub enum Comparison {
     AtLeast,
     Greater,
     /// Inside an `Expected::Range`.
-    Within,
+    InRange,
 }
 
 /// The right-hand side of a comparison. Constants are in millionths.

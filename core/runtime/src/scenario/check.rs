@@ -38,7 +38,7 @@ pub(super) fn limit_load_size(
     let keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
     // A placement analysis stores no values, so it counts as zero replicas.
     let replicas_per_key = |cluster: &super::ast::ClusterSpec| {
-        u64::from(cluster.kind.capabilities().preloaded_replicas(&cluster.common))
+        u64::from(cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common))
     };
     let total_replicas = keys * scenario.clusters.iter().map(replicas_per_key).sum::<u64>();
     if total_replicas <= MAX_KEY_REPLICAS {
@@ -59,7 +59,7 @@ pub(super) fn limit_load_size(
     }
 }
 
-pub(super) fn duplicate_headers(
+pub(super) fn warn_duplicate_headers(
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
@@ -90,12 +90,15 @@ pub(super) fn duplicate_headers(
     }
 }
 
-pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
+pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let has_consensus =
-        scenario.clusters.iter().any(|cluster| cluster.kind.lab().is_consensus_group);
+        scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().is_consensus_group);
     let supports = |ops: &[Op], mode: Option<OperationMode>| {
         let operation = ClientOperation::Batch(ops.into(), mode);
-        scenario.clusters.iter().any(|cluster| cluster.kind.client_request(&operation).is_some())
+        scenario
+            .clusters
+            .iter()
+            .any(|cluster| cluster.lab_spec.client_request(&operation).is_some())
     };
     let supports_kind =
         |kind| supports(&[Op { kind, key: Key::new("x"), value: None, expected: None }], None);
@@ -106,7 +109,7 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
             Command::Lab(targeted) => scenario
                 .clusters
                 .iter()
-                .any(|cluster| cluster.kind.accepts_command(&targeted.command)),
+                .any(|cluster| cluster.lab_spec.accepts_command(&targeted.command)),
             Command::Traffic(traffic) => {
                 (traffic.appends == 0 || supports_kind(OpKind::Append))
                     && (traffic.compare_and_swaps == 0 || supports_kind(OpKind::Cas))
@@ -117,8 +120,12 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
             // A cluster may accept this kind of command but reject it under its configuration.
             let unsupported =
                 scenario.clusters.iter().find_map(|cluster| match &statement.command {
-                    Command::Lab(targeted) => cluster.kind.unsupported_command(&targeted.command),
-                    Command::Batch { mode: Some(mode), .. } => cluster.kind.unsupported_mode(mode),
+                    Command::Lab(targeted) => {
+                        cluster.lab_spec.unsupported_command(&targeted.command)
+                    }
+                    Command::Batch { mode: Some(mode), .. } => {
+                        cluster.lab_spec.unsupported_mode(mode)
+                    }
                     _ => None,
                 });
             unsupported.into_iter().for_each(|reason| {
@@ -144,7 +151,7 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
 }
 
 /// Warns about `join`, `leave` and `weight` on clusters with fixed membership.
-pub(super) fn fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
+pub(super) fn warn_fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     for statement in &scenario.statements {
         let (Command::Join { nodes: names, .. }
         | Command::Leave(names)
@@ -157,7 +164,8 @@ pub(super) fn fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<Diagno
             let clusters = || scenario.clusters.iter();
             let is_qualified = clusters().any(|spec| Some(&*spec.name) == qualifier);
             clusters().any(|spec| {
-                (!is_qualified || Some(&*spec.name) == qualifier) && spec.kind.lab().supports_join
+                (!is_qualified || Some(&*spec.name) == qualifier)
+                    && spec.lab_spec.lab().supports_join
             })
         };
         if !names.iter().any(has_dynamic_membership) && scenario.cluster_names().next().is_some() {
@@ -192,13 +200,13 @@ fn statement_warning(statement: &Statement, message: String) -> Diagnostic {
 }
 
 /// Warns if the scenario removes every member of a consensus group.
-pub(super) fn last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
+pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let is_join =
         |command: &Command| matches!(command, Command::Join { .. } | Command::AddLearner(_));
     if scenario.statements.iter().any(|statement| is_join(&statement.command)) {
         return;
     }
-    for cluster in scenario.clusters.iter().filter(|it| it.kind.lab().is_consensus_group) {
+    for cluster in scenario.clusters.iter().filter(|it| it.lab_spec.lab().is_consensus_group) {
         let is_only_store = scenario.stores().count() == 1;
         let mut removed_nodes = BTreeSet::new();
         for statement in &scenario.statements {
@@ -222,13 +230,13 @@ pub(super) fn last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagn
 }
 
 /// Reports unsafe configurations, unless the matching planted bug is enabled.
-pub(super) fn misconfigurations(
+pub(super) fn report_misconfigurations(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     for cluster in &scenario.clusters {
-        let Some(reason) = cluster.kind.capabilities().misconfiguration(&scenario.bugs) else {
+        let Some(reason) = cluster.lab_spec.capabilities().misconfiguration(&scenario.bugs) else {
             continue;
         };
         let declares_cluster = |line: &&shardlab_base::text::Line<'_>| match &line.tokens[..] {
@@ -255,10 +263,10 @@ pub(super) fn names_and_timing(
 ) {
     let known = known_names(scenario);
     let is_analysis = !scenario.clusters.is_empty()
-        && scenario.clusters.iter().all(|cluster| !cluster.kind.lab().has_machines);
+        && scenario.clusters.iter().all(|cluster| !cluster.lab_spec.lab().has_machines);
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
-    expectations(scenario, lines, &subjects, diagnostics);
+    check_expectations(scenario, lines, &subjects, diagnostics);
     for statement in &scenario.statements {
         if let (When::At(at), Some(end)) = (&statement.when, scenario.end)
             && *at > end
@@ -271,7 +279,7 @@ pub(super) fn names_and_timing(
             let message = format!("the run ends at {end}, so {skipped} will not execute");
             report(diagnostics, statement_warning(statement, message));
         }
-        if statement.command.is_step()
+        if statement.command.is_session_step()
             && scenario.end.is_some_and(|end| statement.when == When::At(end))
         {
             let message = "the run ends before this step can complete; set a later `end`";
@@ -353,7 +361,7 @@ pub(super) fn single_node_arguments(
 }
 
 /// Checks the subjects, metrics and invariants of expectations.
-pub(super) fn expectations(
+pub(super) fn check_expectations(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     known: &BTreeSet<String>,
@@ -367,10 +375,16 @@ pub(super) fn expectations(
     for expectation in &scenario.expectations {
         if let Assertion::Metric { metric, .. } = &expectation.assertion {
             let (keyword, subject) = (metric.keyword.as_str(), metric.subject.as_deref());
-            inapplicable_metric(scenario, expectation.span, (keyword, subject), lines, diagnostics);
+            warn_inapplicable_metric(
+                scenario,
+                expectation.span,
+                (keyword, subject),
+                lines,
+                diagnostics,
+            );
         }
         if let Assertion::Invariant(invariant, subject) = &expectation.assertion {
-            inapplicable_invariant(
+            warn_inapplicable_invariant(
                 scenario,
                 expectation.span,
                 (invariant, subject.as_deref()),
@@ -421,7 +435,7 @@ pub(super) fn expectations(
     }
 }
 
-fn inapplicable_invariant(
+fn warn_inapplicable_invariant(
     scenario: &Scenario,
     (start, end): (u32, u32),
     (invariant, subject): (&str, Option<&str>),
@@ -446,7 +460,8 @@ fn inapplicable_invariant(
             format!("expected a cluster, found `{subject}`; invariants apply to whole clusters")
         }
         None => {
-            let mut invariants = scenario.clusters.iter().flat_map(|it| it.kind.lab().invariants);
+            let mut invariants =
+                scenario.clusters.iter().flat_map(|it| it.lab_spec.lab().invariants);
             let similar = invariants.find(|(keyword, _)| keyword.starts_with(invariant));
             let similar = similar
                 .map_or_else(String::new, |(keyword, _)| format!("; did you mean `{keyword}`?"));
@@ -463,16 +478,16 @@ fn inapplicable_invariant(
     );
 }
 
-fn inapplicable_metric(
+fn warn_inapplicable_metric(
     scenario: &Scenario,
     (start, end): (u32, u32),
     (keyword, subject): (&str, Option<&str>),
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
-    let owner = scenario.labs.metric_owner(keyword);
-    let is_lab_specific =
-        owner.is_some() || client::keywords::METRICS.iter().any(|(known, _)| *known == keyword);
+    let defining_lab = scenario.labs.metric_owner(keyword);
+    let is_lab_specific = defining_lab.is_some()
+        || client::keywords::METRICS.iter().any(|(known, _)| *known == keyword);
     let targets = || {
         let clusters = scenario.cluster_names().enumerate();
         clusters
@@ -482,13 +497,13 @@ fn inapplicable_metric(
     // A placement analysis reports metrics of several labs.
     let has_metric = |cluster: usize| {
         let is_analysis =
-            scenario.cluster(cluster).is_some_and(|spec| !spec.kind.lab().has_machines);
+            scenario.cluster(cluster).is_some_and(|spec| !spec.lab_spec.lab().has_machines);
         is_analysis || scenario.has_metric(cluster, keyword)
     };
     if !is_lab_specific || targets().next().is_none() || targets().any(has_metric) {
         return;
     }
-    let required = owner.map_or_else(
+    let required = defining_lab.map_or_else(
         || String::from("a cluster with clients"),
         |lab| format!("a `{}` cluster", lab.keyword()),
     );
@@ -517,7 +532,7 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
     let groups = names.iter().filter(|name| super::replica_groups::is_group(scenario, name));
     let leaders: Vec<String> = groups.map(|group| format!("{group}.{LEADER}")).collect();
     names.extend(leaders);
-    for cluster in scenario.clusters.iter().filter(|it| it.kind.capabilities().has_leader()) {
+    for cluster in scenario.clusters.iter().filter(|it| it.lab_spec.capabilities().has_leader()) {
         names.insert(String::from(LEADER));
         if scenario.cluster_names().count() > 1 {
             names.insert(format!("{}.{LEADER}", cluster.name));
@@ -541,7 +556,7 @@ fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for spec in &scenario.clusters {
         let local_names: BTreeSet<&str> =
-            objects.iter().copied().chain(spec.kind.capabilities().objects()).collect();
+            objects.iter().copied().chain(spec.lab_spec.capabilities().objects()).collect();
         let per_session = || {
             sessions
                 .iter()
@@ -585,15 +600,17 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     }
     unqualified.push(String::from("controller"));
     for spec in &scenario.clusters {
-        let (cluster, nodes) = (&spec.name, spec.kind.capabilities().nodes(&spec.common));
-        let unqualified = if spec.kind.lab().supports_join || spec.kind.lab().has_clients {
+        let (cluster, nodes) = (&spec.name, spec.lab_spec.capabilities().nodes(&spec.common));
+        let unqualified = if spec.lab_spec.lab().supports_join || spec.lab_spec.lab().has_clients {
             &unqualified[..]
         } else {
             &[]
         };
         let local_names = (1..=nodes).map(|number| format!("n{number}"));
-        let named_nodes = spec.kind.lab().named_nodes.iter().map(|name| String::from(*name));
-        let local_names = local_names.chain(named_nodes).chain(spec.kind.capabilities().members());
+        let named_nodes = spec.lab_spec.lab().named_nodes.iter().map(|name| String::from(*name));
+        let local_names = local_names
+            .chain(named_nodes)
+            .chain(spec.lab_spec.capabilities().initial_group_names());
         for name in local_names.chain(unqualified.iter().cloned()) {
             if has_multiple_clusters && !name.contains('.') {
                 names.insert(format!("{cluster}.{name}"));
@@ -636,8 +653,7 @@ pub(super) fn node_sets(
         let is_duplicate = |(known, kind): &(&str, &str)| {
             *known == name.raw && (*kind != keyword || keyword == "group")
         };
-        let is_cluster_name =
-            scenario.cluster_names().any(|cluster| cluster == name.raw);
+        let is_cluster_name = scenario.cluster_names().any(|cluster| cluster == name.raw);
         if is_cluster_name || nodes.contains(name.raw) || declared.iter().any(is_duplicate) {
             let message = format!("name `{}` is already defined", name.raw);
             report_error((name.start, name.end()), message);
@@ -664,7 +680,7 @@ pub(super) fn needs_machines(command: &Command) -> bool {
             | Command::Merge { .. }
             | Command::Move { .. }
             | Command::Explain(..)
-            | Command::Say(_)
+            | Command::Caption(_)
             | Command::Stop
     )
 }
@@ -704,7 +720,7 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
         | Command::Nemesis(_)
         | Command::Traffic(_)
         | Command::StopTraffic(_)
-        | Command::Say(_)
+        | Command::Caption(_)
         | Command::Split { .. }
         | Command::Merge { .. }
         | Command::Explain(..)

@@ -22,15 +22,15 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     // The drift is deliberate if the scenario expects a violation.
     let expects_violation = |cluster: &ClusterSpec| {
         scenario.expectations.iter().any(|expectation| match &expectation.assertion {
-            Assertion::Invariant(_, subject) => {
+            Assertion::Invariant(_, cluster_name) => {
                 expectation.negated
-                    && subject.as_ref().is_none_or(|subject| *subject == cluster.name)
+                    && cluster_name.as_ref().is_none_or(|subject| *subject == cluster.name)
             }
             Assertion::Metric { .. } => false,
         })
     };
     for cluster in scenario.clusters.iter().filter(|cluster| !expects_violation(cluster)) {
-        let node_count = cluster.kind.capabilities().nodes(&cluster.common) as usize;
+        let node_count = cluster.lab_spec.capabilities().nodes(&cluster.common) as usize;
         // Minimum and maximum drift of each node, in parts per million.
         let mut drift_bounds = alloc::vec![(0, 0); node_count];
         for statement in &scenario.statements {
@@ -55,11 +55,15 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
             }
             let slowest = drift_bounds.iter().map(|(min, _)| *min).min().unwrap_or(0);
             let fastest = drift_bounds.iter().map(|(_, max)| *max).max().unwrap_or(0);
-            if let Some(reason) = cluster.kind.clock_drift_warning((slowest, fastest), &modes) {
+            if let Some(reason) = cluster.lab_spec.clock_drift_warning((slowest, fastest), &modes) {
                 let is_warning = true;
                 report(
                     diagnostics,
-                    statement_diagnostic(statement, with_cluster_prefix(cluster, reason), is_warning),
+                    statement_diagnostic(
+                        statement,
+                        with_cluster_prefix(cluster, reason),
+                        is_warning,
+                    ),
                 );
                 break;
             }

@@ -21,7 +21,7 @@ pub(super) fn parse_cluster(
     // `plural` is the lab's noun for its clusters. Labs with the same noun share one limit.
     let (plural, limit) = (lab.info.plural, lab.info.max_clusters);
     let existing_clusters = || scenario.clusters.iter();
-    if existing_clusters().filter(|other| other.kind.lab().plural == plural).count() == limit {
+    if existing_clusters().filter(|other| other.lab_spec.lab().plural == plural).count() == limit {
         return reader.fail(format!("too many {plural} (at most {limit})"));
     }
     if scenario.cluster_names().any(|other| other == name) {
@@ -40,10 +40,10 @@ pub(super) fn parse_cluster(
             false => format!("name `{name}` is already defined"),
         });
     }
-    // `kind` holds the lab-specific options, and `common` those that all labs share. `check`
+    // `lab_spec` holds the lab-specific options, and `common` those that all labs share. `check`
     // enforces limits that span the lab's clusters.
-    let (kind, common) = (lab.parse_cluster)(keyword, reader)?;
-    kind.check(reader, &Vec::from_iter(existing_clusters().map(|other| &other.kind)))?;
-    scenario.add_cluster(ClusterSpec { name, kind, common });
+    let (lab_spec, common) = (lab.parse_cluster)(keyword, reader)?;
+    lab_spec.check(reader, &Vec::from_iter(existing_clusters().map(|other| &other.lab_spec)))?;
+    scenario.add_cluster(ClusterSpec { name, lab_spec, common });
     Ok(())
 }

@@ -95,7 +95,7 @@ fn comment_spans(text: &str) -> Vec<(u32, u32)> {
 }
 
 /// Removes the cluster or node that a metric applies to: `moved(b)` becomes `moved`.
-fn strip_subject(word: &str) -> &str {
+fn metric_name(word: &str) -> &str {
     word.split('(').next().unwrap_or(word)
 }
 
@@ -131,8 +131,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
         // A `when` clause ends with an event, or with `again` if it repeats.
         ["when", .., last] => {
-            events(labs)
-                .any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, last))
+            events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, last))
                 || *last == "again"
         }
         _ => false,
@@ -156,8 +155,8 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             offer(&Vec::from_iter(invariants(labs)));
             offer(&Vec::from_iter(metrics(labs)));
         }
-        ["expect", .., metric] if metric_suffixes(labs, strip_subject(metric)).next().is_some() => {
-            offer(&metric_suffixes(labs, strip_subject(metric)).collect::<Vec<KeywordDoc>>());
+        ["expect", .., metric] if metric_suffixes(labs, metric_name(metric)).next().is_some() => {
+            offer(&metric_suffixes(labs, metric_name(metric)).collect::<Vec<KeywordDoc>>());
         }
         ["bug"] => offer(&Vec::from_iter(labs.bugs())),
         _ if !lab_completions.is_empty() => offer(&lab_completions),

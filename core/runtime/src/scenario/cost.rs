@@ -108,18 +108,18 @@ fn key_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
 }
 
 fn placement_cost(cluster: &ClusterSpec) -> Option<PlacementCost> {
-    cluster.kind.capabilities().placement_cost(&cluster.common)
+    cluster.lab_spec.capabilities().placement_cost(&cluster.common)
 }
 
-fn replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
+fn key_replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
     key_count(scenario, cluster)
-        .saturating_mul(cluster.kind.capabilities().preloaded_replicas(&cluster.common).into())
+        .saturating_mul(cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common).into())
 }
 
 fn startup_cost(scenario: &Scenario) -> u64 {
     let clusters = scenario.clusters.iter();
     let cluster_costs = clusters.filter_map(|cluster| {
-        let preload = replica_count(scenario, cluster).saturating_mul(PRELOAD_COST);
+        let preload = key_replica_count(scenario, cluster).saturating_mul(PRELOAD_COST);
         Some(placement_cost(cluster)?.initial(key_count(scenario, cluster)).saturating_add(preload))
     });
     cluster_costs.fold(0, u64::saturating_add)
@@ -152,7 +152,7 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
                 _ => placement_cost(spec)
                     .map_or(0, |cost| cost.after_change(key_count(scenario, spec))),
             };
-            let rescan = replica_count(scenario, spec).saturating_mul(RESCAN_COST);
+            let rescan = key_replica_count(scenario, spec).saturating_mul(RESCAN_COST);
             total = total.saturating_add(recompute).saturating_add(rescan);
         }
     }

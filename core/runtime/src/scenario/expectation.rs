@@ -66,7 +66,7 @@ pub(super) fn parse_expectation(
             "<=" => Comparison::AtMost,
             ">" => Comparison::Greater,
             ">=" => Comparison::AtLeast,
-            "in" => Comparison::Within,
+            "in" => Comparison::InRange,
             other => {
                 let suggestion =
                     match other {
@@ -125,7 +125,7 @@ fn parse_expected(
     metric: &str,
     comparison: Comparison,
 ) -> ParseResult<Expected> {
-    if comparison == Comparison::Within {
+    if comparison == Comparison::InRange {
         let word = reader.word("a range, such as `18%..22%`")?;
         return match parse_range(word) {
             Some((low, high)) => {

@@ -54,7 +54,7 @@ impl Interleavings {
         let (mut prefix, mut suffix) = (String::new(), String::new());
         for (line_number, line) in (1..).zip(text.lines()) {
             let mut statements = scenario.statements.iter().filter(|it| it.line == line_number);
-            let step = statements.clone().find(|it| it.command.is_step());
+            let step = statements.clone().find(|it| it.command.is_session_step());
             let name = line.split_once(':').map(|(name, _)| name.trim());
             // An untimed step reads `alice: read x`. With a time, as in `at 1s alice: read x`, the
             // text before the colon has spaces, and the line is not reordered.
@@ -67,7 +67,7 @@ impl Interleavings {
                 sessions[session].push(String::from(line.trim()));
                 continue;
             }
-            let is_caption = statements.any(|it| matches!(it.command, Command::Say(_)));
+            let is_caption = statements.any(|it| matches!(it.command, Command::Caption(_)));
             if is_caption || line.trim_start().starts_with("expect ") {
                 continue;
             }

@@ -31,7 +31,7 @@ const SETUP_KEYWORDS: &[KeywordDoc] = &[
     ("region", "assign nodes to a region"),
 ];
 
-const BODY_KEYWORDS: &[KeywordDoc] = &[
+const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     ("table", "declare a table's columns and their sizes; the first column is the key"),
     ("groups", "partition a table vertically into column groups"),
     ("query", "declare a single-row query and its percentage of the workload"),
@@ -90,7 +90,11 @@ const BODY_KEYWORDS: &[KeywordDoc] = &[
 
 pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
     let lab_keywords = labs.keywords(|lab| lab.statements).chain(labs.keywords(|lab| lab.commands));
-    SETUP_KEYWORDS.iter().copied().chain(lab_keywords).chain(BODY_KEYWORDS.iter().copied())
+    SETUP_KEYWORDS
+        .iter()
+        .copied()
+        .chain(lab_keywords)
+        .chain(WORKLOAD_AND_COMMAND_KEYWORDS.iter().copied())
 }
 
 pub const OPERATIONS: &[KeywordDoc] = &[

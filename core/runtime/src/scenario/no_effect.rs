@@ -19,7 +19,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
     }
     for statement in &scenario.statements {
         check_target_exists(scenario, statement, lines, diagnostics);
-        let misuse = super::replica_groups::misuse_warning(scenario, statement);
+        let misuse = super::replica_groups::group_misuse_warning(scenario, statement);
         if let Some(message) = misuse.or_else(|| no_effect_reason(scenario, &statement.command)) {
             let is_warning = true;
             report(diagnostics, statement_diagnostic(statement, message, is_warning));
@@ -36,15 +36,17 @@ fn check_target_exists(
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let (target_kind, name, exists) = match &statement.command {
-        Command::Split { cluster: Some(subject), .. }
-        | Command::Merge { cluster: Some(subject), .. }
-        | Command::Move { cluster: Some(subject), .. }
-        | Command::Explain(Some(subject), _)
-        | Command::Lab(TargetedCommand { cluster: Some(subject), .. }) => {
-            ("cluster", subject, scenario.cluster_names().any(|it| it == subject))
+        Command::Split { cluster: Some(cluster_name), .. }
+        | Command::Merge { cluster: Some(cluster_name), .. }
+        | Command::Move { cluster: Some(cluster_name), .. }
+        | Command::Explain(Some(cluster_name), _)
+        | Command::Lab(TargetedCommand { cluster: Some(cluster_name), .. }) => {
+            ("cluster", cluster_name, scenario.cluster_names().any(|it| it == cluster_name))
         }
         Command::Traffic(traffic) => match &traffic.cluster {
-            Some(subject) => ("cluster", subject, scenario.cluster_names().any(|it| it == subject)),
+            Some(cluster_name) => {
+                ("cluster", cluster_name, scenario.cluster_names().any(|it| it == cluster_name))
+            }
             None => return,
         },
         Command::StopTraffic(name) => {
@@ -67,17 +69,18 @@ fn check_target_exists(
 
 /// Returns `None` if the command has an effect, or if another check reports it.
 fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
-    let targets = |subject: &Subject| {
-        let subject = subject.clone();
+    let targets = |cluster_name: &Subject| {
+        let cluster_name = cluster_name.clone();
         let clusters = scenario.clusters.iter();
-        clusters
-            .filter(move |cluster| subject.as_deref().is_none_or(|subject| subject == cluster.name))
+        clusters.filter(move |cluster| {
+            cluster_name.as_deref().is_none_or(|cluster_name| cluster_name == cluster.name)
+        })
     };
-    let has_clients = |cluster: &ClusterSpec| cluster.kind.lab().has_clients;
+    let has_clients = |cluster: &ClusterSpec| cluster.lab_spec.lab().has_clients;
     // Clusters without machines only compute key placement; `check::names_and_timing` reports
     // commands that need simulated nodes there.
     if super::check::needs_machines(command)
-        && scenario.clusters.iter().any(|cluster| cluster.kind.lab().has_machines)
+        && scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().has_machines)
         && !scenario.clusters.iter().any(has_clients)
         && matches!(
             command,
@@ -87,7 +90,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 | Command::Traffic(_)
         )
     {
-        let hint = scenario.clusters.iter().find_map(|it| it.kind.lab().traffic_hint);
+        let hint = scenario.clusters.iter().find_map(|it| it.lab_spec.lab().traffic_hint);
         let hint = match (command, hint) {
             (Command::Traffic(_), Some(text)) => format!("; {text}"),
             _ => String::new(),
@@ -102,66 +105,76 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
     | Command::Delete { client, .. }
     | Command::Batch { client, .. } = command
     {
-        let (subject, local_name) = client.split_once('.').unwrap_or(("", client));
+        let (cluster_name, local_name) = client.split_once('.').unwrap_or(("", client));
         let is_node = |cluster: &ClusterSpec| {
             let number = local_name.strip_prefix('n').and_then(|it| it.parse::<u32>().ok());
-            (subject.is_empty() || subject == cluster.name)
+            (cluster_name.is_empty() || cluster_name == cluster.name)
                 && number.is_some_and(|number| {
-                    (1..=cluster.kind.capabilities().nodes(&cluster.common)).contains(&number)
+                    (1..=cluster.lab_spec.capabilities().nodes(&cluster.common)).contains(&number)
                 })
         };
         return scenario.clusters.iter().any(is_node).then(|| {
             format!("statement has no effect: `{client}` is a node; use a client name such as `c1`")
         });
     }
-    let (subject, is_supported, advice): (&Subject, fn(&ClusterSpec) -> bool, &str) = match command
-    {
-        Command::Split { cluster: subject, .. } | Command::Merge { cluster: subject, .. } => (
-            subject,
-            has_ranges,
-            "`split` and `merge` require range partitioning, such as \
+    let (cluster_name, is_supported, advice): (&Subject, fn(&ClusterSpec) -> bool, &str) =
+        match command {
+            Command::Split { cluster: cluster_name, .. }
+            | Command::Merge { cluster: cluster_name, .. } => (
+                cluster_name,
+                has_ranges,
+                "`split` and `merge` require range partitioning, such as \
              `range 3 nodes, split at \"m\"`",
-        ),
-        Command::Move { cluster: subject, .. } => (
-            subject,
-            has_assignment_table,
-            "`move` requires a strategy with an assignment table, such as `slots 4 nodes`",
-        ),
-        Command::Explain(subject, _) => (
-            subject,
-            has_composite_partitioning,
-            "`explain` requires composite partitioning, such as `layered 4 nodes, user hash 4`",
-        ),
-        Command::Lab(TargetedCommand { cluster: subject, names, command: lab_command, .. }) => {
-            let is_targeted = |cluster: &ClusterSpec| match names.is_empty() {
-                // An unknown cluster is reported by `check_target_exists`.
-                true => subject.as_deref().is_none_or(|subject| {
-                    subject == cluster.name
-                        || scenario.cluster_names().all(|other| other != subject)
-                }),
-                false => may_target(scenario, cluster, names),
-            };
-            let accepting_clusters =
-                || scenario.clusters.iter().filter(|it| it.kind.accepts_command(lab_command));
-            // A command that no cluster accepts is reported by `check::unsupported_commands`.
-            let has_no_effect =
-                accepting_clusters().next().is_some() && !accepting_clusters().any(is_targeted);
-            return has_no_effect.then(|| {
-                String::from("statement has no effect: none of its targets supports this command")
-            });
-        }
-        Command::Weight { nodes: names, .. } => {
-            let supports_join = |cluster: &ClusterSpec| cluster.kind.lab().supports_join;
-            let is_targeted = |cluster: &&ClusterSpec| may_target(scenario, cluster, names);
-            // Clusters that cannot grow are reported by `check::fixed_membership`.
-            let mut targets = scenario.clusters.iter().filter(is_targeted).peekable();
-            let has_no_effect = targets.peek().is_some()
-                && targets.clone().any(supports_join)
-                && !targets.clone().any(supports_weights);
-            let has_groups =
-                targets.clone().any(|cluster| !cluster.kind.capabilities().members().is_empty());
-            return has_no_effect.then(|| {
-                match targets.find(|cluster| cluster.kind.lab().uses_placement) {
+            ),
+            Command::Move { cluster: cluster_name, .. } => (
+                cluster_name,
+                has_assignment_table,
+                "`move` requires a strategy with an assignment table, such as `slots 4 nodes`",
+            ),
+            Command::Explain(cluster_name, _) => (
+                cluster_name,
+                has_composite_partitioning,
+                "`explain` requires composite partitioning, such as `layered 4 nodes, user hash 4`",
+            ),
+            Command::Lab(TargetedCommand {
+                cluster: cluster_name,
+                names,
+                command: lab_command,
+                ..
+            }) => {
+                let is_targeted = |cluster: &ClusterSpec| match names.is_empty() {
+                    // An unknown cluster is reported by `check_target_exists`.
+                    true => cluster_name.as_deref().is_none_or(|cluster_name| {
+                        cluster_name == cluster.name
+                            || scenario.cluster_names().all(|other| other != cluster_name)
+                    }),
+                    false => may_target(scenario, cluster, names),
+                };
+                let accepting_clusters = || {
+                    scenario.clusters.iter().filter(|it| it.lab_spec.accepts_command(lab_command))
+                };
+                // A command that no cluster accepts is reported by `check::report_unsupported_commands`.
+                let has_no_effect =
+                    accepting_clusters().next().is_some() && !accepting_clusters().any(is_targeted);
+                return has_no_effect.then(|| {
+                    String::from(
+                        "statement has no effect: none of its targets supports this command",
+                    )
+                });
+            }
+            Command::Weight { nodes: names, .. } => {
+                let supports_join = |cluster: &ClusterSpec| cluster.lab_spec.lab().supports_join;
+                let is_targeted = |cluster: &&ClusterSpec| may_target(scenario, cluster, names);
+                // Clusters that cannot grow are reported by `check::warn_fixed_membership`.
+                let mut targets = scenario.clusters.iter().filter(is_targeted).peekable();
+                let has_no_effect = targets.peek().is_some()
+                    && targets.clone().any(supports_join)
+                    && !targets.clone().any(supports_weights);
+                let has_groups = targets.clone().any(|cluster| {
+                    !cluster.lab_spec.capabilities().initial_group_names().is_empty()
+                });
+                return has_no_effect.then(|| {
+                match targets.find(|cluster| cluster.lab_spec.lab().uses_placement) {
                     Some(cluster) => {
                         let keyword = cluster.common.strategy.keyword();
                         format!("statement has no effect: `{keyword}` placement ignores weights")
@@ -174,10 +187,10 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                     ),
                 }
             });
-        }
-        _ => return None,
-    };
-    let mut targets = targets(subject).peekable();
+            }
+            _ => return None,
+        };
+    let mut targets = targets(cluster_name).peekable();
     (targets.peek().is_some() && !targets.any(is_supported))
         .then(|| format!("statement has no effect: {advice}"))
 }
@@ -185,8 +198,9 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
 /// Whether any name can refer to a node of `cluster`. Unqualified names match every cluster.
 fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> bool {
     let matches_cluster = |name: &String| {
-        name.split_once('.').is_none_or(|(subject, _)| {
-            subject == cluster.name || scenario.cluster_names().all(|other| other != subject)
+        name.split_once('.').is_none_or(|(cluster_name, _)| {
+            cluster_name == cluster.name
+                || scenario.cluster_names().all(|other| other != cluster_name)
         })
     };
     names.iter().any(matches_cluster)
@@ -196,8 +210,8 @@ fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> b
 fn has_assignment_table(cluster: &ClusterSpec) -> bool {
     use Strategy::{Directory, Layered, List, Range, Slots};
     let strategy = &cluster.common.strategy;
-    !cluster.kind.capabilities().members().is_empty()
-        || cluster.kind.lab().uses_placement
+    !cluster.lab_spec.capabilities().initial_group_names().is_empty()
+        || cluster.lab_spec.lab().uses_placement
             && matches!(
                 strategy,
                 Range { .. } | Slots { .. } | List { .. } | Layered { .. } | Directory
@@ -206,30 +220,31 @@ fn has_assignment_table(cluster: &ClusterSpec) -> bool {
 
 fn has_ranges(cluster: &ClusterSpec) -> bool {
     let uses_range_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
-    cluster.kind.capabilities().has_ranges()
-        || cluster.kind.lab().uses_placement && uses_range_strategy
+    cluster.lab_spec.capabilities().has_ranges()
+        || cluster.lab_spec.lab().uses_placement && uses_range_strategy
 }
 
 fn has_composite_partitioning(cluster: &ClusterSpec) -> bool {
-    cluster.kind.lab().uses_placement && matches!(cluster.common.strategy, Strategy::Layered { .. })
+    cluster.lab_spec.lab().uses_placement
+        && matches!(cluster.common.strategy, Strategy::Layered { .. })
 }
 
 fn supports_weights(cluster: &ClusterSpec) -> bool {
-    cluster.kind.lab().uses_placement && cluster.common.strategy.supports_weights()
+    cluster.lab_spec.lab().uses_placement && cluster.common.strategy.supports_weights()
 }
 
 fn no_store_hint(scenario: &Scenario) -> String {
     let keyword = scenario
         .clusters
         .first()
-        .map_or("", |cluster| cluster.kind.capabilities().keyword(&cluster.common));
+        .map_or("", |cluster| cluster.lab_spec.capabilities().keyword(&cluster.common));
     format!("`{keyword}` is not a key-value store; declare one, such as `ring 3 nodes`")
 }
 
 /// The tenant prefix shared by all key patterns, if a cluster uses directory placement.
 fn only_tenant(scenario: &Scenario) -> Option<&str> {
     let is_directory = |it: &ClusterSpec| {
-        it.kind.lab().uses_placement && it.common.strategy == Strategy::Directory
+        it.lab_spec.lab().uses_placement && it.common.strategy == Strategy::Directory
     };
     let mut tenants = scenario.loads.iter().map(|load| match &load.source {
         LoadSource::Pattern(pattern) => Some(pattern.split_once(':')?.0),
@@ -269,7 +284,7 @@ fn check_bugs(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Dia
     for line in lines.iter().filter(|line| line.tokens.first().is_some_and(|it| it.raw == "bug")) {
         let Some(token) = line.tokens.get(1) else { continue };
         let Some(bug) = scenario.labs.bug(token.raw) else { continue };
-        if scenario.clusters.iter().any(|other| other.kind.defines_bug(bug)) {
+        if scenario.clusters.iter().any(|other| other.lab_spec.defines_bug(bug)) {
             continue;
         }
         let message =

@@ -80,11 +80,11 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     super::nemesis::expand(&mut scenario);
     check::limit_load_size(&mut scenario, &lines, &mut diagnostics);
     super::cost::check(&mut scenario, &lines, &mut diagnostics);
-    check::misconfigurations(&scenario, &lines, &mut diagnostics);
-    check::duplicate_headers(&lines, &mut diagnostics);
-    check::unsupported_commands(&scenario, &mut diagnostics);
-    check::last_voter_leaves(&scenario, &mut diagnostics);
-    check::fixed_membership(&scenario, &mut diagnostics);
+    check::report_misconfigurations(&scenario, &lines, &mut diagnostics);
+    check::warn_duplicate_headers(&lines, &mut diagnostics);
+    check::report_unsupported_commands(&scenario, &mut diagnostics);
+    check::warn_if_last_voter_leaves(&scenario, &mut diagnostics);
+    check::warn_fixed_membership(&scenario, &mut diagnostics);
     check::node_sets(&scenario, &lines, &mut diagnostics);
     super::no_effect::check(&scenario, &lines, &mut diagnostics);
     super::clock::check(&scenario, &mut diagnostics);
@@ -93,7 +93,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
         check::single_node_arguments(&scenario, &lines, &mut diagnostics);
         check::names_and_timing(&scenario, &lines, &mut diagnostics);
     }
-    super::table::check(&scenario, &mut diagnostics);
+    super::table::check_query_shares(&scenario, &mut diagnostics);
     super::vary::check(&scenario, &lines, &mut diagnostics);
     diagnostics.truncate(MAX_DIAGNOSTICS);
     (scenario, diagnostics)
@@ -141,8 +141,11 @@ fn parse_statement(
     let command = parse_command::parse(labs, reader, subject.as_deref(), is_timed)?;
     reader.finish();
     // An untimed step of a transaction session, such as `t1: commit`, gets a default time.
-    let when =
-        if is_timed || !command.is_step() { when } else { When::At(scenario.next_step_time()) };
+    let when = if is_timed || !command.is_session_step() {
+        when
+    } else {
+        When::At(scenario.next_step_time())
+    };
     *last_when = when.clone();
     scenario.statements.push(Statement { span, line, when, command });
     Ok(())
@@ -189,8 +192,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
         "when" => {
             reader.next_token();
             let is_event = |word: &str| {
-                events(labs)
-                    .any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, word))
+                events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, word))
             };
             let Some(first) = reader.next_token() else {
                 return reader.expected_next("an event, such as `n1 crashed`");
@@ -201,8 +203,9 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 // If a command follows directly, the first word was meant as the event.
                 let is_command = |word: &str| {
                     !is_event(word)
-                        && statement_keywords(labs)
-                            .any(|(keyword, _)| keyword == aliases::resolve(aliases::STATEMENTS, word))
+                        && statement_keywords(labs).any(|(keyword, _)| {
+                            keyword == aliases::resolve(aliases::STATEMENTS, word)
+                        })
                 };
                 match reader.next_token().filter(|second| !is_command(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),

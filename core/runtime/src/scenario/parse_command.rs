@@ -40,7 +40,7 @@ const MILLIONTHS_PER_HUNDREDTH: u64 = 10_000;
 /// YCSB's default Zipf exponent of 0.99, in thousandths.
 const YCSB_ZIPF_EXPONENT: u32 = 990;
 
-const HEADER_KEYWORDS: [&str; 16] = [
+const DECLARATION_KEYWORDS: [&str; 16] = [
     "title", "summary", "tags", "seed", "end", "vary", "load", "bug", "expect", "group", "rack",
     "region", "table", "groups", "query", "scan",
 ];
@@ -49,7 +49,7 @@ pub(super) fn parse(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
     subject: Option<&str>,
-    is_timed: bool,
+    has_timing_clause: bool,
 ) -> ParseResult<Command> {
     if let Some(subject) = subject
         && OPERATIONS.iter().any(|(word, _)| *word == reader.peek_text())
@@ -191,7 +191,7 @@ pub(super) fn parse(
             parse_traffic(reader).map(Command::Traffic)
         }
         // As in Jepsen, the nemesis injects random faults.
-        "nemesis" if is_timed => {
+        "nemesis" if has_timing_clause => {
             reader.next_token();
             let message = "`nemesis` cannot follow a timing clause; write `nemesis crash, from \
              1s, until 20s`";
@@ -209,9 +209,9 @@ pub(super) fn parse(
                 return reader
                     .fail(format!("caption is too long (at most {MAX_CAPTION_BYTES} bytes)"));
             }
-            Ok(Command::Say(String::from(text)))
+            Ok(Command::Caption(String::from(text)))
         }
-        "stop" if is_timed => {
+        "stop" if has_timing_clause => {
             reader.next_token();
             Ok(Command::Stop)
         }
@@ -225,7 +225,7 @@ pub(super) fn parse(
             reader.next_token();
             reader.fail(format!("`{keyword}` requires a client, as in `c1: {keyword} x`"))
         }
-        word if HEADER_KEYWORDS.contains(&word) || labs.declares_cluster(word) => {
+        word if DECLARATION_KEYWORDS.contains(&word) || labs.declares_cluster(word) => {
             reader.next_token();
             reader.fail(format!("`{keyword}` is a declaration and must begin the line"))
         }

@@ -21,11 +21,11 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     let mut text = String::new();
     if let Some(first) = line.tokens.first() {
         let is_free_text = shardlab_base::text::token::RAW_KEYWORDS.contains(&first.raw);
-        let has_subject = line.tokens.get(1).is_some_and(|token| token.raw == ":");
+        let starts_with_name = line.tokens.get(1).is_some_and(|token| token.raw == ":");
         // The left column holds the timing clause, or else the keyword. A line that starts with a
         // name, such as `c1: get x`, is not split into columns.
         let prefix_len = match prefix_len {
-            0 if has_subject => 0,
+            0 if starts_with_name => 0,
             0 => 1,
             count => count,
         };

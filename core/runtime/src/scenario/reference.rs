@@ -222,11 +222,11 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     add_chapter("Invariants", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
         format!("expect   {keyword}")
     });
-    let with_details = |entry: KeywordDoc| -> KeywordDoc {
+    let with_percentile_description = |entry: KeywordDoc| -> KeywordDoc {
         let detailed = PERCENTILES.iter().find(|(keyword, _)| *keyword == entry.0);
         *detailed.unwrap_or(&entry)
     };
-    let metrics: Vec<KeywordDoc> = metrics(labs).map(with_details).collect();
+    let metrics: Vec<KeywordDoc> = metrics(labs).map(with_percentile_description).collect();
     add_chapter("Metrics", &metrics, &|(keyword, _)| {
         format!("expect   {keyword} {}", example_comparison(labs, keyword))
     });

@@ -18,7 +18,7 @@ pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
         |cluster: &&ClusterSpec| qualifier.is_none_or(|qualifier| qualifier == cluster.name);
     let mut targets = scenario.clusters.iter().filter(is_target).peekable();
     targets.peek().is_some()
-        && targets.all(|cluster| cluster.kind.capabilities().is_group(local_name))
+        && targets.all(|cluster| cluster.lab_spec.capabilities().is_group(local_name))
         && !scenario.is_node_set(name)
         && scenario.cluster_names().all(|cluster| cluster != name)
 }
@@ -45,7 +45,7 @@ fn is_client(scenario: &Scenario, name: &str) -> bool {
 
 /// A warning if the statement uses a group as a node, or a node as a group.
 #[must_use]
-pub fn misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<String> {
+pub fn group_misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<String> {
     let is_group_only = |name: &str| is_group(scenario, name) && !is_client(scenario, name);
     if let When::On { node: Some(name), event, .. } = &statement.when
         && is_group_only(name)
@@ -59,8 +59,10 @@ pub fn misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<Stri
         // `leave`, `weight` and lab-specific commands may name a group.
         Command::Leave(_) | Command::Weight { .. } | Command::Lab(_) => None,
         Command::Move { destination: to, .. } => {
-            let has_groups =
-                scenario.clusters.iter().all(|it| !it.kind.capabilities().members().is_empty());
+            let has_groups = scenario
+                .clusters
+                .iter()
+                .all(|it| !it.lab_spec.capabilities().initial_group_names().is_empty());
             (has_groups && !is_group(scenario, to)).then(|| {
                 format!(
                     "statement has no effect: `{to}` is not a replica group; shards \

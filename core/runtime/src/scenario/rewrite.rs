@@ -26,13 +26,13 @@ pub enum Edit<'e> {
     /// Sets the faults that `nemesis` injects at random and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
     /// Sets the number before `option` in every `keyword` statement, as in `150 vnodes`.
-    Option {
+    NumberBeforeOption {
         keyword: &'e str,
         option: &'e str,
         value: u32,
     },
     /// Sets the quantity after `option` in every `keyword` statement, as in `latency 2ms`.
-    Amount {
+    ValueAfterOption {
         keyword: &'e str,
         option: &'e str,
         value: &'e str,
@@ -95,14 +95,14 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
                 |keyword: &str| matches!(keyword, "at" | "when" | "every" | "end" | "expect");
             replace_statements(text, "nemesis", line.as_slice(), insert_before)
         }
-        Edit::Option { keyword, option, value } => {
+        Edit::NumberBeforeOption { keyword, option, value } => {
             let has_keyword = |stmt: &SourceStatement<'_>| stmt.keyword() == *keyword;
             let statements = source_statements(text).into_iter().filter(has_keyword);
             let spans: Vec<Range<usize>> =
                 statements.filter_map(|stmt| number_before(&stmt.line, option)).map(span).collect();
             replace_spans(text, spans.into_iter().map(|span| (span, format!("{value}"))))
         }
-        Edit::Amount { keyword, option, value } => {
+        Edit::ValueAfterOption { keyword, option, value } => {
             let mut changes = Vec::new();
             for stmt in source_statements(text).iter().filter(|stmt| stmt.keyword() == *keyword) {
                 for pair in stmt.line.tokens.windows(2) {
@@ -274,10 +274,9 @@ fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> Str
         let tokens = &stmt.line.tokens;
         let is_word = |token: &&Token<'_>| token.kind == TokenKind::Word;
         let names_removed_cluster = |token: &Token<'_>| {
-            token
-                .raw
-                .split_once('(')
-                .is_some_and(|(_, subject)| !retained.contains(&subject.trim_end_matches(')')))
+            token.raw.split_once('(').is_some_and(|(_, cluster_name)| {
+                !retained.contains(&cluster_name.trim_end_matches(')'))
+            })
         };
         if stmt.keyword() == "expect" && tokens.iter().filter(is_word).any(names_removed_cluster) {
             changes.push((stmt.bytes.clone(), String::new()));
@@ -328,12 +327,13 @@ mod tests {
         assert_eq!(option_value("place b: jump, 4 nodes", "place", "vnodes"), None);
         let text = edit(
             PLACEMENT_SCENARIO,
-            &Edit::Option { keyword: "place", option: "vnodes", value: 20 },
+            &Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: 20 },
         );
         assert!(text.contains("place    a: ring, 10 nodes, 20 vnodes\nplace b: jump, 4 nodes\n"));
         // Continuation lines are edited; comments are not.
         let text = "place a: ring, 3 nodes, # 7 vnodes\n  5 vnodes\n";
-        let edited = edit(text, &Edit::Option { keyword: "place", option: "vnodes", value: 20 });
+        let edited =
+            edit(text, &Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: 20 });
         assert_eq!(edited, "place a: ring, 3 nodes, # 7 vnodes\n  20 vnodes\n");
     }
 

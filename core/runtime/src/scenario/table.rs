@@ -93,7 +93,7 @@ fn parse_table(
         return reader.fail(format!("name `{name}` is already defined"));
     }
     let table = Table {
-        columns: Vec::new(),
+        column_bytes: Vec::new(),
         rows: 100_000,
         page_bytes: 8_192,
         header_bytes: ROW_HEADER_BYTES,
@@ -126,7 +126,7 @@ fn parse_table(
             if spec.column_names.len() == MAX_COLUMNS {
                 return reader.fail(format!("too many columns (at most {MAX_COLUMNS})"));
             }
-            spec.table.columns.push(reader.bytes("a column size", MAX_COLUMN_BYTES)?);
+            spec.table.column_bytes.push(reader.bytes("a column size", MAX_COLUMN_BYTES)?);
             spec.column_names.push(name.to_string());
         }
         if !reader.accept(",") {
@@ -201,7 +201,7 @@ fn parse_query(
 }
 
 /// Warns if query shares do not sum to 100 %.
-pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
+pub(super) fn check_query_shares(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     for spec in &scenario.tables {
         let total_ppm: u64 = spec.queries.iter().map(|query| u64::from(query.share)).sum();
         if total_ppm != 1_000_000 && !spec.queries.is_empty() {

@@ -37,13 +37,13 @@ pub fn default_link_profile(_: &Scenario) -> LinkProfile {
 /// links, disks and clocks. See `startup` for the next phase.
 pub(super) fn build(run: &mut Run, script: &Script, out: EventBuffer<'_>) {
     let scenario = &script.scenario;
-    let mut states = Vec::new();
+    let mut cluster_states = Vec::new();
     for cluster in 0..scenario.cluster_names().count() {
         if let Some(mut builder) = ClusterBuilder::new(run, script, cluster, out) {
-            states.push(builder.spec.kind.build(&mut builder));
+            cluster_states.push(builder.spec.lab_spec.build(&mut builder));
         }
     }
-    run.clusters = Rc::new(states);
+    run.clusters = Rc::new(cluster_states);
     let at_start = scenario.statements.iter().filter(|statement| statement.when == When::Start);
     let commands: Vec<&Command> = at_start.map(|statement| &statement.command).collect();
     for command in commands.iter().copied().filter(|command| is_environment_setting(command)) {
@@ -160,8 +160,8 @@ impl BuildContext for ClusterBuilder<'_> {
         matching.map(|(number, _)| NodeId(number)).collect()
     }
 
-    fn location(&self, short_name: &str, name: &str) -> failure_domain::FailureDomain {
-        key_source::node_location(&self.script.scenario, short_name, name)
+    fn location(&self, short_name: &str, qualified_name: &str) -> failure_domain::FailureDomain {
+        key_source::node_location(&self.script.scenario, short_name, qualified_name)
     }
 
     fn short_name(&self, node: NodeId) -> String {
@@ -221,7 +221,7 @@ impl BuildContext for ClusterBuilder<'_> {
         self.run.world.request(node, request, self.out);
     }
 
-    fn prepare(&mut self, node: NodeId, request: Request) {
-        self.run.prepare(node, request);
+    fn request_after_precompute(&mut self, node: NodeId, request: Request) {
+        self.run.defer_request(node, request);
     }
 }

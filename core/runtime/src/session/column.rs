@@ -58,14 +58,14 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
         columns.iter().filter_map(|index| spec.column_names.get(*index).cloned()).collect()
     };
     let group = |columns: &Vec<usize>| {
-        let extent = spec.table.extent(columns);
+        let page_usage = spec.table.extent(columns);
         let non_key_columns: Vec<usize> =
             columns.iter().copied().filter(|column| *column > 0).collect();
         ColumnGroupView {
             columns: names(&non_key_columns),
-            rows_per_page: extent.rows_per_page,
-            pages_per_row: extent.pages_per_row,
-            pages: extent.pages,
+            rows_per_page: page_usage.rows_per_page,
+            pages_per_row: page_usage.pages_per_row,
+            pages: page_usage.pages,
         }
     };
     let query = |query: &shardlab_placement::column::Query| QueryCostView {
@@ -86,7 +86,7 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
             .column_names
             .iter()
             .cloned()
-            .zip(spec.table.columns.iter().copied())
+            .zip(spec.table.column_bytes.iter().copied())
             .collect(),
         rows_and_page_bytes: (spec.table.rows, spec.table.page_bytes),
         groups: before.iter().chain(&after).map(group).collect(),

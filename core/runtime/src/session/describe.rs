@@ -135,7 +135,7 @@ pub fn format_link_rule(
     } else {
         format!("{} to {}", format_side(&rule.from, from, nodes), format_side(&rule.to, to, nodes))
     };
-    let share = |millionths: u32, label: &str| match millionths {
+    let format_probability = |millionths: u32, label: &str| match millionths {
         0 => format!("no {label}"),
         millionths => format!("{} {label}", Number::fraction(millionths.into()).format()),
     };
@@ -160,9 +160,9 @@ pub fn format_link_rule(
     let parts = [
         latency,
         bandwidth,
-        change.loss_ppm.map(|loss| share(loss, "loss")),
-        change.duplicate_ppm.map(|probability| share(probability, "duplication")),
-        change.reorder_ppm.map(|probability| share(probability, "reordering")),
+        change.loss_ppm.map(|loss| format_probability(loss, "loss")),
+        change.duplicate_ppm.map(|probability| format_probability(probability, "duplication")),
+        change.reorder_ppm.map(|probability| format_probability(probability, "reordering")),
         slow,
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();

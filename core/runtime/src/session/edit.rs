@@ -85,7 +85,8 @@ impl Session {
                 && self.script.scenario.statements.iter().all(|s| (s.span.0 as usize) < offset);
         text.insert_str(if expectations_are_last { offset } else { text.len() }, &line);
         // A cluster that only computes key placement simulates no machines and needs no more time.
-        let has_machines = self.script.scenario.stores().any(|spec| spec.kind.lab().has_machines);
+        let has_machines =
+            self.script.scenario.stores().any(|spec| spec.lab_spec.lab().has_machines);
         if has_machines && now >= self.end() {
             text = apply_edit(&text, &Edit::End(now + RUN_EXTENSION), now);
         }
@@ -97,14 +98,14 @@ impl Session {
     pub fn discard_future_statements(&mut self) {
         let now = self.now();
         let statements = (0..).zip(&self.script.scenario.statements);
-        let planned = statements.filter(|(number, statement)| match &statement.when {
+        let future_statements = statements.filter(|(index, statement)| match &statement.when {
             When::Start => false,
             When::At(at) => *at > now,
             When::Every { from, .. } => *from > now,
             // `view` is the simulation state at the playback position.
-            When::On { .. } => !self.view.has_fired(&self.script, *number),
+            When::On { .. } => !self.view.has_fired(&self.script, *index),
         });
-        let lines: Vec<u32> = planned.map(|(_, statement)| statement.line).collect();
+        let lines: Vec<u32> = future_statements.map(|(_, statement)| statement.line).collect();
         let retained = (1..).zip(self.text.lines()).filter(|(line, _)| !lines.contains(line));
         let text: String = retained.flat_map(|(_, line)| [line, "\n"]).collect();
         if !lines.is_empty() {

@@ -123,7 +123,7 @@ impl Session {
         let entry = client.and_then(|node| self.timeline.frontier().nodes.get(node));
         let spec = entry.and_then(|entry| self.script.scenario.cluster(entry.cluster));
         spec.map_or_else(Vec::new, |spec| {
-            self.explain(|trace_view| spec.kind.explain_event(trace_view, seq))
+            self.explain(|trace_view| spec.lab_spec.explain_event(trace_view, seq))
         })
     }
 

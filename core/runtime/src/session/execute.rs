@@ -141,7 +141,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         Command::StopTraffic(name) => stop_traffic(run, name, out),
         // A random fault schedule has already been expanded into individual statements.
         Command::Nemesis(_) => {}
-        Command::Say(text) => run.emit_caption(text, out),
+        Command::Caption(text) => run.emit_caption(text, out),
         Command::Stop => run.stop(out),
     }
 }
@@ -154,10 +154,10 @@ struct NameResolver<'s> {
 
 impl NameResolver<'_> {
     fn nodes(&self, run: &Run, names: &[String]) -> Vec<NodeId> {
-        names.iter().flat_map(|name| self.node(run, name)).collect()
+        names.iter().flat_map(|name| self.nodes_named(run, name)).collect()
     }
 
-    fn node(&self, run: &Run, name: &str) -> Vec<NodeId> {
+    fn nodes_named(&self, run: &Run, name: &str) -> Vec<NodeId> {
         let Some(cluster_name) = leader_qualifier(name) else { return run.nodes.resolve(name) };
         if group_of_leader(self.scenario, name).is_some() {
             return run
@@ -341,7 +341,7 @@ fn apply_change(
     if let (Some(state), Some(mut builder)) =
         (states.get(cluster), ClusterBuilder::new(run, script, cluster, out))
     {
-        spec.kind.apply_change(state, change, &mut builder);
+        spec.lab_spec.apply_change(state, change, &mut builder);
     }
 }
 
@@ -368,7 +368,7 @@ pub(super) fn ensure_client(
     }
     let (spec, states) = (script.scenario.cluster(cluster)?, run.clusters.clone());
     let mut builder = ClusterBuilder::new(run, script, cluster, out)?;
-    let config = spec.kind.client_config(short_name, states.get(cluster)?, &mut builder)?;
+    let config = spec.lab_spec.client_config(short_name, states.get(cluster)?, &mut builder)?;
     let node = builder.register_node(short_name, Role::Client);
     builder.install(node, config);
     builder.start(node);
@@ -385,7 +385,7 @@ pub(super) fn submit_operation(
     let (clusters, short_name) = resolve_prefix(&script.scenario, name);
     for cluster in clusters {
         let spec = script.scenario.cluster(cluster);
-        let request = spec.and_then(|spec| spec.kind.client_request(operation));
+        let request = spec.and_then(|spec| spec.lab_spec.client_request(operation));
         if let Some(request) = request
             && let Some(node) = ensure_client(run, script, cluster, short_name, out)
         {
@@ -415,14 +415,14 @@ pub(super) fn start_traffic(
         _ => "user:{n}",
     };
     let count = spec.key_count.unwrap_or(if loaded > 0 { loaded } else { 1_000 });
-    let mut rows = sample_file_keys(scenario, &script.files);
-    let keys = match rows.is_empty() {
+    let mut file_keys = sample_file_keys(scenario, &script.files);
+    let keys = match file_keys.is_empty() {
         true => {
             KeyGenerator::new(pattern, count, spec.distribution).with_interned(&run.loaded_keys)
         }
         false => {
-            rows.truncate(spec.key_count.map_or(usize::MAX, |count| count as usize));
-            KeyGenerator::from_list(rows, pattern, spec.distribution)
+            file_keys.truncate(spec.key_count.map_or(usize::MAX, |count| count as usize));
+            KeyGenerator::from_list(file_keys, pattern, spec.distribution)
         }
     };
     // Mean interval per client in microseconds. The rate is in millionths of an operation per
@@ -434,7 +434,7 @@ pub(super) fn start_traffic(
     for (cluster, cluster_spec) in scenario.clusters.iter().enumerate() {
         let targets_other_cluster =
             spec.cluster.as_ref().is_some_and(|name| *name != cluster_spec.name);
-        if targets_other_cluster || !cluster_spec.kind.lab().has_clients {
+        if targets_other_cluster || !cluster_spec.lab_spec.lab().has_clients {
             continue;
         }
         for number in 0..spec.clients {

@@ -102,7 +102,7 @@ impl ExpectationChecker {
             .collect();
         let monitors = expectations.zip(resolved.iter());
         let monitors = monitors.map(|(expectation, resolved)| {
-            PropertyMonitor::new(quantifier(expectation, resolved.as_ref()))
+            PropertyMonitor::new(temporal_operator(expectation, resolved.as_ref()))
         });
         Self {
             monitors: monitors.collect(),
@@ -167,9 +167,11 @@ impl ExpectationChecker {
     pub fn untested_conjuncts(
         &self,
         source: &MetricSource<'_>,
-        number: usize,
+        expectation_index: usize,
     ) -> Vec<(&'static str, &'static str)> {
-        self.map_conjuncts(source, number, |invariant, cluster| invariant.vacuous_reason(cluster))
+        self.map_conjuncts(source, expectation_index, |invariant, cluster| {
+            invariant.vacuous_reason(cluster)
+        })
     }
 
     /// Applies `find` to each conjunct in each cluster. Returns the distinct results with the
@@ -177,19 +179,20 @@ impl ExpectationChecker {
     fn map_conjuncts<F: PartialEq>(
         &self,
         source: &MetricSource<'_>,
-        number: usize,
+        expectation_index: usize,
         find: impl Fn(InvariantRef, &ErasedCheckInput<'_>) -> Option<F>,
     ) -> Vec<(&'static str, F)> {
-        let expectation = source.scenario.expectations.get(number);
-        let (Some(Some(resolved)), Some(Assertion::Invariant(keyword, _))) =
-            (self.resolved.get(number), expectation.map(|expectation| &expectation.assertion))
-        else {
+        let expectation = source.scenario.expectations.get(expectation_index);
+        let (Some(Some(resolved)), Some(Assertion::Invariant(keyword, _))) = (
+            self.resolved.get(expectation_index),
+            expectation.map(|expectation| &expectation.assertion),
+        ) else {
             return Vec::new();
         };
         let mut found = Vec::new();
         for (index, cluster) in resolved.cluster_ids.iter().zip(resolved.inputs(source)) {
             let Some(spec) = source.scenario.cluster(*index) else { continue };
-            for conjunct in spec.kind.lab().conjuncts(keyword) {
+            for conjunct in spec.lab_spec.lab().conjuncts(keyword) {
                 let result = source
                     .scenario
                     .labs
@@ -206,18 +209,18 @@ impl ExpectationChecker {
 
     /// Evaluates an expectation on the current state alone. `None` if its subject does not exist.
     #[must_use]
-    pub fn holds_now(&self, source: &MetricSource<'_>, number: usize) -> Option<bool> {
-        let expectation = source.scenario.expectations.get(number)?;
-        evaluate(source, &expectation.assertion, self.resolved.get(number)?.as_ref())
+    pub fn holds_now(&self, source: &MetricSource<'_>, expectation_index: usize) -> Option<bool> {
+        let expectation = source.scenario.expectations.get(expectation_index)?;
+        evaluate(source, &expectation.assertion, self.resolved.get(expectation_index)?.as_ref())
     }
 
     #[must_use]
     pub fn violated_conjuncts(
         &self,
         source: &MetricSource<'_>,
-        number: usize,
+        expectation_index: usize,
     ) -> Vec<&'static str> {
-        let violated = self.map_conjuncts(source, number, |invariant, cluster| {
+        let violated = self.map_conjuncts(source, expectation_index, |invariant, cluster| {
             (!invariant.holds(cluster)).then_some(())
         });
         violated.into_iter().map(|(conjunct, ())| conjunct).collect()
@@ -237,15 +240,15 @@ impl ExpectationChecker {
         let pairs = self.monitors.iter().zip(assertions);
         pairs
             .enumerate()
-            .map(|(number, (monitor, (resolved, expectation)))| {
+            .map(|(expectation_index, (monitor, (resolved, expectation)))| {
                 let (mut monitor, resolved) = (monitor.clone(), resolved.as_ref());
-                let current = evaluate(source, &expectation.assertion, resolved);
+                let holds_now = evaluate(source, &expectation.assertion, resolved);
                 if monitor.operator() == TemporalOperator::AtEnd {
-                    monitor.observe(source.now, last_seq, current == Some(true));
+                    monitor.observe(source.now, last_seq, holds_now == Some(true));
                 }
                 let end = ended.then_some((source.now, last_seq));
                 let mut decision = monitor.decision(end);
-                if current.is_none() && ended {
+                if holds_now.is_none() && ended {
                     // An expectation about a missing subject fails, negated or not.
                     decision = decision.map(|decision| shardlab_check::Decision {
                         holds: expectation.negated,
@@ -261,9 +264,9 @@ impl ExpectationChecker {
                     .filter(|_| ended && assertion_holds)
                     .and_then(|resolved| resolved.first_vacuous_cluster(source));
                 // Any comparison of a metric without samples is vacuous too.
-                let unmeasured = vacuous_reason(source, &expectation.assertion);
+                let no_samples_reason = vacuous_reason(source, &expectation.assertion);
                 let vacuous = vacuous_cluster.map(|(_, reason)| reason);
-                let vacuous = vacuous.or(unmeasured.filter(|_| ended));
+                let vacuous = vacuous.or(no_samples_reason.filter(|_| ended));
                 // Name the cluster if there are several.
                 let in_cluster = vacuous_cluster
                     .filter(|_| resolved.is_some_and(|resolved| resolved.cluster_ids.len() > 1))
@@ -273,17 +276,17 @@ impl ExpectationChecker {
                 if vacuous.is_some() {
                     holds = Some(false);
                 }
-                let measured = match unmeasured {
-                    Some(_) if current.is_none() => String::from("no samples"),
+                let measured = match no_samples_reason {
+                    Some(_) if holds_now.is_none() => String::from("no samples"),
                     _ => format_measurement(source, &expectation.assertion, resolved),
                 };
                 let first_violation =
-                    self.first_violations.iter().find(|(index, _)| *index == number);
+                    self.first_violations.iter().find(|(index, _)| *index == expectation_index);
                 let first_violation =
                     first_violation.map(|(_, measured)| &**measured).filter(|it| *it != measured);
                 // If the invariant is still violated, the current measurement is more informative.
                 let first_violation =
-                    first_violation.filter(|_| resolved.is_none() || current == Some(true));
+                    first_violation.filter(|_| resolved.is_none() || holds_now == Some(true));
                 let mut evidence = evidence(source, &expectation.assertion, resolved);
                 if evidence.is_empty() {
                     // The end of the run is not an event that can be inspected.
@@ -309,7 +312,7 @@ impl ExpectationChecker {
                         format!("Measured {value} at {at}. Now {measured}: {description}.")
                     }
                     (TemporalOperator::Sometimes, Some(decision))
-                        if decision.holds && current == Some(false) =>
+                        if decision.holds && holds_now == Some(false) =>
                     {
                         let at = Duration(decision.at.0);
                         format!("Satisfied at {at}. Now {measured}: {description}.")
@@ -329,7 +332,7 @@ impl ExpectationChecker {
                         )
                     }
                     _ => {
-                        let missing = current.is_none() && unmeasured.is_none();
+                        let missing = holds_now.is_none() && no_samples_reason.is_none();
                         let reason = reason(labs, assertion, &measured, holds, missing);
                         if holds.is_some() && !missing {
                             short_reason = Some(describe_assertion(labs, assertion));
@@ -350,8 +353,8 @@ impl ExpectationChecker {
                     measured: first_violation.map_or(measured.clone(), String::from),
                     at: decision.map(|decision| decision.at),
                     evidence,
-                    basis: match current {
-                        None if unmeasured.is_none() => VerdictBasis::Missing,
+                    basis: match holds_now {
+                        None if no_samples_reason.is_none() => VerdictBasis::Missing,
                         _ if vacuous.is_some() => VerdictBasis::Vacuous,
                         _ if holds.is_none() && truncated.is_some() => VerdictBasis::Truncated,
                         _ => VerdictBasis::Measured,
@@ -362,7 +365,10 @@ impl ExpectationChecker {
     }
 }
 
-fn quantifier(expectation: &Expectation, resolved: Option<&ResolvedInvariant>) -> TemporalOperator {
+fn temporal_operator(
+    expectation: &Expectation,
+    resolved: Option<&ResolvedInvariant>,
+) -> TemporalOperator {
     match expectation.quantifier {
         // Invariants default to `always`.
         scenario::TemporalQuantifier::AtEnd
@@ -380,7 +386,7 @@ fn quantifier(expectation: &Expectation, resolved: Option<&ResolvedInvariant>) -
 /// Whether a value equal to the bound satisfies the comparison.
 fn is_inclusive(comparison: Comparison) -> bool {
     match comparison {
-        Comparison::AtMost | Comparison::Equal | Comparison::AtLeast | Comparison::Within => true,
+        Comparison::AtMost | Comparison::Equal | Comparison::AtLeast | Comparison::InRange => true,
         Comparison::Less | Comparison::NotEqual | Comparison::Greater => false,
     }
 }
@@ -402,7 +408,7 @@ fn evaluate(
                 Comparison::NotEqual => number != other,
                 Comparison::AtLeast => number >= other,
                 Comparison::Greater => number > other,
-                Comparison::Within => false,
+                Comparison::InRange => false,
             };
             Some(match expected {
                 Expected::Number(other) => compare_with(*other),
@@ -424,7 +430,7 @@ fn vacuous_reason(source: &MetricSource<'_>, assertion: &Assertion) -> Option<&'
     }
 }
 
-fn clusters<'s>(
+fn subject_metrics<'s>(
     source: &MetricSource<'s>,
     subject: Option<&str>,
 ) -> impl Iterator<Item = &'s ClusterMetrics> {
@@ -490,7 +496,7 @@ fn evidence(
         }
         Assertion::Metric { metric, .. } => metric,
     };
-    let inputs = clusters(source, metric.subject.as_deref());
+    let inputs = subject_metrics(source, metric.subject.as_deref());
     let mut events: Vec<u32> =
         inputs.flat_map(|metrics| metrics.evidence(&metric.keyword)).collect();
     events.sort();
@@ -543,9 +549,9 @@ fn reason(
     assertion: &Assertion,
     measured: &str,
     holds: Option<bool>,
-    missing: bool,
+    is_undefined: bool,
 ) -> String {
-    if missing {
+    if is_undefined {
         return match assertion_keyword(assertion) {
             keyword @ ("queue" | "busy") => format!(
                 "`{keyword}` is undefined because processing takes no time. Set a cost, such as \

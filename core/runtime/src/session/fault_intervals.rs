@@ -18,7 +18,7 @@ pub(super) struct FaultTracker {
     down_nodes: Vec<NodeId>,
     partitioned: bool,
     /// Maps `(node, is_disk)` to the baseline and current severity of its CPU or disk.
-    node_costs: BTreeMap<(NodeId, bool), (u32, u32)>,
+    node_severities: BTreeMap<(NodeId, bool), (u32, u32)>,
     /// Number of link rules at time zero.
     initial_rules: u32,
     /// One representative link per later rule, with its baseline severity and current profile.
@@ -50,14 +50,15 @@ impl FaultTracker {
                 if now > Time::ZERO =>
             {
                 let key = (node, matches!(fault, Fault::DiskChanged { .. }));
-                let baseline = self.node_costs.get(&key).map_or(previous.0, |(baseline, _)| *baseline);
-                self.node_costs.insert(key, (baseline, current.0));
+                let baseline =
+                    self.node_severities.get(&key).map_or(previous.0, |(baseline, _)| *baseline);
+                self.node_severities.insert(key, (baseline, current.0));
             }
             _ => {}
         }
         let is_degraded = self.partitioned
             || !self.down_nodes.is_empty()
-            || self.node_costs.values().any(|(baseline, current)| current > baseline)
+            || self.node_severities.values().any(|(baseline, current)| current > baseline)
             || self.links.values().any(|(baseline, current)| current.severity() > *baseline);
         match self.intervals.last_mut().filter(|interval| interval.until.is_none()) {
             Some(open) if !is_degraded => open.until = Some(now),

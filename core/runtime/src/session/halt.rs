@@ -21,7 +21,7 @@ impl Session {
     /// Disables the time limit until the next edit and resumes a seek to a time beyond the halt.
     pub fn lift_time_limit(&mut self) {
         self.timeline.lift_time_limit();
-        self.pending_seek = self.blocked_seek.take().or(self.pending_seek);
+        self.pending_seek = self.seek_beyond_halt.take().or(self.pending_seek);
         self.revision += 1;
     }
 

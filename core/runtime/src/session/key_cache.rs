@@ -71,7 +71,7 @@ impl KeyCache {
     #[must_use]
     pub fn placement_input(&self, scenario: &Scenario, cluster: usize) -> PlacementInput {
         let spec = &scenario.clusters[cluster];
-        let nodes = nodes(scenario, cluster);
+        let nodes = initial_nodes(scenario, cluster);
         let keys = self.keys(&loads_of(scenario, &spec.name)).unwrap_or_default();
         let initial = self.initial_placement(&spec.common.strategy, &nodes, &keys);
         let compute = || Rc::new(InitialPlacement::compute(&spec.common.strategy, &nodes, &keys));
@@ -80,7 +80,7 @@ impl KeyCache {
     }
 }
 
-fn nodes(scenario: &Scenario, cluster: usize) -> WeightedNodes {
+fn initial_nodes(scenario: &Scenario, cluster: usize) -> WeightedNodes {
     let names = (1..=scenario.clusters[cluster].common.nodes).map(|number| format!("n{number}"));
     names.map(|name| (name.as_str().into(), initial_weight(scenario, cluster, &name))).collect()
 }
@@ -88,7 +88,7 @@ fn nodes(scenario: &Scenario, cluster: usize) -> WeightedNodes {
 /// Indexes of the placement analyses, whose keys are all placed before the run starts.
 pub(super) fn precomputed_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
     let clusters = scenario.clusters.iter().enumerate();
-    clusters.filter(|(_, spec)| spec.kind.lab().is_precomputed).map(|(index, _)| index)
+    clusters.filter(|(_, spec)| spec.lab_spec.lab().is_precomputed).map(|(index, _)| index)
 }
 
 fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {
@@ -145,10 +145,10 @@ impl KeyCacheBuilder {
         let mut seen: Vec<Vec<&LoadSpec>> = Vec::new();
         for cluster in precomputed_clusters(scenario) {
             let loads = loads_of(scenario, &scenario.clusters[cluster].name);
-            let keys: u64 = loads.iter().map(|load| estimate_key_count(load, files)).sum();
+            let key_count: u64 = loads.iter().map(|load| estimate_key_count(load, files)).sum();
             let cached = builder.previous.keys(&loads);
             let placed = cached.as_ref().and_then(|keys| {
-                let nodes = nodes(scenario, cluster);
+                let nodes = initial_nodes(scenario, cluster);
                 builder.previous.initial_placement(
                     &scenario.clusters[cluster].common.strategy,
                     &nodes,
@@ -156,13 +156,16 @@ impl KeyCacheBuilder {
                 )
             });
             if cached.is_none() && !seen.contains(&loads) {
-                builder.total += COST_PER_KEY * keys;
+                builder.total += COST_PER_KEY * key_count;
                 seen.push(loads);
             }
             if placed.is_none() {
                 let spec = &scenario.clusters[cluster];
-                builder.total +=
-                    spec.common.strategy.estimate_cost(u64::from(spec.common.nodes)).initial(keys);
+                builder.total += spec
+                    .common
+                    .strategy
+                    .estimate_cost(u64::from(spec.common.nodes))
+                    .initial(key_count);
             }
         }
         builder
@@ -220,7 +223,7 @@ impl KeyCacheBuilder {
         // Keep the node list between steps: rebuilding a thousand names would dominate a short
         // step.
         let Some((mut job, nodes)) = self.current_job.take() else {
-            let nodes = nodes(scenario, cluster);
+            let nodes = initial_nodes(scenario, cluster);
             match self.previous.initial_placement(&spec.common.strategy, &nodes, &keys) {
                 Some(initial) => {
                     self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial);

@@ -75,7 +75,7 @@ pub struct LoadCursor {
     load: usize,
     keys_read: usize,
     reader: Option<LoadReader>,
-    text: Vec<u8>,
+    key_buffer: Vec<u8>,
 }
 
 impl LoadCursor {
@@ -90,18 +90,18 @@ impl LoadCursor {
             let reader = self.reader.get_or_insert_with(|| LoadReader::new(load, files));
             let found = match (reader, &load.source) {
                 (LoadReader::Pattern(pattern), _) if self.keys_read < load.count as usize => {
-                    self.text.clear();
-                    pattern.write(self.keys_read as u64, &mut self.text);
+                    self.key_buffer.clear();
+                    pattern.write(self.keys_read as u64, &mut self.key_buffer);
                     true
                 }
                 (LoadReader::List, LoadSource::List(keys)) => self.keys_read < keys.len(),
                 (LoadReader::File { bytes, offset, column }, _)
                     if self.keys_read < MAX_FILE_KEYS =>
                 {
-                    self.text.clear();
+                    self.key_buffer.clear();
                     let mut rest = &bytes[*offset..];
                     let cell = column.next(&mut rest, IS_LAST_CHUNK);
-                    let found = cell.map(|cell| self.text.extend_from_slice(cell)).is_some();
+                    let found = cell.map(|cell| self.key_buffer.extend_from_slice(cell)).is_some();
                     *offset = bytes.len() - rest.len();
                     found
                 }
@@ -112,13 +112,13 @@ impl LoadCursor {
             }
             self.skip_load();
         }
-        let (load, number) = (self.load, self.keys_read);
+        let (load, key_index) = (self.load, self.keys_read);
         self.keys_read += 1;
         let key = match &loads[load].source {
-            LoadSource::List(keys) => keys[number].as_bytes(),
-            LoadSource::Pattern(_) | LoadSource::File { .. } => &self.text[..],
+            LoadSource::List(keys) => keys[key_index].as_bytes(),
+            LoadSource::Pattern(_) | LoadSource::File { .. } => &self.key_buffer[..],
         };
-        Some((load, number, key))
+        Some((load, key_index, key))
     }
 
     pub fn skip_load(&mut self) {

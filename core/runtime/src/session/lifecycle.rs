@@ -106,7 +106,7 @@ impl Session {
             incremental,
             cache_builder: is_deferred.then_some(cache_builder),
             pending_seek: None,
-            blocked_seek: None,
+            seek_beyond_halt: None,
         }
     }
 
@@ -196,7 +196,7 @@ impl Session {
         };
         let script =
             Script { budget: self.script.budget, ..Script::new(scenario, files, key_cache) };
-        let now = self.blocked_seek.unwrap_or(self.seek_target());
+        let now = self.seek_beyond_halt.unwrap_or(self.seek_target());
         match self
             .script
             .divergence_time(&script)

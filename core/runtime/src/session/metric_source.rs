@@ -52,7 +52,7 @@ impl MetricSource<'_> {
         let targets =
             targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
         let reports_metric = |index: &usize| {
-            let kind = self.scenario.cluster(*index).map(|it| &it.kind);
+            let kind = self.scenario.cluster(*index).map(|it| &it.lab_spec);
             match kind.is_some_and(|kind| kind.lab().is_precomputed) {
                 true => self.metrics.clusters().get(*index).is_some_and(|m| {
                     self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
@@ -87,7 +87,7 @@ impl MetricSource<'_> {
                     | "unavailable-time"
             );
             let is_analysis = |index: &usize| {
-                self.scenario.cluster(*index).is_some_and(|it| it.kind.lab().is_precomputed)
+                self.scenario.cluster(*index).is_some_and(|it| it.lab_spec.lab().is_precomputed)
             };
             let mut has_keys =
                 indexes.iter().zip(&per_cluster).map(|(index, m)| match is_analysis(index) {
@@ -101,7 +101,7 @@ impl MetricSource<'_> {
         let has_lab_clients = |index: &usize| {
             self.scenario
                 .cluster(*index)
-                .is_some_and(|it| it.kind.capabilities().reports_client_metric(keyword))
+                .is_some_and(|it| it.lab_spec.capabilities().reports_client_metric(keyword))
         };
         let client_reason =
             || client::metrics::vacuous_reason(keyword, &per_cluster.iter().map(|m| &m.client));
@@ -133,8 +133,10 @@ impl MetricSource<'_> {
         {
             return None;
         }
-        let kinds =
-            clusters.clone().filter_map(|index| self.scenario.cluster(index)).map(|it| &it.kind);
+        let kinds = clusters
+            .clone()
+            .filter_map(|index| self.scenario.cluster(index))
+            .map(|it| &it.lab_spec);
         let lab_metrics = per_cluster.iter().map(|m| &m.lab);
         if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
             return Some(number);
@@ -210,7 +212,9 @@ impl MetricSource<'_> {
             "keys" => Number::count(keys()),
             "bytes" => {
                 let cluster_bytes = |index: usize| {
-                    self.storage_nodes(index).map(|node| self.usage(index, node).1).sum::<u64>()
+                    self.storage_nodes(index)
+                        .map(|node| self.keys_and_bytes(index, node).1)
+                        .sum::<u64>()
                 };
                 Number::bytes(clusters.map(cluster_bytes).sum())
             }
@@ -288,7 +292,7 @@ impl MetricSource<'_> {
         let mut lab_value: Option<Number> = None;
         for node in nodes {
             let entry = self.nodes.get(node)?;
-            let (node_keys, node_bytes) = self.usage(entry.cluster, node);
+            let (node_keys, node_bytes) = self.keys_and_bytes(entry.cluster, node);
             keys += node_keys;
             bytes += node_bytes;
             let metrics = self.metrics.clusters().get(entry.cluster)?;
@@ -351,7 +355,7 @@ impl MetricSource<'_> {
     }
 
     /// The `(keys, bytes)` stored on a node.
-    fn usage(&self, cluster: usize, node: NodeId) -> (u64, u64) {
+    fn keys_and_bytes(&self, cluster: usize, node: NodeId) -> (u64, u64) {
         let metrics = self.metrics.clusters().get(cluster);
         let usage = metrics.map(|metrics| metrics.common.ledger.usage(node)).unwrap_or_default();
         (usage.keys, usage.bytes)
@@ -366,10 +370,13 @@ impl MetricSource<'_> {
                 self.metrics.clusters().get(cluster)?.common.membership.get(&node).copied();
             let number = self.nodes.get(node)?.short_name.strip_prefix('n')?.parse::<u32>().ok()?;
             // Without a recorded join or leave, the members are the initial nodes `n1`, `n2`, ….
-            Some(spec.kind.lab().uses_placement && recorded.unwrap_or(number <= spec.common.nodes))
+            Some(
+                spec.lab_spec.lab().uses_placement
+                    && recorded.unwrap_or(number <= spec.common.nodes),
+            )
         };
         let key_counts =
-            self.storage_nodes(cluster).map(|node| (node, self.usage(cluster, node).0));
+            self.storage_nodes(cluster).map(|node| (node, self.keys_and_bytes(cluster, node).0));
         let key_counts =
             key_counts.filter(|(node, keys)| *keys > 0 || is_member(*node) == Some(true));
         imbalance(&key_counts.map(|(_, keys)| keys).collect::<Vec<u64>>())

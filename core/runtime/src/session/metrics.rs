@@ -73,7 +73,7 @@ impl Session {
             }
             for (index, spec) in scenario.clusters.iter().enumerate() {
                 // Labs that store no keys report only their own metrics.
-                if !spec.kind.lab().holds_keys && !scenario.has_metric(index, keyword) {
+                if !spec.lab_spec.lab().holds_keys && !scenario.has_metric(index, keyword) {
                     continue;
                 }
                 let subject = is_multi_cluster.then(|| spec.name.clone());
@@ -106,14 +106,14 @@ impl Session {
         };
         let frontier = self.timeline.frontier();
         let clusters = self.script.scenario.cluster_names();
-        let chosen: Vec<_> = clusters
+        let cluster_buckets: Vec<_> = clusters
             .zip(frontier.metrics.clusters())
             .filter(|(cluster, _)| subject.is_none_or(|subject| *cluster == subject))
             .map(|(_, metrics)| metrics.common.series.buckets())
             .collect();
         let bucket_width = frontier.metrics.clusters().first()?.common.series.bucket_width();
-        let seconds = bucket_width.0 as f64 / 1e6;
-        let len = chosen.iter().map(|buckets| buckets.len()).max()?;
+        let bucket_seconds = bucket_width.0 as f64 / 1e6;
+        let len = cluster_buckets.iter().map(|buckets| buckets.len()).max()?;
         // Include the empty buckets after the last event.
         let elapsed_buckets =
             self.frontier_time().0.checked_div(bucket_width.0).unwrap_or(0) as usize;
@@ -121,16 +121,18 @@ impl Session {
         let mut cumulative = 0.0;
         let mut values = Vec::with_capacity(len);
         for index in 0..len {
-            let counters = || chosen.iter().filter_map(|buckets| buckets.get(index));
+            let counters = || cluster_buckets.iter().filter_map(|buckets| buckets.get(index));
             // Gauges keep their last value.
-            let gauges =
-                || chosen.iter().filter_map(|buckets| buckets.get(index).or(buckets.last()));
+            let gauges = || {
+                cluster_buckets.iter().filter_map(|buckets| buckets.get(index).or(buckets.last()))
+            };
             values.push(match keyword {
                 "throughput" => {
-                    counters().map(|bucket| f64::from(bucket.succeeded)).sum::<f64>() / seconds
+                    counters().map(|bucket| f64::from(bucket.succeeded)).sum::<f64>()
+                        / bucket_seconds
                 }
                 "failed" => {
-                    counters().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / seconds
+                    counters().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / bucket_seconds
                 }
                 "unavailable" => gauges().map(|bucket| f64::from(bucket.unavailable)).sum(),
                 "committed" => gauges().map(|bucket| bucket.committed as f64).sum(),
@@ -193,7 +195,7 @@ impl Session {
                 return None;
             }
             match (comparison, expected) {
-                (Comparison::Within, Expected::Range(low, high)) => {
+                (Comparison::InRange, Expected::Range(low, high)) => {
                     Some((*low as f64 / scale, *high as f64 / scale))
                 }
                 (Comparison::Less | Comparison::AtMost, Expected::Number(high)) => {

@@ -109,7 +109,7 @@ pub struct Session {
     /// A seek target that has not been reached yet.
     pending_seek: Option<Time>,
     /// The last seek target, if it lies beyond a halt.
-    blocked_seek: Option<Time>,
+    seek_beyond_halt: Option<Time>,
 }
 
 /// Decodes a share link. Errors are `(recovered source, message)`.
@@ -150,7 +150,10 @@ impl Session {
 
     #[must_use]
     pub fn has_captions(&self) -> bool {
-        self.scenario().statements.iter().any(|it| matches!(it.command, scenario::Command::Say(_)))
+        self.scenario()
+            .statements
+            .iter()
+            .any(|it| matches!(it.command, scenario::Command::Caption(_)))
     }
 
     /// The first cluster or node named by a metric expectation.
@@ -259,7 +262,7 @@ impl Session {
         let scenario = &self.script.scenario;
         let all = 0..scenario.cluster_names().count();
         all.filter(|index| {
-            scenario.cluster(*index).is_some_and(|spec| spec.kind.get::<L>().is_some())
+            scenario.cluster(*index).is_some_and(|spec| spec.lab_spec.get::<L>().is_some())
         })
         .collect()
     }
@@ -338,8 +341,10 @@ impl Session {
     pub fn current_line(&self) -> Option<u32> {
         let executed_count =
             self.script.schedule.partition_point(|scheduled| scheduled.at <= self.now());
-        let timed = executed_count.checked_sub(1).and_then(|index| self.script.schedule.get(index));
-        let last = timed.and_then(|scheduled| self.script.statement(scheduled.statement))?;
+        let last_scheduled =
+            executed_count.checked_sub(1).and_then(|index| self.script.schedule.get(index));
+        let last =
+            last_scheduled.and_then(|scheduled| self.script.statement(scheduled.statement))?;
         (!matches!(last.when, When::Start)).then_some(last.line)
     }
 }

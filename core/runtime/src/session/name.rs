@@ -35,8 +35,9 @@ impl Session {
         let is_target = |cluster: usize| target.is_none_or(|target| target == cluster);
         let number = |short_name: &str| short_name.strip_prefix('n')?.parse::<u32>().ok();
         let mut highest = 0;
-        for (_, spec) in scenario.clusters.iter().enumerate().filter(|(index, _)| is_target(*index)) {
-            highest = highest.max(spec.kind.capabilities().nodes(&spec.common));
+        for (_, spec) in scenario.clusters.iter().enumerate().filter(|(index, _)| is_target(*index))
+        {
+            highest = highest.max(spec.lab_spec.capabilities().nodes(&spec.common));
         }
         for statement in &scenario.statements {
             let (Command::Join { nodes: names, .. } | Command::AddLearner(names)) =

@@ -90,7 +90,7 @@ impl Session {
         // Remember a target that lies beyond the halt. Continuing a pending seek to a time before
         // the halt must not clear it.
         if self.pending_seek != Some(target) || self.halted().is_some_and(|halt| halt <= target) {
-            self.blocked_seek = self.halted().filter(|halt| *halt <= target).and(Some(target));
+            self.seek_beyond_halt = self.halted().filter(|halt| *halt <= target).and(Some(target));
         }
         let target = match self.halted() {
             Some(Time::ZERO) => return self.pending_seek = None,
@@ -104,9 +104,9 @@ impl Session {
             return;
         }
         self.advance_history_check();
-        let before = self.view.world.seq();
+        let seq_before = self.view.world.seq();
         let checkpoint = self.timeline.checkpoint_at(target);
-        if checkpoint.world.seq() > before
+        if checkpoint.world.seq() > seq_before
             && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD
         {
             self.view = checkpoint.clone();
@@ -128,7 +128,7 @@ impl Session {
         if can_reach_target && self.view.ended.is_none() && self.view.now() < target {
             self.view.world.advance_to(target);
         }
-        if self.view.world.seq() != before {
+        if self.view.world.seq() != seq_before {
             self.revision += 1;
         }
     }

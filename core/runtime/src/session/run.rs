@@ -41,7 +41,7 @@ pub enum ExecutionId {
     Triggered(u32),
 }
 
-const MAX_NO_OPS: usize = 10_000;
+const MAX_RECORDED_NO_OPS: usize = 10_000;
 
 #[derive(Clone, Copy, Debug)]
 enum NextStatement {
@@ -135,12 +135,12 @@ pub struct Run {
     /// Execution count per trigger.
     trigger_counts: Vec<u32>,
     next_scheduled: usize,
-    delayed: Vec<PendingTrigger>,
+    delayed_triggers: Vec<PendingTrigger>,
     /// Indexes into `Script::triggers`.
-    fired: Vec<u32>,
+    fired_triggers: Vec<u32>,
     /// Requests awaiting incremental preparation. The first is in progress.
     deferred_requests: VecDeque<(NodeId, Request)>,
-    work: u64,
+    placement_work: u64,
     /// Work spent on SQL rows, as counted by `Script::budget`. Affects only how the computation is
     /// sliced into frames, never its results.
     row_work: u64,
@@ -159,7 +159,7 @@ impl Run {
             world: World::new(scenario.seed, build::default_link_profile(scenario)),
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
             clusters: Rc::default(),
-            metrics: RunMetrics::new(scenario.clusters.iter().map(|it| &it.kind), script.end),
+            metrics: RunMetrics::new(scenario.clusters.iter().map(|it| &it.lab_spec), script.end),
             monitors: Vec::new(),
             checker: ExpectationChecker::new(scenario),
             clock_overrides: Vec::new(),
@@ -172,10 +172,10 @@ impl Run {
             no_ops: Vec::new(),
             trigger_counts: alloc::vec![0; script.triggers.len()],
             next_scheduled: 0,
-            delayed: Vec::new(),
-            fired: Vec::new(),
+            delayed_triggers: Vec::new(),
+            fired_triggers: Vec::new(),
             deferred_requests: VecDeque::new(),
-            work: 0,
+            placement_work: 0,
             row_work: 0,
         };
         build::build(&mut run, script, out);
@@ -221,7 +221,7 @@ impl Run {
 
     fn next_statement(&self, script: &Script) -> Option<NextStatement> {
         let scheduled = script.schedule.get(self.next_scheduled).copied();
-        match (scheduled, self.delayed.first().copied()) {
+        match (scheduled, self.delayed_triggers.first().copied()) {
             (Some(scheduled), Some(delayed)) if delayed.at < scheduled.at => {
                 Some(NextStatement::Delayed(delayed))
             }
@@ -233,14 +233,14 @@ impl Run {
     /// Executes the next statement or event, appending to `out`. Returns false if the run has
     /// ended.
     pub fn step(&mut self, script: &Script, out: &mut Vec<Event<Process>>) -> bool {
-        let first = out.len();
+        let first_new_event = out.len();
         if self.next_event_time(script).is_none() || self.is_at_limit() {
             self.finish(script);
             return false;
         }
         if !self.deferred_requests.is_empty() {
             self.step_preparation(out);
-            self.observe_events(script, out, first);
+            self.observe_events(script, out, first_new_event);
             return true;
         }
         let upcoming = self.next_statement(script);
@@ -256,7 +256,7 @@ impl Run {
                         (script.statement(due.statement), ExecutionId::Scheduled(index))
                     }
                     NextStatement::Delayed(pending) => {
-                        self.delayed.remove(0);
+                        self.delayed_triggers.remove(0);
                         let trigger = pending.trigger;
                         (script.trigger_statement(trigger), ExecutionId::Triggered(trigger))
                     }
@@ -269,7 +269,7 @@ impl Run {
                 self.world.step(out);
             }
         }
-        self.observe_events(script, out, first);
+        self.observe_events(script, out, first_new_event);
         if let Some(budget) = script.budget {
             self.row_work += u64::from(budget.take_rows()) * WORK_PER_ROW;
         }
@@ -285,7 +285,7 @@ impl Run {
         execution: ExecutionId,
         out: &mut Vec<Event<Process>>,
     ) {
-        let first = out.len();
+        let first_new_event = out.len();
         let was_connected = self.world.network().partitions().is_empty();
         execute(self, script, command, out);
         if let ExecutionId::Triggered(trigger) = execution
@@ -300,13 +300,15 @@ impl Run {
             Command::Lab(_)
             | Command::Split { .. }
             | Command::Merge { .. }
-            | Command::Move { .. } => out[first..].iter().any(was_received) || self.is_preparing(),
+            | Command::Move { .. } => {
+                out[first_new_event..].iter().any(was_received) || self.is_preparing()
+            }
             Command::Heal => !was_connected,
             // Already expanded into individual statements.
             Command::Nemesis(_) => true,
-            _ => out.len() > first || self.is_preparing(),
+            _ => out.len() > first_new_event || self.is_preparing(),
         };
-        if !changed && self.no_ops.len() < MAX_NO_OPS {
+        if !changed && self.no_ops.len() < MAX_RECORDED_NO_OPS {
             self.no_ops.push(execution);
         }
     }
@@ -321,14 +323,17 @@ impl Run {
     pub fn execution_counts(&self, script: &Script) -> Vec<(u32, u32)> {
         let statements = &script.scenario.statements;
         let mut counts = alloc::vec![(0, 0); statements.len()];
-        let at_start: Vec<u32> = script.initial_statements().map(|(number, _)| number).collect();
-        let mut add_counts = |number: Option<u32>, executions: u32, no_ops: u32| {
-            if let Some(count) = number.and_then(|number| counts.get_mut(number as usize)) {
+        let at_start: Vec<u32> =
+            script.initial_statements().map(|(statement_index, _)| statement_index).collect();
+        let mut add_counts = |statement_index: Option<u32>, executions: u32, no_ops: u32| {
+            if let Some(count) =
+                statement_index.and_then(|statement_index| counts.get_mut(statement_index as usize))
+            {
                 *count = (count.0 + executions, count.1 + no_ops);
             }
         };
-        for number in &at_start {
-            add_counts(Some(*number), 1, 0);
+        for statement_index in &at_start {
+            add_counts(Some(*statement_index), 1, 0);
         }
         for due in &script.schedule[..self.next_scheduled] {
             add_counts(Some(due.statement), 1, 0);
@@ -337,14 +342,14 @@ impl Run {
             add_counts(Some(*trigger), *executions, 0);
         }
         for execution in &self.no_ops {
-            let number = match *execution {
+            let statement_index = match *execution {
                 ExecutionId::Start(index) => at_start.get(index as usize).copied(),
                 ExecutionId::Scheduled(index) => {
                     script.schedule.get(index as usize).map(|due| due.statement)
                 }
                 ExecutionId::Triggered(trigger) => script.triggers.get(trigger as usize).copied(),
             };
-            add_counts(number, 0, 1);
+            add_counts(statement_index, 0, 1);
         }
         counts
     }
@@ -380,14 +385,14 @@ impl Run {
     }
 
     fn is_at_limit(&self) -> bool {
-        self.world.seq() >= EVENTS_MAX || self.work >= MAX_PLACEMENT_COST
+        self.world.seq() >= EVENTS_MAX || self.placement_work >= MAX_PLACEMENT_COST
     }
 
     /// Work units spent so far: one per node, ring point or slot examined for a key. Includes row
     /// work if there is an execution budget.
     #[must_use]
     pub fn work(&self) -> u64 {
-        self.work + self.row_work
+        self.placement_work + self.row_work
     }
 
     /// Computation so far, measured in events, with work units converted by cost.
@@ -406,11 +411,11 @@ impl Run {
     #[must_use]
     pub fn prepare_progress(&self) -> Option<(usize, usize)> {
         let (node, _) = self.deferred_requests.front()?;
-        self.world.machine(*node)?.prepare_progress()
+        self.world.machine(*node)?.precompute_progress()
     }
 
     /// Queues a request to be prepared incrementally and delivered before any other event.
-    pub(super) fn prepare(&mut self, node: NodeId, request: Request) {
+    pub(super) fn defer_request(&mut self, node: NodeId, request: Request) {
         self.deferred_requests.push_back((node, request));
     }
 
@@ -420,8 +425,8 @@ impl Run {
         let Some((node, request)) = self.deferred_requests.front() else { return };
         if let Some(machine) = self.world.machine_mut(*node) {
             let mut remaining = WORK_PER_STEP;
-            let ready = machine.prepare(request, &mut remaining);
-            self.work += WORK_PER_STEP - remaining;
+            let ready = machine.precompute_request(request, &mut remaining);
+            self.placement_work += WORK_PER_STEP - remaining;
             if !ready {
                 return;
             }
@@ -441,7 +446,8 @@ impl Run {
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
             self.ended = Some(end);
-            let (hit_work_limit, events) = (self.work >= MAX_PLACEMENT_COST, self.world.seq());
+            let (hit_work_limit, events) =
+                (self.placement_work >= MAX_PLACEMENT_COST, self.world.seq());
             self.truncated = at_limit.then_some(Truncation { hit_work_limit, events, at: end });
             self.check_expectations(script, end, self.world.seq());
         }
@@ -480,8 +486,8 @@ impl Run {
                 if let Some(load) = self.world.cpu_load(node) {
                     self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
                 }
-                if let Some(work) = self.world.last_processed(node) {
-                    self.metrics.record_processing(cluster, work, now);
+                if let Some(processed) = self.world.last_processed(node) {
+                    self.metrics.record_processing(cluster, processed, now);
                 }
             }
             self.metrics.consume_event(cluster, event);
@@ -495,14 +501,14 @@ impl Run {
         if matches!(event.kind, SimEventKind::Fault(Fault::Partitioned { .. } | Fault::Healed)) {
             self.observe_partition_change(event);
         }
-        let has_changed = self.metrics.revision() != before;
+        let metrics_changed = self.metrics.revision() != before;
         // Fast path: most messages and timers affect no expectation or trigger.
         let is_routine_io = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
-        if !is_routine_io || violated || has_changed || !script.triggers.is_empty() {
+        if !is_routine_io || violated || metrics_changed || !script.triggers.is_empty() {
             self.check_and_trigger(
                 script,
                 (out, *cursor - 1),
-                (violated, has_changed),
+                (violated, metrics_changed),
                 cascade_len,
             );
         }
@@ -524,7 +530,7 @@ impl Run {
         &mut self,
         script: &Script,
         (out, index): (&mut Vec<Event<Process>>, usize),
-        (violated, has_changed): (bool, bool),
+        (violated, metrics_changed): (bool, bool),
         cascade_len: &mut u32,
     ) {
         let event = &out[index];
@@ -547,7 +553,7 @@ impl Run {
         if violated {
             fired.extend(self.fire_triggers(script, event.at, Some(("violated", node))));
         }
-        if has_changed {
+        if metrics_changed {
             self.check_expectations(script, now, seq);
         }
         if stop {
@@ -561,8 +567,8 @@ impl Run {
                 pending.at = now + Duration::millis(1);
             }
             if pending.at > now {
-                let index = self.delayed.partition_point(|other| *other <= pending);
-                self.delayed.insert(index, pending);
+                let index = self.delayed_triggers.partition_point(|other| *other <= pending);
+                self.delayed_triggers.insert(index, pending);
             } else if let Some(statement) = script.trigger_statement(pending.trigger) {
                 let execution = ExecutionId::Triggered(pending.trigger);
                 self.execute_statement(script, &statement.command, execution, out);
@@ -582,14 +588,15 @@ impl Run {
     /// The delayed triggers and the indexes of all triggers fired so far.
     #[must_use]
     pub fn trigger_state(&self) -> (&[PendingTrigger], &[u32]) {
-        (&self.delayed, &self.fired)
+        (&self.delayed_triggers, &self.fired_triggers)
     }
 
     /// Whether the `on` statement with this index has fired.
     #[must_use]
     pub fn has_fired(&self, script: &Script, statement: u32) -> bool {
-        let trigger = script.triggers.iter().position(|number| *number == statement);
-        trigger.is_some_and(|trigger| self.fired.contains(&(trigger as u32)))
+        let trigger =
+            script.triggers.iter().position(|statement_index| *statement_index == statement);
+        trigger.is_some_and(|trigger| self.fired_triggers.contains(&(trigger as u32)))
     }
 
     /// Marks the triggers that match an event as fired and returns their pending executions.
@@ -600,20 +607,20 @@ impl Run {
         event_trigger: Option<(&'static str, NodeId)>,
     ) -> Vec<PendingTrigger> {
         let mut fired = Vec::new();
-        let Some((keyword, subject)) = event_trigger else { return fired };
-        for (trigger, number) in (0..).zip(&script.triggers) {
-            let Some(statement) = script.statement(*number) else { continue };
+        let Some((keyword, event_node)) = event_trigger else { return fired };
+        for (trigger, statement_index) in (0..).zip(&script.triggers) {
+            let Some(statement) = script.statement(*statement_index) else { continue };
             let When::On { node, event: expected, repeats, delay } = &statement.when else {
                 continue;
             };
             let is_match = expected == keyword
-                && node.as_ref().is_none_or(|name| self.nodes.resolve(name).contains(&subject));
-            if is_match && (*repeats || !self.fired.contains(&trigger)) {
-                if !self.fired.contains(&trigger) {
-                    self.fired.push(trigger);
+                && node.as_ref().is_none_or(|name| self.nodes.resolve(name).contains(&event_node));
+            if is_match && (*repeats || !self.fired_triggers.contains(&trigger)) {
+                if !self.fired_triggers.contains(&trigger) {
+                    self.fired_triggers.push(trigger);
                 }
                 // Bound the backlog that a burst of events can create.
-                if self.delayed.len() < MAX_REPEATS {
+                if self.delayed_triggers.len() < MAX_REPEATS {
                     fired.push(PendingTrigger { at: at + *delay, trigger });
                 }
             }

@@ -285,12 +285,12 @@ impl Shrinker {
         let mut session = session;
         let outage = OutageSeverity::worst_in_run(&mut session);
         let verdicts = session.verdicts();
-        let is_target = |number: &usize| verdicts[*number].text == self.expectation;
-        let Some(number) = (0..verdicts.len()).find(is_target) else { return false };
-        if verdicts[number].holds != Some(false) {
+        let is_target = |index: &usize| verdicts[*index].text == self.expectation;
+        let Some(target_index) = (0..verdicts.len()).find(is_target) else { return false };
+        if verdicts[target_index].holds != Some(false) {
             return false;
         }
-        let mut failure = FailureSignature::new(&session, &verdicts, number, outage);
+        let mut failure = FailureSignature::new(&session, &verdicts, target_index, outage);
         match original {
             None => {
                 failure.caused_by_faults = self.holds_without_faults(lines);
@@ -304,13 +304,15 @@ impl Shrinker {
                 }
             }
         }
-        self.decision_and_end = verdicts[number].at.map(|at| (at, session.end()));
+        self.decision_and_end = verdicts[target_index].at.map(|at| (at, session.end()));
         true
     }
 
     fn holds_without_faults(&mut self, lines: &[String]) -> bool {
         let text = without_faults(self.labs, lines);
-        if let Some((_, holds)) = self.baseline.as_ref().filter(|(known, _)| *known == text) {
+        if let Some((_, holds)) =
+            self.baseline.as_ref().filter(|(cached_text, _)| *cached_text == text)
+        {
             return *holds;
         }
         let session = run(Session::open_with(self.labs, &text, self.files.clone()));
@@ -346,7 +348,7 @@ fn without_faults(labs: Registry, lines: &[String]) -> String {
                 | Command::Traffic(_)
                 | Command::StopTraffic(_)
                 | Command::Explain(..)
-                | Command::Say(_)
+                | Command::Caption(_)
                 | Command::Stop
         )
     };

@@ -28,20 +28,21 @@ const DEFAULT_WEIGHT: u32 = 100;
 pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
     let (messages, in_flight_count) = in_flight_views(run);
     let clusters = (0..).zip(run.clusters.iter());
-    let maps = clusters.map(|(index, state)| state.placement_view(&run.world, &run.nodes, index));
-    let maps: Vec<Option<PlacementView>> = maps.collect();
+    let placements =
+        clusters.map(|(index, state)| state.placement_view(&run.world, &run.nodes, index));
+    let placements: Vec<Option<PlacementView>> = placements.collect();
     Snapshot {
         now: run.now(),
         clusters: (0..)
             .zip(script.scenario.stores())
             .map(|(index, spec)| {
-                cluster(run, index, spec, maps.get(index).and_then(Option::as_ref))
+                cluster_snapshot(run, index, spec, placements.get(index).and_then(Option::as_ref))
             })
             .collect(),
-        nodes: nodes(run, &maps),
+        nodes: node_snapshots(run, &placements),
         in_flight: messages,
         in_flight_count: in_flight_count,
-        streams: maps.into_iter().flatten().flat_map(|map| map.streams).collect(),
+        streams: placements.into_iter().flatten().flat_map(|placement| placement.streams).collect(),
         partitions: partitions(run),
         caption: run
             .caption
@@ -50,27 +51,30 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
     }
 }
 
-fn cluster(
+fn cluster_snapshot(
     run: &Run,
     index: usize,
     spec: &ClusterSpec,
-    map: Option<&PlacementView>,
+    placement: Option<&PlacementView>,
 ) -> ClusterSnapshot {
     let vnodes = match &spec.common.strategy {
         Strategy::Ring { vnodes, .. } | Strategy::Bounded { vnodes, .. } => *vnodes,
         _ => 0,
     };
     let ledger = &run.metrics.clusters()[index].common.ledger;
-    let points = map.map_or(&[][..], |map| &map.points);
-    let activity = map.and_then(|map| {
-        map.activity.clone().or_else(|| describe_down_nodes(run, map.members.keys().copied()))
+    let points = placement.map_or(&[][..], |placement| &placement.points);
+    let activity = placement.and_then(|placement| {
+        placement
+            .activity
+            .clone()
+            .or_else(|| describe_down_nodes(run, placement.members.keys().copied()))
     });
     ClusterSnapshot {
         name: spec.name.clone(),
-        strategy: String::from(spec.kind.capabilities().keyword(&spec.common)),
+        strategy: String::from(spec.lab_spec.capabilities().keyword(&spec.common)),
         vnodes,
         replicas: spec.common.replicas,
-        epoch: map.map_or(0, |map| map.epoch),
+        epoch: placement.map_or(0, |placement| placement.epoch),
         activity,
         keys: ledger.keys(),
         unavailable: ledger.unavailable(),
@@ -81,7 +85,7 @@ fn cluster(
             .iter()
             .map(|(position, node)| RingPointView { position: *position, node: *node })
             .collect(),
-        slot_runs: map.map_or_else(Vec::new, |map| map.slot_runs.clone()),
+        slot_runs: placement.map_or_else(Vec::new, |placement| placement.slot_runs.clone()),
     }
 }
 
@@ -97,24 +101,25 @@ fn describe_down_nodes(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option
     })
 }
 
-fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
-    let cost = |id: NodeId| run.world.cpu_load(id).map_or(0, |load| load.per_message.0);
+fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
+    let message_cpu_micros =
+        |id: NodeId| run.world.cpu_load(id).map_or(0, |load| load.per_message.0);
     // The lowest per-message cost among each cluster's storage nodes.
     let mut min_cost = alloc::vec![u64::MAX; run.clusters.len()];
     for (number, entry) in (0..).zip(run.nodes.all()) {
         if let (Role::Storage | Role::Replica, Some(min_cost)) =
             (entry.role, min_cost.get_mut(entry.cluster))
         {
-            *min_cost = cost(NodeId(number)).min(*min_cost);
+            *min_cost = message_cpu_micros(NodeId(number)).min(*min_cost);
         }
     }
     (0..)
         .zip(run.nodes.all())
         .map(|(number, entry)| {
             let id = NodeId(number);
-            let map = maps.get(entry.cluster).and_then(Option::as_ref);
-            let member = map.and_then(|map| map.members.get(&id));
-            let status = match (entry.role, map) {
+            let placement = placements.get(entry.cluster).and_then(Option::as_ref);
+            let member = placement.and_then(|placement| placement.members.get(&id));
+            let status = match (entry.role, placement) {
                 // Without a placement map, every storage node is serving.
                 (Role::Storage, None) => MemberStatus::Serving,
                 _ => member.map_or(MemberStatus::NonMember, |member| member.status),
@@ -140,11 +145,11 @@ fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
                     .world
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now())),
-                fault_labels: fault_labels(run, id, cost(id), peer_cost),
+                fault_labels: fault_labels(run, id, message_cpu_micros(id), peer_cost),
                 // A factor of 100 is normal speed.
                 slowed: run.world.network().slowdown(id) != 100,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
-                state: state(run, id),
+                state: node_state_fields(run, id),
             }
         })
         .collect()
@@ -180,13 +185,13 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<Strin
         .collect()
 }
 
-/// `span` as a share of the elapsed time, in millionths.
-fn utilization(span: Duration, now: Time) -> u32 {
-    (u128::from(span.0) * 1_000_000 / u128::from(now.0.max(1))).min(1_000_000) as u32
+/// `busy_time` as a share of the elapsed time, in millionths.
+fn utilization(busy_time: Duration, now: Time) -> u32 {
+    (u128::from(busy_time.0) * 1_000_000 / u128::from(now.0.max(1))).min(1_000_000) as u32
 }
 
 /// The machine's state as `(label, value)`, or its disk contents if it is down.
-fn state(run: &Run, node: NodeId) -> Vec<(String, String)> {
+fn node_state_fields(run: &Run, node: NodeId) -> Vec<(String, String)> {
     if let Some(machine) = run.world.machine(node) {
         return machine.state_fields(&run.nodes);
     }
@@ -201,12 +206,12 @@ fn state(run: &Run, node: NodeId) -> Vec<(String, String)> {
 
 fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {
     let (messages, count) = earliest_arrivals(run);
-    let mut numbers: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
+    let mut counts_by_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
     let messages = messages
         .into_iter()
         .map(|(envelope, message)| {
-            let number = numbers.entry((envelope.from, envelope.to)).or_default();
-            *number += 1;
+            let position_on_link = counts_by_link.entry((envelope.from, envelope.to)).or_default();
+            *position_on_link += 1;
             InFlightMessageView {
                 seq: envelope.send_seq,
                 from: envelope.from,
@@ -217,7 +222,7 @@ fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {
                 kind: message.kind(),
                 class: message.class(),
                 text: isolate_rtl(message.text(&run.nodes)),
-                number: *number,
+                number: *position_on_link,
             }
         })
         .collect();

@@ -69,18 +69,20 @@ pub fn estimated_work(scenario: &Scenario) -> u64 {
             // Each replica is created, stored and counted: three passes.
             keys * (lookup_cost(cluster)
                 + 3 * COST_PER_ITEM
-                    * u64::from(cluster.kind.capabilities().preloaded_replicas(&cluster.common)))
+                    * u64::from(
+                        cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common),
+                    ))
         })
         .fold(0, u64::saturating_add)
 }
 
 fn preloads_keys(cluster: &ClusterSpec) -> bool {
-    cluster.kind.capabilities().preloaded_replicas(&cluster.common) > 0
+    cluster.lab_spec.capabilities().preloaded_replicas(&cluster.common) > 0
 }
 
 /// Work units to find one key's replicas.
 fn lookup_cost(cluster: &ClusterSpec) -> u64 {
-    cluster.kind.capabilities().placement_cost(&cluster.common).map_or(0, |work| work.lookup)
+    cluster.lab_spec.capabilities().placement_cost(&cluster.common).map_or(0, |work| work.lookup)
 }
 
 /// Whether startup should be incremental.
@@ -128,7 +130,8 @@ impl Startup {
                     Some((node, batch)) => {
                         let cluster_index = run.nodes.get(*node).map_or(0, |entry| entry.cluster);
                         if let Some(spec) = script.scenario.cluster(cluster_index) {
-                            run.world.preload(*node, |durable| spec.kind.preload(durable, batch));
+                            run.world
+                                .preload(*node, |durable| spec.lab_spec.preload(durable, batch));
                         }
                         *work = work.saturating_sub(COST_PER_ITEM * batch.items.len() as u64 + 1);
                         *next += 1;
@@ -190,12 +193,14 @@ fn assign_keys(
     let lookup = lookup_cost(spec);
     let Some(state) = run.clusters.get(cluster) else { return true };
     while *work > 0 {
-        let Some((load, number, key)) = cursor.next(&loads, &script.files) else { return true };
-        if number >= MAX_SIMULATED_KEYS {
+        let Some((load_index, key_index, key)) = cursor.next(&loads, &script.files) else {
+            return true;
+        };
+        if key_index >= MAX_SIMULATED_KEYS {
             cursor.skip_load();
             continue;
         }
-        let value = Value::Filler { stamp: number as u32, bytes: loads[load].value_bytes };
+        let value = Value::Filler { stamp: key_index as u32, bytes: loads[load_index].value_bytes };
         let item = Item::preloaded(&String::from_utf8_lossy(key), value);
         let owners = state.initial_replicas(&item.key);
         for node in owners.as_slice() {

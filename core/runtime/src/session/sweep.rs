@@ -16,7 +16,7 @@ pub struct ParameterSweep {
     labs: Registry,
     /// The variants, as `(parameter value, scenario text)`.
     scenarios: Vec<(String, String)>,
-    next: usize,
+    current_variant: usize,
     running: Option<Session>,
     /// Contents of the input files that the scenario names.
     files: Rc<Files>,
@@ -40,7 +40,13 @@ impl ParameterSweep {
     /// Sweeps the scenario's `vary` parameter. Empty if there is none.
     #[must_use]
     pub fn new(labs: Registry, text: &str) -> Self {
-        Self { labs, scenarios: variants(labs, text), next: 0, running: None, files: Rc::default() }
+        Self {
+            labs,
+            scenarios: variants(labs, text),
+            current_variant: 0,
+            running: None,
+            files: Rc::default(),
+        }
     }
 
     /// Sweeps the seeds `1..=count`.
@@ -50,7 +56,7 @@ impl ParameterSweep {
         Self {
             labs,
             scenarios: (1..=count).map(seeded).collect(),
-            next: 0,
+            current_variant: 0,
             running: None,
             files: Rc::default(),
         }
@@ -73,12 +79,12 @@ impl ParameterSweep {
 
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.next == self.scenarios.len()
+        self.current_variant == self.scenarios.len()
     }
 
     /// Simulates about `max_events` more events. Returns a point whenever a variant completes.
     pub fn step(&mut self, max_events: u32) -> Option<SweepPoint> {
-        let (value, text) = self.scenarios.get(self.next)?;
+        let (value, text) = self.scenarios.get(self.current_variant)?;
         let session = self.running.get_or_insert_with(|| {
             Session::open_incremental_with(self.labs, text, self.files.clone())
         });
@@ -99,7 +105,7 @@ impl ParameterSweep {
             truncation: session.truncated().map(|truncation| truncation.message()),
         };
         self.running = None;
-        self.next += 1;
+        self.current_variant += 1;
         Some(point)
     }
 }

@@ -35,7 +35,7 @@ impl LeaderTerms {
         match &event.kind {
             SimEventKind::Traced(traced) => {
                 let Some(change) = traced.leadership_change() else { return false };
-                let ended = self.end(event.node, position);
+                let ended = self.end_open_term(event.node, position);
                 if let (LeadershipChange::Elected(term), Some(entry)) =
                     (change, nodes.get(event.node))
                     && self.0.len() < MAX_TERMS
@@ -51,13 +51,13 @@ impl LeaderTerms {
                 ended
             }
             SimEventKind::Fault(Fault::Crashed | Fault::Halted | Fault::Wiped) => {
-                self.end(event.node, position)
+                self.end_open_term(event.node, position)
             }
             _ => false,
         }
     }
 
-    fn end(&mut self, node: NodeId, position: TracePosition) -> bool {
+    fn end_open_term(&mut self, node: NodeId, position: TracePosition) -> bool {
         let open = self.0.iter_mut().rev().find(|term| term.leader == node);
         let Some(term) = open.filter(|term| term.ended.is_none()) else { return false };
         term.ended = Some(position);

@@ -40,7 +40,7 @@ pub(super) struct ClusterLatency {
     /// Operations that succeeded only after a retry.
     retried: u64,
     buckets: Vec<Histogram>,
-    failed: Vec<u32>,
+    failures_per_bucket: Vec<u32>,
     /// Completion time and latency, in time order. Failed operations have no latency.
     pub(super) completed: Vec<(Time, Option<Duration>)>,
 }
@@ -65,11 +65,12 @@ impl TimeSeries {
         self.bucket_micros = end.0.div_ceil(CHART_BUCKETS).max(1);
         let last = trace.len().min(self.next.saturating_add(max_events));
         for event in trace.since(self.next).take((last - self.next) as usize) {
-            let index = (event.at.0 / self.bucket_micros) as usize;
+            let bucket = (event.at.0 / self.bucket_micros) as usize;
             match &event.kind {
                 SimEventKind::Delivered { .. } => {
                     let sent = trace.get(event.cause).map(|event| &event.kind);
-                    let cell = get_or_grow(get_or_grow(&mut self.loads, event.node.index()), index);
+                    let cell =
+                        get_or_grow(get_or_grow(&mut self.loads, event.node.index()), bucket);
                     cell.messages += 1;
                     if let Some(SimEventKind::Sent { bytes, .. }) = sent {
                         cell.bytes += u64::from(*bytes);
@@ -80,18 +81,18 @@ impl TimeSeries {
                     let cluster = get_or_grow(&mut self.clusters, entry.cluster);
                     let latency = match traced {
                         TraceEvent::Client(traced) => {
-                            cluster.record_event(event.node, event.at, index, traced)
+                            cluster.record_event(event.node, event.at, bucket, traced)
                         }
                         traced => traced
                             .attempt_outcome()
-                            .and_then(|attempt| cluster.record_outcome(event.at, index, attempt)),
+                            .and_then(|attempt| cluster.record_outcome(event.at, bucket, attempt)),
                     };
                     // Attribute the operation to the node whose reply completed it.
                     let cause = || trace.get(event.cause).map(|event| &event.kind);
                     if let Some(latency) = latency
                         && let Some(SimEventKind::Delivered { from }) = cause()
                     {
-                        let cell = get_or_grow(get_or_grow(&mut self.loads, from.index()), index);
+                        let cell = get_or_grow(get_or_grow(&mut self.loads, from.index()), bucket);
                         cell.completed += 1;
                         cell.total_latency = cell.total_latency + latency;
                     }
@@ -114,7 +115,7 @@ impl ClusterLatency {
     fn record_outcome(
         &mut self,
         now: Time,
-        index: usize,
+        bucket: usize,
         attempt: AttemptOutcome,
     ) -> Option<Duration> {
         let latency = match attempt {
@@ -125,9 +126,9 @@ impl ClusterLatency {
         match latency {
             Some(latency) => {
                 self.overall.add(latency);
-                get_or_grow(&mut self.buckets, index).add(latency);
+                get_or_grow(&mut self.buckets, bucket).add(latency);
             }
-            None => *get_or_grow(&mut self.failed, index) += 1,
+            None => *get_or_grow(&mut self.failures_per_bucket, bucket) += 1,
         }
         latency
     }
@@ -137,7 +138,7 @@ impl ClusterLatency {
         &mut self,
         client: NodeId,
         now: Time,
-        index: usize,
+        bucket: usize,
         event: &ClientEvent,
     ) -> Option<Duration> {
         match event {
@@ -155,9 +156,11 @@ impl ClusterLatency {
                 };
                 self.retried +=
                     u64::from(retried && matches!(attempt, AttemptOutcome::Succeeded(_)));
-                self.record_outcome(now, index, attempt)
+                self.record_outcome(now, bucket, attempt)
             }
-            ClientEvent::Rejected { .. } => self.record_outcome(now, index, AttemptOutcome::Failed),
+            ClientEvent::Rejected { .. } => {
+                self.record_outcome(now, bucket, AttemptOutcome::Failed)
+            }
             ClientEvent::Retried { op } => {
                 if let Some((.., retried)) = self.pending.get_mut(&(client, *op)) {
                     *retried = true;
@@ -196,14 +199,15 @@ impl Session {
         let count = |predicate: fn(&Command) -> bool| {
             scenario.statements.iter().filter(|statement| predicate(&statement.command)).count()
         };
-        let captions = count(|command| matches!(command, Command::Say(_)));
+        let captions = count(|command| matches!(command, Command::Caption(_)));
         let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
-        let measured = has_traffic || scenario.stores().all(|spec| spec.kind.lab().is_precomputed);
+        let measured =
+            has_traffic || scenario.stores().all(|spec| spec.lab_spec.lab().is_precomputed);
         let is_only_cluster = scenario.clusters.len() == 1;
         let metrics_first = scenario
             .clusters
             .iter()
-            .any(|spec| spec.kind.capabilities().shows_metrics_first(is_only_cluster));
+            .any(|spec| spec.lab_spec.capabilities().shows_metrics_first(is_only_cluster));
         scenario.vary.is_some()
             || metrics_first
             || scenario.stores().count() > captions.max(1) && measured
@@ -224,8 +228,9 @@ impl Session {
         // `common.timeout` is the pair of per-attempt timeout and overall deadline.
         let timeout =
             |cluster| self.script.scenario.cluster(cluster).map(|spec| spec.common.timeout.0);
-        let active = clusters
-            .filter(|(_, (_, latency))| latency.overall.total() > 0 || !latency.failed.is_empty());
+        let active = clusters.filter(|(_, (_, latency))| {
+            latency.overall.total() > 0 || !latency.failures_per_bucket.is_empty()
+        });
         let (frontier, complete_buckets) =
             (self.timeline.frontier(), self.time_series.complete_buckets);
         let source = self.metric_source(frontier);
@@ -241,7 +246,7 @@ impl Session {
                 latency.buckets.iter().map(|bucket| bucket.total() as u32).collect(),
                 complete_buckets,
             ),
-            failed: padded(latency.failed.clone(), complete_buckets),
+            failed: padded(latency.failures_per_bucket.clone(), complete_buckets),
             overdue: source.overdue(cluster),
             cdf: latency.overall.cumulative_counts().collect(),
             client_timeout: timeout(cluster).and_then(|timeout| latency.dominant_timeout(timeout)),

@@ -87,7 +87,7 @@ const MAX_HEAVY_CHECKPOINTS: usize = 12;
 const MAX_MARKERS: usize = 4_000;
 
 fn checkpoint_limit(script: &Script) -> usize {
-    let is_slow = script.scenario.clusters.iter().any(|it| it.kind.lab().has_heavy_events);
+    let is_slow = script.scenario.clusters.iter().any(|it| it.lab_spec.lab().has_heavy_events);
     if is_slow { MAX_DENSE_CHECKPOINTS } else { MAX_CHECKPOINTS }
 }
 
@@ -450,9 +450,9 @@ impl Markers {
             SimEventKind::Fault(_) => false,
             SimEventKind::Traced(traced) => match traced.marker() {
                 TimelineMarker::Hidden => true,
-                TimelineMarker::Plain | TimelineMarker::WithNode | TimelineMarker::Rejected => {
-                    false
-                }
+                TimelineMarker::Plain
+                | TimelineMarker::LabelledWithNode
+                | TimelineMarker::Rejected => false,
                 TimelineMarker::IfWasLeader => !lost_leadership,
             },
             SimEventKind::Sent { .. }
@@ -477,7 +477,7 @@ impl Markers {
             TimelineLane::Protocol | TimelineLane::Operation | TimelineLane::Network => {
                 match &event.kind {
                     SimEventKind::Traced(traced) => match traced.marker() {
-                        TimelineMarker::WithNode
+                        TimelineMarker::LabelledWithNode
                         | TimelineMarker::Rejected
                         | TimelineMarker::IfWasLeader => {
                             let prefix = if lost_leadership { "steps down: " } else { "" };
@@ -504,8 +504,7 @@ impl Markers {
             }
             _ => false,
         };
-        let marker =
-            MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery };
+        let marker = MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery };
         let rejected = matches!(&event.kind, SimEventKind::Traced(traced) if traced.marker() == TimelineMarker::Rejected);
         if rejected && self.rejections.len() < MAX_MARKERS {
             self.rejections.push(marker.clone());

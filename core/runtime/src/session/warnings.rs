@@ -12,7 +12,7 @@ use super::metric_source::DisplayUnit;
 use super::name::resolve_prefix;
 use crate::lab::CommandGoal;
 use crate::scenario::check::{leader_qualifier, referenced_names};
-use crate::scenario::replica_groups::misuse_warning;
+use crate::scenario::replica_groups::group_misuse_warning;
 use crate::scenario::{Assertion, Command, Diagnostic, Expected, Statement, When};
 use alloc::format;
 use alloc::string::String;
@@ -64,10 +64,11 @@ impl Session {
                 Expected::Metric(_) => continue,
                 Expected::Number(bound) | Expected::Range(_, bound) => *bound,
             };
-            let number = source.evaluate(metric);
+            let measured = source.evaluate(metric);
             if !parts.any(is_share) {
                 // Bounds are in millionths. A share of 200% or more almost certainly lacks its `%`.
-                if number.is_some_and(|it| it.unit == DisplayUnit::Percent) && bound >= 2_000_000 {
+                if measured.is_some_and(|it| it.unit == DisplayUnit::Percent) && bound >= 2_000_000
+                {
                     let (keyword, bound) = (&metric.keyword, bound / 1_000_000);
                     let message = format!(
                         "`{keyword}` is a fraction, so {bound} means {bound}00%; did you \
@@ -81,7 +82,7 @@ impl Session {
                 }
                 continue;
             }
-            let quantity = match number.map(|number| number.unit) {
+            let quantity = match measured.map(|number| number.unit) {
                 Some(DisplayUnit::Count) => "a count",
                 Some(DisplayUnit::Bytes) => "a number of bytes",
                 Some(DisplayUnit::Rate) => "a rate",
@@ -119,7 +120,7 @@ impl Session {
             }
         }
         for (line, keyword, executions, no_ops, statement) in kinds {
-            let already_reported = misuse_warning(&self.script.scenario, statement).is_some();
+            let already_reported = group_misuse_warning(&self.script.scenario, statement).is_some();
             if executions == 0 || no_ops < executions || already_reported {
                 continue;
             }
@@ -196,7 +197,7 @@ impl Session {
                 continue;
             };
             let Some(goal) = &issued.goal else { continue };
-            let subject = membership_node(goal);
+            let affected_node = membership_node(goal);
             // Skip commands that were superseded, rejected or never received.
             let already_reported = reported_lines.contains(&issued.statement.line);
             let superseded = commands.iter().enumerate().any(|(other, later)| {
@@ -212,7 +213,7 @@ impl Session {
             let reason = state
                 .and_then(|it| it.pending_reason(&run.world, &run.nodes, issued.cluster, goal));
             if let Some(reason) = reason {
-                let prefix = subject.map(|node| format!("{}: ", run.nodes.name(node)));
+                let prefix = affected_node.map(|node| format!("{}: ", run.nodes.name(node)));
                 let prefix = prefix.unwrap_or_default();
                 warn(
                     warnings,
@@ -307,8 +308,10 @@ impl Session {
             }
             When::On { .. } => {
                 let statements = &self.script.scenario.statements;
-                let number = statements.iter().position(|other| core::ptr::eq(other, statement))?;
-                let fired = self.timeline.frontier().has_fired(&self.script, number as u32);
+                let statement_index =
+                    statements.iter().position(|other| core::ptr::eq(other, statement))?;
+                let fired =
+                    self.timeline.frontier().has_fired(&self.script, statement_index as u32);
                 fired.then_some(Time::ZERO)
             }
         }
@@ -409,7 +412,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
         | Command::Batch { .. }
         | Command::Traffic(_)
         | Command::Nemesis(_)
-        | Command::Say(_)
+        | Command::Caption(_)
         | Command::Stop => return None,
     })
 }
@@ -457,9 +460,9 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     })
 }
 
-fn no_message_reason(from: &str, to: &str, number: u32) -> String {
-    match number {
+fn no_message_reason(from: &str, to: &str, message_ordinal: u32) -> String {
+    match message_ordinal {
         0 | 1 => format!("no message was in flight from {from} to {to}"),
-        _ => format!("fewer than {number} messages were in flight from {from} to {to}"),
+        _ => format!("fewer than {message_ordinal} messages were in flight from {from} to {to}"),
     }
 }

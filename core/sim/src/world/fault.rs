@@ -163,10 +163,10 @@ impl<M: Machine> World<M> {
     }
 
     /// Initializes a new node's clock without recording an event.
-    pub fn preset_clock(&mut self, node: NodeId, skew: i64, drift: Option<i32>) {
+    pub fn preset_clock(&mut self, node: NodeId, offset_micros: i64, drift_ppm: Option<i32>) {
         if let Some(slot) = self.nodes.get_mut(node.index()) {
-            slot.clock.jump(skew);
-            if let Some(drift) = drift {
+            slot.clock.jump(offset_micros);
+            if let Some(drift) = drift_ppm {
                 slot.clock.set_drift(drift, self.now);
             }
         }

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 pub struct RowProjection {
     input_columns: Vec<ColumnId>,
     exprs: Vec<PlanExpr>,
-    columns: Vec<ColumnId>,
+    output_columns: Vec<ColumnId>,
     /// Output column names.
     pub names: Vec<String>,
     /// Indexed by `ColumnId`.
@@ -37,7 +37,7 @@ impl RowProjection {
         let input =
             LogicalPlan { operation: LogicalOp::Values(rows), columns: self.input_columns.clone() };
         let operation = LogicalOp::Project(input.into(), self.exprs.clone());
-        LogicalPlan { operation, columns: self.columns.clone() }
+        LogicalPlan { operation, columns: self.output_columns.clone() }
     }
 
     fn new(
@@ -46,16 +46,16 @@ impl RowProjection {
         exprs: Vec<PlanExpr>,
         names: Vec<String>,
     ) -> Self {
-        let mut columns = Vec::with_capacity(exprs.len());
+        let mut output_columns = Vec::with_capacity(exprs.len());
         for (expr, name) in exprs.iter().zip(&names) {
-            columns.push(if let BoundExpr::Column(id) = expr {
+            output_columns.push(if let BoundExpr::Column(id) = expr {
                 *id
             } else {
                 column_info.push(ColumnInfo { name: name.clone(), data_type: None, source: None });
                 column_info.len() as ColumnId - 1
             });
         }
-        Self { input_columns, exprs, columns, names, column_info }
+        Self { input_columns, exprs, output_columns, names, column_info }
     }
 }
 
@@ -72,7 +72,8 @@ impl Binder<'_> {
         if from.is_empty() {
             return Ok((plan, scope));
         }
-        let (from_plan, mut relations) = self.bind_from(from, &Scope::default(), /* ctes */ None)?;
+        let (from_plan, mut relations) =
+            self.bind_from(from, &Scope::default(), /* ctes */ None)?;
         scope.relations.append(&mut relations);
         check_unique_aliases(&scope.relations, from)?;
         Ok((inner_join(vec![plan, from_plan], Vec::new()), scope))
@@ -90,8 +91,13 @@ impl Binder<'_> {
         }
         // Aggregate and window calls are errors here.
         let mut calls = CallCollector::forbidden(ScalarContext::Returning);
-        let (outputs, names) =
-            self.bind_select_items(items, scope, /* ctes */ None, &mut calls, Span::default())?;
+        let (outputs, names) = self.bind_select_items(
+            items,
+            scope,
+            /* ctes */ None,
+            &mut calls,
+            Span::default(),
+        )?;
         let exprs = outputs.into_iter().map(|(expr, _)| expr).collect();
         Ok(Some(Rc::new(RowProjection::new(
             self.columns.clone(),

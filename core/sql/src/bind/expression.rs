@@ -515,7 +515,7 @@ impl Binder<'_> {
                 ));
             }
         }
-        let function = self.resolve_sum(function, argument.as_ref());
+        let function = self.resolve_sum_overload(function, argument.as_ref());
         let bound_call =
             AggregateCall { function, argument, separator, distinct: call.distinct, filter };
         // Deduplicate identical aggregates. Literals must match exactly: 1.0 equals 1.00, but the

@@ -80,7 +80,14 @@ impl Binder<'_> {
                 if includes_preceding_items && !allows_lateral {
                     return Err(lateral_join_error(join));
                 }
-                left = self.bind_join(left, right, join, /* is_lateral */ false, outer_scope, ctes)?;
+                left = self.bind_join(
+                    left,
+                    right,
+                    join,
+                    /* is_lateral */ false,
+                    outer_scope,
+                    ctes,
+                )?;
                 continue;
             }
             let mut sources = lateral_scope.relations.clone();
@@ -287,8 +294,8 @@ impl Binder<'_> {
                 .hint("only generate_series(start, stop [, step]) is supported"));
         }
         // Start, stop and step; the step defaults to 1.
-        let mut numbers = [1; 3].map(|number| Expr::Literal(Value::Integer(number)));
-        for (number, expr) in numbers.iter_mut().zip(args) {
+        let mut series_args = [1; 3].map(|number| Expr::Literal(Value::Integer(number)));
+        for (number, expr) in series_args.iter_mut().zip(args) {
             *number = self.bind_expr(
                 expr,
                 lateral_scope,
@@ -307,16 +314,17 @@ impl Binder<'_> {
                 ));
             }
         }
-        if numbers[2] == Expr::Literal(Value::Integer(0)) {
+        if series_args[2] == Expr::Literal(Value::Integer(0)) {
             return Err(SqlError::at(
                 SqlState::InvalidParameterValue,
                 args[2].span,
                 "step size cannot equal zero",
             ));
         }
-        let data_type = self.common_type(numbers.iter()).or(Some(Type::Integer));
+        let data_type = self.common_type(series_args.iter()).or(Some(Type::Integer));
         let id = self.add_column(ColumnInfo { name: name.text.clone(), data_type, source: None });
-        let plan = LogicalPlan { operation: LogicalOp::Series(numbers.into()), columns: vec![id] };
+        let plan =
+            LogicalPlan { operation: LogicalOp::Series(series_args.into()), columns: vec![id] };
         Ok(BoundQuery { plan, names: vec![name.text.clone()] })
     }
 

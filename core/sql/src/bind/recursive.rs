@@ -73,12 +73,12 @@ impl Binder<'_> {
         preceding: &CteScope<'_>,
     ) -> SqlResult<BoundQuery> {
         let (query, outer_scope) = (&cte.query, Scope::default());
-        let make_cte = |working_table| RecursiveReference {
+        let make_reference = |working_table| RecursiveReference {
             name: cte.name.text.clone(),
             working_table,
             reference_count: Cell::new(0),
         };
-        let forbidden_reference = make_cte(None);
+        let forbidden_reference = make_reference(None);
         let base_scope =
             CteScope { ctes: &[], recursive: Some(&forbidden_reference), parent: Some(preceding) };
         // `query.rest` holds each set operator with the term that follows it.
@@ -96,7 +96,7 @@ impl Binder<'_> {
         let columns: Vec<_> = base.names.iter().cloned().zip(types).collect();
         let cte_id = self.next_recursive_id;
         self.next_recursive_id += 1;
-        let allowed_reference = make_cte(Some((cte_id, columns.clone())));
+        let allowed_reference = make_reference(Some((cte_id, columns.clone())));
         let recursive_scope = CteScope { recursive: Some(&allowed_reference), ..base_scope };
         let body_scope = CteScope { parent: Some(&recursive_scope), ..body_scope };
         let recursive_term = self.bind_query_term(last, &outer_scope, Some(&body_scope))?;

@@ -47,8 +47,8 @@ impl Binder<'_> {
         let (mut outputs, mut names) =
             self.bind_select_items(&select.items, &scope, ctes, &mut calls, select.span)?;
         let select_list_len = outputs.len();
-        let keys = self.bind_group_keys(&select.group_by, &outputs, &names, &scope, ctes)?;
-        reject_aggregate_keys(&keys, &calls, &select.group_by)?;
+        let group_keys = self.bind_group_keys(&select.group_by, &outputs, &names, &scope, ctes)?;
+        reject_aggregate_keys(&group_keys, &calls, &select.group_by)?;
         let mut sort_positions = Vec::with_capacity(order.len());
         for key in order {
             let position =
@@ -92,7 +92,7 @@ impl Binder<'_> {
             having.push((bound, condition.span));
         }
         let mut windows = calls.windows.unwrap_or_default();
-        if !keys.is_empty() || !calls.aggregates.is_empty() || !having.is_empty() {
+        if !group_keys.is_empty() || !calls.aggregates.is_empty() || !having.is_empty() {
             // `bind_group_by` rewrites `outputs` in terms of the grouped columns. HAVING and window
             // expressions need the same rewrite, so they are appended temporarily.
             let having_start = outputs.len();
@@ -100,7 +100,7 @@ impl Binder<'_> {
             let having_end = outputs.len();
             let window_exprs = windows.iter().flat_map(|(call, _)| call.exprs());
             outputs.extend(window_exprs.map(|it| (it.clone(), select.span)));
-            plan = self.bind_group_by(plan, keys, calls.aggregates, &mut outputs)?;
+            plan = self.bind_group_by(plan, group_keys, calls.aggregates, &mut outputs)?;
             // Put the rewritten window expressions back; their order is unchanged.
             let mut window_exprs = outputs.split_off(having_end).into_iter();
             for slot in windows.iter_mut().flat_map(|(call, _)| call.exprs_mut()) {

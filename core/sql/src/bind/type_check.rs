@@ -108,7 +108,7 @@ impl Binder<'_> {
     }
 
     /// Selects the SUM overload: in PostgreSQL, `sum(bigint)` is NUMERIC.
-    pub(super) fn resolve_sum(
+    pub(super) fn resolve_sum_overload(
         &self,
         function: Aggregate,
         argument: Option<&PlanExpr>,

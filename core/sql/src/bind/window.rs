@@ -100,7 +100,7 @@ impl Binder<'_> {
             None => WindowFrame::default(),
         };
         let aggregate =
-            aggregate.map(|(it, distinct)| (self.resolve_sum(it, args.first()), distinct));
+            aggregate.map(|(it, distinct)| (self.resolve_sum_overload(it, args.first()), distinct));
         let data_type = match (function, aggregate) {
             (_, Some((aggregate, _))) => self.aggregate_type(aggregate, args.first()),
             (

@@ -71,7 +71,7 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
             || "SubPlan (runs for each outer row)".into(),
             alloc::vec![fragment.explain],
         );
-        planner.subplans.push(explain);
+        planner.subquery_explains.push(explain);
         let outer_columns =
             (0..self.columns.len()).filter(|pos| referenced.contains(self.columns[*pos]));
         Ok(SubPlan::Correlated {
@@ -162,7 +162,7 @@ impl Planner<'_> {
         self.in_shard_subquery = was_in_shard_subquery;
         let explain =
             self.explain_node(|| "InitPlan (runs once)".into(), alloc::vec![fragment.explain]);
-        self.subplans.push(explain);
+        self.subquery_explains.push(explain);
         self.stages.push(Stage { kind: StageKind::Local(fragment.physical_plan), builds_hash_set });
         Ok(self.stages.len() - 1)
     }

@@ -41,14 +41,16 @@ impl Planner<'_> {
         let LogicalOp::InnerJoin(inputs, on) = &aggregation.input.operation else {
             return Ok(None);
         };
-        let mut columns: Vec<ColumnId> = aggregation.keys.iter().filter_map(as_column).collect();
+        let mut output_columns: Vec<ColumnId> =
+            aggregation.keys.iter().filter_map(as_column).collect();
         let compares_two_columns = |condition: &PlanExpr| matches!(condition, Expr::Compare(_, operands) if as_column(&operands.0).and(as_column(&operands.1)).is_some());
-        let join_and_group_columns = Self::required_columns(&ColumnSet::from_columns(&columns), on);
+        let join_and_group_columns =
+            Self::required_columns(&ColumnSet::from_columns(&output_columns), on);
         let is_candidate = |source: &LogicalPlan| {
             join_and_group_columns.contains_any(&source.columns)
                 && can_preaggregate(aggregation, source)
         };
-        if columns.len() < aggregation.keys.len()
+        if output_columns.len() < aggregation.keys.len()
             || !on.iter().all(compares_two_columns)
             || !inputs.iter().any(is_candidate)
         {
@@ -56,9 +58,9 @@ impl Planner<'_> {
         }
         // Each source pairs a one-bit mask that identifies the join input with its physical plan.
         let mut sources = self.plan_join_inputs(inputs, &Self::required_columns(required, on))?;
-        let largest = (0..inputs.len())
+        let largest_candidate = (0..inputs.len())
             .max_by_key(|pos| (is_candidate(&inputs[*pos]), sources[*pos].1.estimated_rows));
-        let (input_bit, source) = sources.remove(largest.unwrap_or(0));
+        let (input_bit, source) = sources.remove(largest_candidate.unwrap_or(0));
         let mut partial_columns = source.columns.clone();
         partial_columns.retain(|id| join_and_group_columns.contains(*id));
         let keys: Vec<PlanExpr> = partial_columns.iter().map(|id| Expr::Column(*id)).collect();
@@ -72,7 +74,7 @@ impl Planner<'_> {
         let first_state_id = self.column_info.len() as ColumnId;
         for id in first_state_id..first_state_id + aggregation.state_width() as ColumnId {
             partial_columns.push(id);
-            columns.push(id);
+            output_columns.push(id);
         }
         sources.push((
             input_bit,
@@ -82,9 +84,9 @@ impl Planner<'_> {
                 ..partial
             },
         ));
-        let needed = ColumnSet::from_columns(&columns);
+        let needed = ColumnSet::from_columns(&output_columns);
         let max_output_rows = u64::MAX;
         let joined = self.join_greedily(sources, inputs, on, &needed, max_output_rows)?;
-        Ok(Some(self.gather(Self::project_columns(joined, &columns), &needed)))
+        Ok(Some(self.gather(Self::project_columns(joined, &output_columns), &needed)))
     }
 }

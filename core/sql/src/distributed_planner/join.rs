@@ -218,12 +218,20 @@ impl Planner<'_> {
             (
                 JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft,
                 JoinType::Inner | JoinType::Left,
-            ) => {
-                (left, right, equi_keys.iter().find_map(|&(left_key, right_key)| self.lookup_index(right, right_key, left_key)))
-            }
-            (JoinMovement::BroadcastRight | JoinMovement::RepartitionRight, JoinType::Inner) => {
-                (right, left, equi_keys.iter().find_map(|&(left_key, right_key)| self.lookup_index(left, left_key, right_key)))
-            }
+            ) => (
+                left,
+                right,
+                equi_keys.iter().find_map(|&(left_key, right_key)| {
+                    self.lookup_index(right, right_key, left_key)
+                }),
+            ),
+            (JoinMovement::BroadcastRight | JoinMovement::RepartitionRight, JoinType::Inner) => (
+                right,
+                left,
+                equi_keys.iter().find_map(|&(left_key, right_key)| {
+                    self.lookup_index(left, left_key, right_key)
+                }),
+            ),
             _ => return None,
         };
         let is_cheaper = sent.estimated_rows < stationary.estimated_rows / LOOKUP_COST;
@@ -474,7 +482,8 @@ impl Planner<'_> {
         let best = candidates
             .iter()
             .min_by_key(|(movement, cost)| (!is_forced(*movement), cost.bytes, cost.round_trips));
-        let (best_movement, best_cost) = best.copied().unwrap_or((JoinMovement::Gather, Cost::default()));
+        let (best_movement, best_cost) =
+            best.copied().unwrap_or((JoinMovement::Gather, Cost::default()));
         if self.explain_enabled {
             if self.forced_join.is_some() {
                 let status = if is_forced(best_movement) {

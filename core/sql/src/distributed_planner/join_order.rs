@@ -92,7 +92,7 @@ impl Planner<'_> {
         &self,
         sources: &[(u128, Fragment)],
         joined_mask: u128,
-        rows: u64,
+        joined_rows: u64,
         predicates: &[JoinPredicate<'_>],
     ) -> usize {
         let rank = |pos: &usize| {
@@ -106,12 +106,16 @@ impl Planner<'_> {
             // The rank is `(lacks a connecting equality, estimated rows)`; the lowest wins.
             match connecting
                 .map(|join_predicate| {
-                    self.estimate_join_rows(rows, source.estimated_rows, join_predicate.condition)
+                    self.estimate_join_rows(
+                        joined_rows,
+                        source.estimated_rows,
+                        join_predicate.condition,
+                    )
                 })
                 .min()
             {
                 Some(rows) => (false, rows),
-                None => (true, rows.saturating_mul(source.estimated_rows)),
+                None => (true, joined_rows.saturating_mul(source.estimated_rows)),
             }
         };
         (0..sources.len()).min_by_key(rank).unwrap_or(0)

@@ -135,7 +135,7 @@ pub struct Planner<'p> {
     pub rewrites: Rewrites,
     stages: Vec<Stage>,
     /// EXPLAIN trees of the subqueries planned so far.
-    subplans: Vec<ExplainNode>,
+    subquery_explains: Vec<ExplainNode>,
     outer_scopes: Vec<OuterScope>,
     /// Set while planning a correlated subquery that runs entirely on a shard.
     in_shard_subquery: bool,
@@ -165,7 +165,7 @@ impl<'p> Planner<'p> {
             forced_join: None,
             rewrites: Rewrites::default(),
             stages: Vec::new(),
-            subplans: Vec::new(),
+            subquery_explains: Vec::new(),
             outer_scopes: Vec::new(),
             in_shard_subquery: false,
             active_ctes: Vec::new(),
@@ -176,8 +176,8 @@ impl<'p> Planner<'p> {
         let fragment = self.plan_node(plan, &ColumnSet::from_columns(&plan.columns))?;
         let fragment = Self::project_columns(fragment, &plan.columns);
         let fragment = self.gather(fragment, &ColumnSet::from_columns(&plan.columns));
-        self.subplans.insert(0, fragment.explain);
-        let explain = ExplainNode { children: self.subplans, ..ExplainNode::default() };
+        self.subquery_explains.insert(0, fragment.explain);
+        let explain = ExplainNode { children: self.subquery_explains, ..ExplainNode::default() };
         Ok(DistributedPlan { stages: self.stages, root: fragment.physical_plan, explain })
     }
 
@@ -189,7 +189,9 @@ impl<'p> Planner<'p> {
             LogicalOp::Scan(table) => self.plan_scan(table, &plan.columns, &[], needed),
             LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
             LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
-            LogicalOp::InnerJoin(inputs, on) => self.plan_inner_join(inputs, on, needed, NO_ROW_LIMIT),
+            LogicalOp::InnerJoin(inputs, on) => {
+                self.plan_inner_join(inputs, on, needed, NO_ROW_LIMIT)
+            }
             LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, NO_ROW_LIMIT),
             LogicalOp::Aggregate(aggregation) => self.plan_aggregate(plan, aggregation),
             LogicalOp::Window(input, calls) => self.plan_window(plan, input, calls, needed),

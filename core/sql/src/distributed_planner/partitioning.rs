@@ -46,9 +46,9 @@ impl Partitioning {
     /// Requires the same sharding rule and an equality on every key part.
     pub(super) fn is_colocated_with(&self, other: &Self, equi_keys: &EquiKeys<'_>) -> bool {
         let is_equated = |key_pos| {
-            equi_keys
-                .iter()
-                .any(|&(left, right)| self.is_key_part(key_pos, left) && other.is_key_part(key_pos, right))
+            equi_keys.iter().any(|&(left, right)| {
+                self.is_key_part(key_pos, left) && other.is_key_part(key_pos, right)
+            })
         };
         self.rule == other.rule && self.width == other.width && (0..self.width).all(is_equated)
     }

@@ -32,10 +32,10 @@ pub(super) fn prune_shards(
     };
     let (outer, inner) = key.split_at(subpartitioning.outer_column_count);
     let mut candidates = Vec::new();
-    for pos in
+    for partition in
         prune_level(&subpartitioning.outer, outer, subpartitioning.partition_count(shard_count))
     {
-        let shard_range = subpartitioning.partition_shards(pos, shard_count);
+        let shard_range = subpartitioning.partition_shards(partition, shard_count);
         prune_level(&subpartitioning.inner, inner, shard_range.len())
             .iter()
             .for_each(|it| candidates.push(shard_range.start + it));

@@ -40,14 +40,14 @@ impl Planner<'_> {
     ) -> SqlResult<Fragment> {
         let mut sort_columns = Vec::with_capacity(keys.len());
         for key in keys {
-            let Some(pos) = fragment.columns.iter().position(|it| *it == key.column) else {
+            let Some(position) = fragment.columns.iter().position(|it| *it == key.column) else {
                 return Err(SqlError::new(
                     SqlState::InternalError,
                     "ORDER BY column not found in subplan output",
                 ));
             };
             sort_columns.push(SortColumn {
-                pos,
+                position,
                 descending: key.descending,
                 nulls_first: key.nulls_first,
             });
@@ -132,9 +132,9 @@ impl Planner<'_> {
         let fragment = self.plan_node(input, &needed)?;
         let fragment = Self::project_columns(fragment, &input.columns);
         let is_colocated = fragment.is_partitioned_by(&|id| fragment.columns.contains(&id));
-        let needs_one_pass = fragment.is_single_node() || is_colocated;
+        let one_pass_suffices = fragment.is_single_node() || is_colocated;
         let fragment = self.add_distinct(fragment);
-        Ok(if needs_one_pass {
+        Ok(if one_pass_suffices {
             fragment
         } else {
             let fragment = self.gather(fragment, &needed);

@@ -16,9 +16,10 @@ impl Planner<'_> {
         plan: &LogicalPlan,
         input: &LogicalPlan,
         calls: &[WindowCall],
-        needed: &ColumnSet,
+        needed_by_parent: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let required = Self::required_columns(needed, calls.iter().flat_map(WindowCall::exprs));
+        let required =
+            Self::required_columns(needed_by_parent, calls.iter().flat_map(WindowCall::exprs));
         let mut fragment = self.plan_node(input, &required)?;
         let is_colocated = calls.iter().all(|call| {
             fragment.is_partitioned_by(&|id| call.partition_by.contains(&Expr::Column(id)))

@@ -83,7 +83,7 @@ pub(super) enum Accumulator {
 pub(super) struct GroupStates {
     /// Concatenated keys of all groups.
     pub(super) keys: Vec<Value>,
-    count: usize,
+    group_count: usize,
     /// One accumulator per group and call, group-major.
     pub(super) states: Vec<Accumulator>,
     /// Per call, the (group, value) pairs seen by DISTINCT.
@@ -93,7 +93,8 @@ pub(super) struct GroupStates {
 impl GroupStates {
     pub(super) fn new(aggregate: &HashAggregate) -> Self {
         let distinct_values = aggregate.calls.iter().map(|_| KeyInterner::default()).collect();
-        let mut groups = Self { keys: Vec::new(), count: 0, states: Vec::new(), distinct_values };
+        let mut groups =
+            Self { keys: Vec::new(), group_count: 0, states: Vec::new(), distinct_values };
         if aggregate.keys.is_empty() {
             groups.add_groups(aggregate, 1);
         }
@@ -101,7 +102,7 @@ impl GroupStates {
     }
 
     fn add_groups(&mut self, aggregate: &HashAggregate, additional: usize) {
-        self.count += additional;
+        self.group_count += additional;
         self.states.reserve(additional * aggregate.calls.len());
         for _ in 0..additional {
             for call in &aggregate.calls {
@@ -136,7 +137,7 @@ impl Executor<'_> {
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let (groups, mut row) = (self.build_groups(aggregate)?, Vec::new());
-        for group_id in 0..groups.count {
+        for group_id in 0..groups.group_count {
             row.clear();
             self.write_group(aggregate, &groups, group_id, &mut row)?;
             if sink(RowRef::transient(&row))? == RowFlow::Stop {
@@ -152,16 +153,16 @@ impl Executor<'_> {
             .calls
             .iter()
             .fold(aggregate.keys.len(), |sum, it| sum + it.function.state_width());
-        self.charge_memory(groups.count * width)?;
-        let mut values = Vec::with_capacity(groups.count * width);
-        for group_id in 0..groups.count {
+        self.charge_memory(groups.group_count * width)?;
+        let mut values = Vec::with_capacity(groups.group_count * width);
+        for group_id in 0..groups.group_count {
             self.write_group(aggregate, &groups, group_id, &mut values)?;
         }
-        Ok(RowBlock { len: groups.count, width, values })
+        Ok(RowBlock { len: groups.group_count, width, values })
     }
 
     fn build_groups(&self, aggregate: &HashAggregate) -> SqlResult<GroupStates> {
-        self.check_cross_join(&aggregate.input)?;
+        self.reject_oversized_cross_join(&aggregate.input)?;
         let mut groups = GroupStates::new(aggregate);
         if self.can_vectorize_aggregate(aggregate)
             && self.try_vectorized(&mut || self.aggregate_batches(aggregate, &mut groups))

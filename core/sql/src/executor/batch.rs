@@ -245,7 +245,7 @@ pub fn visit_scanned_columns(
         PhysicalPlan::Sort { input, keys, limit: Some(_) } => {
             visit_scanned_columns(
                 input,
-                keys.first().map(|key| core::slice::from_ref(&key.pos)),
+                keys.first().map(|key| core::slice::from_ref(&key.position)),
                 visit,
             );
         }

@@ -32,7 +32,7 @@ struct Level {
     /// Linear-probing table for all other keys.
     buckets: Vec<Bucket>,
     hashed_count: usize,
-    count: u32,
+    id_count: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -63,8 +63,8 @@ impl Level {
 
     /// Assigns the next ID. `rows` bounds the size of the direct table.
     fn insert(&mut self, code: i64, prefix: u32, rows: usize) -> u32 {
-        let id = self.count;
-        self.count += 1;
+        let id = self.id_count;
+        self.id_count += 1;
         if prefix == 0
             && (code as u64)
                 < (u64::from(id).max(rows as u64) * MAX_DIRECT_SLOTS_PER_KEY).min(MAX_DIRECT_SLOTS)
@@ -187,7 +187,7 @@ impl BatchInterner {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.0.last().map_or(0, |level| level.count as usize)
+        self.0.last().map_or(0, |level| level.id_count as usize)
     }
 
     /// Inserts concatenated keys. Requires an untyped interner.

@@ -6,10 +6,10 @@ use crate::shard::AccessPath;
 
 impl Executor<'_> {
     /// Valid only if all rows of `plan` will be consumed.
-    pub(super) fn check_cross_join(&self, plan: &PhysicalPlan) -> SqlResult<()> {
+    pub(super) fn reject_oversized_cross_join(&self, plan: &PhysicalPlan) -> SqlResult<()> {
         match plan {
             PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
-                self.check_cross_join(input)
+                self.reject_oversized_cross_join(input)
             }
             PhysicalPlan::Join(join) if join.keys.is_empty() => {
                 let pairs = self.min_rows(&join.left).saturating_mul(self.min_rows(&join.right));

@@ -95,17 +95,17 @@ impl Executor<'_> {
             }
             Expr::Between { operands, negated } => {
                 let value = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
-                let low = compare(
+                let meets_lower_bound = compare(
                     Comparison::GreaterEqual,
                     value,
                     self.evaluate_ref(&operands.1, row, &mut scratch2)?,
                 );
-                let high = compare(
+                let meets_upper_bound = compare(
                     Comparison::LessEqual,
                     value,
                     self.evaluate_ref(&operands.2, row, &mut scratch3)?,
                 );
-                let within = match (low, high) {
+                let within = match (meets_lower_bound, meets_upper_bound) {
                     (Some(false), _) | (_, Some(false)) => Some(false),
                     (Some(true), Some(true)) => Some(true),
                     _ => None,

@@ -272,7 +272,7 @@ impl Executor<'_> {
     }
 
     pub fn collect_rows(&self, plan: &PhysicalPlan) -> SqlResult<Vec<Row>> {
-        self.check_cross_join(plan)?;
+        self.reject_oversized_cross_join(plan)?;
         let mut rows = Vec::new();
         let mut collect_batches = || {
             let mut scratch = Vec::new();

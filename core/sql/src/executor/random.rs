@@ -44,8 +44,9 @@ pub(super) fn zipf(args: &[Value]) -> SqlResult<Value> {
         ));
     };
     let (mut rng, fixed_point_scale) = (rng(args), ONE as f64);
-    let ratio = exp2(((1.0 - skew) * fixed_point_scale) as i64) as f64 / fixed_point_scale;
-    let bucket_weights = core::iter::successors(Some(1.0), |it| Some(it * ratio));
+    let bucket_weight_ratio =
+        exp2(((1.0 - skew) * fixed_point_scale) as i64) as f64 / fixed_point_scale;
+    let bucket_weights = core::iter::successors(Some(1.0), |it| Some(it * bucket_weight_ratio));
     let total: f64 = bucket_weights.clone().take(count.ilog2() as usize + 1).sum();
     loop {
         let mut remaining = total * rng.below(ONE) as f64 / fixed_point_scale;

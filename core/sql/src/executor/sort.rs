@@ -10,14 +10,16 @@ use core::cmp::Ordering;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SortColumn {
-    pub pos: usize,
+    pub position: usize,
     pub descending: bool,
     pub nulls_first: bool,
 }
 
 fn compare(left: &[Value], right: &[Value], keys: &[SortColumn]) -> Ordering {
     for key in keys {
-        let (Some(left), Some(right)) = (left.get(key.pos), right.get(key.pos)) else { continue };
+        let (Some(left), Some(right)) = (left.get(key.position), right.get(key.position)) else {
+            continue;
+        };
         let order = compare_values(left, right, key.descending, key.nulls_first);
         if order.is_ne() {
             return order;
@@ -111,7 +113,7 @@ impl<'k> TopK<'k> {
 
     /// First sort key of the cutoff row.
     pub(super) fn cutoff_key(&self) -> Option<&Value> {
-        self.cutoff.as_ref()?.get(self.keys.first()?.pos)
+        self.cutoff.as_ref()?.get(self.keys.first()?.position)
     }
 
     pub(super) fn push(&mut self, executor: &Executor<'_>, row: RowRef<'_>) -> SqlResult<()> {
@@ -145,7 +147,7 @@ impl Executor<'_> {
         limit: Option<usize>,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        self.check_cross_join(input)?;
+        self.reject_oversized_cross_join(input)?;
         // An earlier plan stage concatenates the shards' results. If each shard sorted its rows,
         // merging them is enough.
         if let (PhysicalPlan::StageOutput(stage), Some(limit)) = (input, limit) {

@@ -79,16 +79,16 @@ impl PrimitiveVector<'_> {
         i64::try_from(max_abs).ok()?;
         let ((lhs, lhs_mask), (rhs, rhs_mask)) =
             (self.values_and_index_mask(), other.values_and_index_mask());
-        let len = lhs.len().max(rhs.len());
-        let mut values = vec![0; len];
+        let row_count = lhs.len().max(rhs.len());
+        let mut values = vec![0; row_count];
         let out = &mut values[..];
         if op == BinaryOp::Multiply {
-            for pos in 0..len {
+            for pos in 0..row_count {
                 out[pos] = lhs[pos & lhs_mask].wrapping_mul(rhs[pos & rhs_mask]);
             }
         } else {
             let sign = if op == BinaryOp::Add { 1 } else { -1 };
-            for pos in 0..len {
+            for pos in 0..row_count {
                 out[pos] = lhs[pos & lhs_mask].wrapping_add(rhs[pos & rhs_mask].wrapping_mul(sign));
             }
         }

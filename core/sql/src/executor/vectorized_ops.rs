@@ -257,7 +257,7 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         let mut scratch = Vec::new();
         self.for_each_batch(input, &materialized_columns(input), &mut |batch| {
-            let sort_keys = key.and_then(|key| batch.primitives(key.pos)).unwrap_or_default();
+            let sort_keys = key.and_then(|key| batch.primitives(key.position)).unwrap_or_default();
             let (values, nulls) = (&sort_keys.values[..], &sort_keys.nulls[..]);
             let candidate_range = |top_k: &TopK<'_>| {
                 let bound = top_k

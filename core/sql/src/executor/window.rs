@@ -58,7 +58,8 @@ impl Executor<'_> {
         let partition_key_count = window.partition_by.len();
         let mut keyed_rows: Vec<KeyedRow> = Vec::with_capacity(rows.len());
         for (pos, row) in rows.iter().enumerate() {
-            let exprs = window.partition_by.iter().chain(window.order_by.iter().map(|(expr, ..)| expr));
+            let exprs =
+                window.partition_by.iter().chain(window.order_by.iter().map(|(expr, ..)| expr));
             let keys = exprs.map(|expr| self.evaluate(expr, row)).collect::<SqlResult<_>>()?;
             keyed_rows.push(KeyedRow { row_index: pos, keys });
         }
@@ -100,7 +101,7 @@ impl Executor<'_> {
         let arg = |arg_index: usize, pos: usize| -> SqlResult<Value> {
             window.args.get(arg_index).map_or(Ok(Value::Null), |expr| self.evaluate(expr, row(pos)))
         };
-        let value_at = |pos: Option<usize>| pos.map_or(Ok(Value::Null), |pos| arg(0, pos));
+        let first_arg_at = |pos: Option<usize>| pos.map_or(Ok(Value::Null), |pos| arg(0, pos));
         let mut sliding = window.aggregate.as_ref().map(SlidingAggregate::new);
         for (pos, KeyedRow { row_index, .. }) in keyed_rows.iter().enumerate() {
             let peers = partition.peers(pos);
@@ -119,16 +120,16 @@ impl Executor<'_> {
                 }
                 WindowFunction::CumeDist => Value::Real(peers.end as f64 / keyed_rows.len() as f64),
                 WindowFunction::FirstValue => {
-                    value_at(partition.frame(pos, &window.frame).into_iter().flatten().next())?
+                    first_arg_at(partition.frame(pos, &window.frame).into_iter().flatten().next())?
                 }
-                WindowFunction::LastValue => {
-                    value_at(partition.frame(pos, &window.frame).into_iter().flatten().next_back())?
-                }
+                WindowFunction::LastValue => first_arg_at(
+                    partition.frame(pos, &window.frame).into_iter().flatten().next_back(),
+                )?,
                 WindowFunction::NthValue => match arg(1, pos)? {
                     Value::Null => Value::Null,
                     Value::Integer(nth) if nth > 0 => {
                         let skip = usize::try_from(nth - 1).unwrap_or(usize::MAX);
-                        value_at(nth_in_frame(&partition.frame(pos, &window.frame), skip))?
+                        first_arg_at(nth_in_frame(&partition.frame(pos, &window.frame), skip))?
                     }
                     _ => {
                         return Err(SqlError::new(

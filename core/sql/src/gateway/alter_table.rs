@@ -142,7 +142,7 @@ impl Gateway {
                         format!("tables can have at most {} columns", limits::MAX_COLUMNS);
                     return Err(SqlError::at(SqlState::TooManyColumns, name.span, message));
                 }
-                for (names, primary) in &additions.keys {
+                for (names, primary) in &additions.unique_constraints {
                     self.add_key(&mut new, additions, names, *primary)?;
                 }
                 let is_empty = self
@@ -203,8 +203,8 @@ impl Gateway {
         let rewrites_table = old.columns.len() != new.columns.len();
         let sources: Vec<_> =
             new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
-        let mut per_shard = vec![ShardWrite::default(); self.settings.shards];
-        let mut sizes = vec![0; self.settings.shards];
+        let mut shard_writes = vec![ShardWrite::default(); self.settings.shards];
+        let mut rows_per_shard = vec![0; self.settings.shards];
         for row in &mut rows {
             let old_shards = if rewrites_table { 0..0 } else { self.shards_holding(&old, row) };
             if rewrites_table {
@@ -218,12 +218,12 @@ impl Gateway {
             }
             let new_shards = self.shards_holding(&new, row);
             for shard in old_shards.clone().filter(|it| !new_shards.contains(it)) {
-                per_shard[shard].deleted.extend(row.last().map(as_row_id));
+                shard_writes[shard].deleted.extend(row.last().map(as_row_id));
             }
             for shard in new_shards {
-                sizes[shard] += 1;
+                rows_per_shard[shard] += 1;
                 if !old_shards.contains(&shard) {
-                    per_shard[shard].inserted.push(Rc::clone(row));
+                    shard_writes[shard].inserted.push(Rc::clone(row));
                 }
             }
         }
@@ -239,7 +239,7 @@ impl Gateway {
         );
         rounds.extend([
             self.broadcast(&ShardRequest::DefineTable(Rc::clone(&new))),
-            write_round(&new, per_shard),
+            write_round(&new, shard_writes),
         ]);
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
         if new.rowid_alias.is_none() {
@@ -249,7 +249,7 @@ impl Gateway {
                 *next_row_id = row.last().map_or(0, as_row_id).saturating_add(1).max(*next_row_id);
             }
         }
-        self.row_counts.insert(new.name.clone(), sizes);
+        self.row_counts.insert(new.name.clone(), rows_per_shard);
         self.statistics.remove(&new.name);
         self.statistics.entry(new.name.clone()).or_default().observe(&rows);
         self.catalog = catalog;

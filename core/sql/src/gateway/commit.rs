@@ -101,10 +101,10 @@ impl Gateway {
             self.transactions.finish_commit(txn_id)
         {
             self.enqueue_index_deltas(index_deltas);
-            let sizes =
+            let shard_row_counts =
                 self.row_counts.entry(table).or_insert_with(|| vec![0; row_count_deltas.len()]);
-            for (size, delta) in sizes.iter_mut().zip(row_count_deltas) {
-                *size = size.saturating_add_signed(delta);
+            for (row_count, delta) in shard_row_counts.iter_mut().zip(row_count_deltas) {
+                *row_count = row_count.saturating_add_signed(delta);
             }
         }
     }

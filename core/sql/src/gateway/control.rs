@@ -200,11 +200,9 @@ impl Gateway {
         });
         let tables: Vec<(Ident, String)> = tables.collect();
         for lock in &query.locks {
-            if let Some(name) = lock
-                .tables
-                .iter()
-                .find(|locked_table| !tables.iter().any(|(alias, _)| alias.text == locked_table.text))
-            {
+            if let Some(name) = lock.tables.iter().find(|locked_table| {
+                !tables.iter().any(|(alias, _)| alias.text == locked_table.text)
+            }) {
                 let message = format!(
                     "relation \"{}\" in locking clause not found in FROM clause",
                     name.text

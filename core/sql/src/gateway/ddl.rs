@@ -141,7 +141,7 @@ impl Gateway {
             sharding: Sharding::by_column(0, ShardingRule::Hash),
             rowid_alias: None,
         };
-        for (names, primary) in &create.keys {
+        for (names, primary) in &create.unique_constraints {
             self.add_key(&mut table, create, names, *primary)?;
         }
         table.foreign_keys = self.bind_foreign_keys(&table, create)?;

@@ -295,13 +295,13 @@ impl Gateway {
                 (table, options, "UPDATE")
             }
             Continuation::Delete(table, options) => {
-                let (width, rule) = (table.sharding.columns.len(), &table.sharding.rule);
+                let (shard_key_width, rule) = (table.sharding.columns.len(), &table.sharding.rule);
                 for row in &rows {
                     change.deleted.push(match options.full_rows {
                         true => (self.shard_of(&table, row), as_row_id(&row[table.columns.len()])),
                         false => (
-                            rule.shard(&row[..width], self.settings.shards),
-                            as_row_id(&row[width]),
+                            rule.shard(&row[..shard_key_width], self.settings.shards),
+                            as_row_id(&row[shard_key_width]),
                         ),
                     });
                 }

@@ -177,9 +177,9 @@ impl Gateway {
         for foreign_key in &table.foreign_keys {
             let Some(parent) = self.catalog.tables.get(&foreign_key.table) else { continue };
             // Keys that were already referenced need no check.
-            let (_, seen) = distinct_keys(old_rows(), &foreign_key.columns);
+            let (_, old_keys) = distinct_keys(old_rows(), &foreign_key.columns);
             let (mut new_keys, _) = distinct_keys(change.inserted.iter(), &foreign_key.columns);
-            new_keys.retain(|key| seen.find(key).is_none());
+            new_keys.retain(|key| old_keys.find(key).is_none());
             if !new_keys.is_empty() {
                 let message = format!(
                     "insert or update on table \"{}\" violates foreign key constraint \"{}\"",

@@ -80,11 +80,11 @@ pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestR
         .collect()
 }
 
-/// Sends the rounds in sequence, then completes with `tag`. A shard accepts only one write
+/// Sends the rounds in sequence, then completes with `command_tag`. A shard accepts only one write
 /// per round.
-pub(super) fn send_rounds(rounds: Vec<RequestRound>, tag: &str) -> JobState {
+pub(super) fn send_rounds(rounds: Vec<RequestRound>, command_tag: &str) -> JobState {
     let rounds = rounds.into_iter().rev().filter(|it| !it.is_empty());
-    rounds.fold(command_complete(tag), |next_state, round| JobState::Send {
+    rounds.fold(command_complete(command_tag), |next_state, round| JobState::Send {
         requests: round,
         next: next_state.into(),
     })

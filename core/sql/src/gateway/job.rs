@@ -191,7 +191,7 @@ impl StatementJob {
         match &self.state {
             // ON CONFLICT and RETURNING queries are not part of the displayed plan.
             JobState::Read(_, Continuation::Write(_)) => Vec::new(),
-            JobState::Read(read, _) => read.stages(),
+            JobState::Read(read, _) => read.outstanding_stages(),
             _ => Vec::new(),
         }
     }

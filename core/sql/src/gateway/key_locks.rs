@@ -62,7 +62,8 @@ impl WriteExecution {
                     continue;
                 }
                 let target = LockTarget::Key { table: Rc::clone(&table_name), index_position, key };
-                if let Err(blockers) = locks.try_acquire(txn_id, target, LockStrength::Update, MODIFIES_ROW)
+                if let Err(blockers) =
+                    locks.try_acquire(txn_id, target, LockStrength::Update, MODIFIES_ROW)
                 {
                     self.contended_keys
                         .push((KeyPosition { row: row_index, index: index_position }, blockers));

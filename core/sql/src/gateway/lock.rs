@@ -42,7 +42,7 @@ pub(super) struct LockTable {
     waits_for: BTreeMap<TxnId, Vec<TxnId>>,
     /// The lock that each waiting transaction requested.
     queued: BTreeMap<TxnId, (LockTarget, LockStrength)>,
-    /// The latest denied request; `wait` moves it to `queued`.
+    /// The latest denied request; `try_wait` moves it to `queued`.
     last_denied: Option<(TxnId, LockTarget, LockStrength)>,
     last_sequence: u64,
 }
@@ -83,7 +83,7 @@ impl LockTable {
         Ok(())
     }
 
-    /// Makes the next `wait` queue for a lock without first trying to acquire it.
+    /// Makes the next `try_wait` queue for a lock without first trying to acquire it.
     pub(super) fn record_denied(
         &mut self,
         txn_id: TxnId,
@@ -143,7 +143,7 @@ impl LockTable {
     }
 
     /// Adds waits-for edges. Returns false if they would form a cycle.
-    pub(super) fn wait(&mut self, txn_id: TxnId, blockers: Vec<TxnId>) -> bool {
+    pub(super) fn try_wait(&mut self, txn_id: TxnId, blockers: Vec<TxnId>) -> bool {
         let (mut stack, mut seen) = (blockers.clone(), Vec::new());
         while let Some(next) = stack.pop() {
             if next == txn_id {
@@ -155,7 +155,9 @@ impl LockTable {
             }
         }
         self.waits_for.insert(txn_id, blockers);
-        if let Some((_, target, strength)) = self.last_denied.take().filter(|(denied_txn, ..)| *denied_txn == txn_id) {
+        if let Some((_, target, strength)) =
+            self.last_denied.take().filter(|(denied_txn, ..)| *denied_txn == txn_id)
+        {
             self.queued.insert(txn_id, (target, strength));
         }
         true
@@ -232,7 +234,7 @@ mod tests {
             (LockTable::default(), || LockTarget::Row { table: "t".into(), row_id: 1 });
         assert_eq!(locks.try_acquire(T1, row(), Share, LOCK_ONLY), Ok(()));
         assert_eq!(locks.try_acquire(T2, row(), Update, MODIFY), Err(vec![T1]));
-        assert!(locks.wait(T2, vec![T1]));
+        assert!(locks.try_wait(T2, vec![T1]));
         // Transaction 2 is still blocked, so the lock is not yet reserved.
         assert_eq!(locks.try_acquire(T3, row(), Share, LOCK_ONLY), Ok(()));
         locks.release(T3, ALL_LOCKS);
@@ -244,10 +246,10 @@ mod tests {
     #[test]
     fn detects_deadlock() {
         let mut locks = LockTable::default();
-        assert!(locks.wait(T1, vec![T2]));
-        assert!(locks.wait(T2, vec![T3, T4]));
-        assert!(!locks.wait(T4, vec![T1]));
+        assert!(locks.try_wait(T1, vec![T2]));
+        assert!(locks.try_wait(T2, vec![T3, T4]));
+        assert!(!locks.try_wait(T4, vec![T1]));
         locks.release(T2, ALL_LOCKS);
-        assert!(locks.wait(T4, vec![T1]));
+        assert!(locks.try_wait(T4, vec![T1]));
     }
 }

@@ -65,7 +65,7 @@ pub struct Gateway {
     current_txn: Option<TxnId>,
     /// The session of the executing statement.
     session: u32,
-    options: BTreeMap<u32, options::SessionOptions>,
+    options_by_session: BTreeMap<u32, options::SessionOptions>,
     /// Committed changes that ASYNC indexes do not have yet, by index.
     outbox: BTreeMap<String, global_index::IndexDelta>,
 }

@@ -215,7 +215,7 @@ impl WriteExecution {
     ) -> SqlResult<()> {
         let Some(on_conflict) = self.options.on_conflict.take() else { return Ok(()) };
         let table = Rc::clone(&self.table);
-        let keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
+        let arbiter_keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
             let keys =
                 on_conflict.arbiters.iter().map(|index| (*index, table.indexes[*index].key(row)));
             keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
@@ -229,7 +229,7 @@ impl WriteExecution {
             core::mem::take(&mut self.changes.inserted).into_iter().enumerate()
         {
             let conflict = conflicts.next_if(|(conflict, _)| conflict.new_position == new_position);
-            let duplicate = keys(&row)
+            let duplicate = arbiter_keys(&row)
                 .into_iter()
                 .find(|(index, key)| written_keys[*index].find(key).is_some());
             if duplicate.is_some() {
@@ -270,7 +270,7 @@ impl WriteExecution {
                     gateway.coerce_and_validate(&table, updated_row)?
                 }
             };
-            for (index, key) in keys(&row) {
+            for (index, key) in arbiter_keys(&row) {
                 written_keys[index].intern(&key);
             }
             self.changes.inserted.push(row);

@@ -23,17 +23,17 @@ pub(super) struct SessionOptions {
 impl Gateway {
     /// Returns the current session's options.
     pub(super) fn options(&self) -> SessionOptions {
-        self.options.get(&self.session).copied().unwrap_or_default()
+        self.options_by_session.get(&self.session).copied().unwrap_or_default()
     }
 
     /// Clears all sessions' options, as on a gateway restart.
     pub fn reset_options(&mut self) {
-        self.options.clear();
+        self.options_by_session.clear();
     }
 
     /// SET; without a value, RESET.
     pub(super) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<JobState> {
-        let options = self.options.entry(self.session).or_default();
+        let options = self.options_by_session.entry(self.session).or_default();
         let is_on = |default| {
             value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
         };

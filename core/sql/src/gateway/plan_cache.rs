@@ -30,7 +30,7 @@ pub(super) struct CachedPlan {
     /// Compared by pointer to detect schema changes.
     table: Rc<Table>,
     plan: DistributedPlan,
-    names: Vec<String>,
+    column_names: Vec<String>,
 }
 
 /// A query of the form `SELECT columns FROM table WHERE column = parameter`.
@@ -203,11 +203,16 @@ impl Gateway {
         }
         cached.rebind(lookup.parameter, self.settings.shards)?;
         let read = QueryExecution::new(cached.plan.clone(), self.settings);
-        Some(JobState::Read(read.into(), Continuation::Return(cached.names.clone())))
+        Some(JobState::Read(read.into(), Continuation::Return(cached.column_names.clone())))
     }
 
     /// Caches the plan of a point lookup, evicting the oldest entry if necessary.
-    pub(super) fn cache_plan(&mut self, query: &Query, read: &QueryExecution, names: &[String]) {
+    pub(super) fn cache_plan(
+        &mut self,
+        query: &Query,
+        read: &QueryExecution,
+        column_names: &[String],
+    ) {
         if self.settings.keep_plans
             || self.is_serializable()
             || !self.catalog.statement_ctes.is_empty()
@@ -220,7 +225,7 @@ impl Gateway {
             cache_key: lookup.cache_key(),
             table: Rc::clone(table),
             plan: read.distributed_plan().clone(),
-            names: names.to_vec(),
+            column_names: column_names.to_vec(),
         };
         if cached.rebind(lookup.parameter, self.settings.shards).is_some() {
             self.plan_cache.retain(|it| it.cache_key != cached.cache_key);

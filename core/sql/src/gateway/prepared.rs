@@ -91,7 +91,7 @@ impl Cluster {
             let table = gateway.catalog.tables.get(&fast_path.table.name);
             table.is_some_and(|it| Rc::ptr_eq(it, &fast_path.table))
                 && gateway.transactions.is_idle()
-                && gateway.options.is_empty()
+                && gateway.options_by_session.is_empty()
         });
         let Some(FastPath { table, index, is_shard_key, projection }) = fast_path else {
             let replies = self.run(&prepared.text.replace("$1", &parameter.to_string()))?;

@@ -69,7 +69,7 @@ impl QueryExecution {
     }
 
     /// The stage of each outstanding request.
-    pub(super) fn stages(&self) -> Vec<usize> {
+    pub(super) fn outstanding_stages(&self) -> Vec<usize> {
         self.outstanding.iter().map(|(stage, _)| *stage).collect()
     }
 
@@ -132,10 +132,12 @@ impl QueryExecution {
         else {
             return Ok(stage_index + 1);
         };
-        let (work_table, base) = (*work_table, self.results[*work_table].clone());
+        let (work_table, work_table_output) = (*work_table, self.results[*work_table].clone());
         if self.recursions.last().is_none_or(|(stage, _)| *stage != stage_index) {
-            let recursion =
-                RecursionState::new(base.as_ref().map_or(&[], |it| it.rows()), *union_all);
+            let recursion = RecursionState::new(
+                work_table_output.as_ref().map_or(&[], |it| it.rows()),
+                *union_all,
+            );
             self.recursions.push((stage_index, recursion));
         }
         let Some((_, recursion)) = self.recursions.last_mut() else { return Ok(stage_index + 1) };
@@ -183,14 +185,16 @@ impl QueryExecution {
         let mut responses = responses.into_iter();
         for stage_index in self.pending_stages.clone() {
             let stage = &self.distributed_plan.stages[stage_index];
-            let (mut rows, mut blocks) = (Vec::new(), Vec::new());
-            for _ in outstanding.iter().filter(|(requested_stage, _)| *requested_stage == stage_index) {
+            let (mut rows, mut partial_aggregates) = (Vec::new(), Vec::new());
+            for _ in
+                outstanding.iter().filter(|(requested_stage, _)| *requested_stage == stage_index)
+            {
                 match responses.next() {
                     Some(ShardResponse::Rows(mut shard_rows)) if rows.is_empty() => {
                         core::mem::swap(&mut rows, &mut shard_rows);
                     }
                     Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
-                    Some(ShardResponse::Groups(block)) => blocks.push(block),
+                    Some(ShardResponse::Groups(block)) => partial_aggregates.push(block),
                     Some(ShardResponse::Failed(error)) => return Err(error),
                     Some(ShardResponse::Done) | None => {
                         return Err(SqlError::new(
@@ -200,8 +204,9 @@ impl QueryExecution {
                     }
                 }
             }
-            self.results[stage_index] =
-                Some(Rc::new(StageOutput::new(rows, stage.builds_hash_set).with_blocks(blocks)));
+            self.results[stage_index] = Some(Rc::new(
+                StageOutput::new(rows, stage.builds_hash_set).with_blocks(partial_aggregates),
+            ));
         }
         Ok(())
     }
@@ -217,17 +222,17 @@ impl QueryExecution {
             let partitions: Vec<_> =
                 exchanges.iter().map(|exchange| self.partitions(exchange)).collect();
             for shard in shards {
-                let results = exchanges.iter().zip(&partitions);
+                let partitioned_inputs = exchanges.iter().zip(&partitions);
                 let is_empty = |partitions: &[Rc<StageOutput>]| {
                     partitions.get(*shard).is_some_and(|it| it.rows().is_empty())
                 };
-                if results.clone().any(|(exchange, partitions)| {
+                if partitioned_inputs.clone().any(|(exchange, partitions)| {
                     is_empty(partitions) && exchange.prunes_shards(fragment)
                 }) {
                     continue;
                 }
                 self.outstanding.push((stage_index, *shard));
-                let results = results.map(|(exchange, partitions)| {
+                let shard_inputs = partitioned_inputs.map(|(exchange, partitions)| {
                     (
                         exchange.stage,
                         Rc::clone(&partitions[if partitions.len() == 1 { 0 } else { *shard }]),
@@ -235,7 +240,10 @@ impl QueryExecution {
                 });
                 requests.push((
                     *shard,
-                    ShardRequest::Run { fragment: Rc::clone(fragment), inputs: results.collect() },
+                    ShardRequest::Run {
+                        fragment: Rc::clone(fragment),
+                        inputs: shard_inputs.collect(),
+                    },
                 ));
             }
         }
@@ -247,12 +255,12 @@ impl QueryExecution {
         let Some(results) = &self.results[exchange.stage] else {
             return vec![Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET))];
         };
-        let Some((sharding, shards)) = &exchange.repartition else {
+        let Some((sharding, shard_count)) = &exchange.repartition else {
             return vec![Rc::clone(results)];
         };
-        let mut partitions: Vec<Vec<Row>> = vec![Vec::new(); *shards];
+        let mut partitions: Vec<Vec<Row>> = vec![Vec::new(); *shard_count];
         for row in results.rows() {
-            partitions[sharding.shard(row, *shards)].push(Rc::clone(row));
+            partitions[sharding.shard(row, *shard_count)].push(Rc::clone(row));
         }
         partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, NO_HASH_SET))).collect()
     }

@@ -69,9 +69,10 @@ pub(super) enum LockProgress {
 
 /// Whether an UPDATE changes a column of a unique index. `row` holds the old values, the row ID and
 /// then a new value for each column in `positions`.
-pub(super) fn changes_unique_key(table: &Table, positions: &[usize], row: &[Value]) -> bool {
+pub(super) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row: &[Value]) -> bool {
     let new = row.get(table.columns.len() + 1..).unwrap_or_default();
-    let mut changed = positions.iter().zip(new).filter(|(position, new)| row[**position] != **new);
+    let mut changed =
+        assigned_columns.iter().zip(new).filter(|(position, new)| row[**position] != **new);
     changed.any(|(position, _)| {
         table.indexes.iter().any(|it| it.unique && it.references_column(*position))
     })
@@ -83,9 +84,9 @@ impl RowLocker {
         continuation: Continuation,
         read: &QueryExecution,
     ) -> Result<Self, Continuation> {
-        let target = |table: &Table, position: usize, strength| RowLockTarget {
+        let target = |table: &Table, row_id_position: usize, strength| RowLockTarget {
             table: table.name.as_str().into(),
-            row_id_position: position,
+            row_id_position: row_id_position,
             strength,
         };
         let (targets, wait_policy, purpose, limit, sort_by_row_id) = match &continuation {
@@ -172,9 +173,9 @@ impl RowLocker {
     }
 
     fn recheck_rows(&self) -> RecheckRows {
-        let rows = |(position, target): (usize, &RowLockTarget)| {
+        let rows = |(target_index, target): (usize, &RowLockTarget)| {
             let row_ids =
-                self.pending_rechecks.iter().map(|(_, row_ids)| row_ids[position]).collect();
+                self.pending_rechecks.iter().map(|(_, row_ids)| row_ids[target_index]).collect();
             (Rc::clone(&target.table), row_ids)
         };
         Some(self.targets.iter().enumerate().map(rows).collect())
@@ -283,7 +284,7 @@ impl super::TransactionManager {
 impl Gateway {
     /// Records a lock wait, or fails if it would deadlock.
     pub(super) fn wait(&mut self, txn_id: TxnId, blockers: Vec<TxnId>) -> SqlResult<()> {
-        if self.transactions.locks.wait(txn_id, blockers) {
+        if self.transactions.locks.try_wait(txn_id, blockers) {
             Ok(())
         } else {
             Err(SqlError::new(SqlState::DeadlockDetected, "deadlock detected"))

@@ -68,13 +68,13 @@ impl Gateway {
             return Ok(outer);
         };
         let inner = self.bind_shard_level(table, sub_clause)?;
-        let is_unnestable = |rule: &ShardingRule| {
+        let forbids_subpartitioning = |rule: &ShardingRule| {
             matches!(
                 rule,
                 ShardingRule::Ring(_) | ShardingRule::Subpartitioned(_) | ShardingRule::Reference
             )
         };
-        if is_unnestable(&outer.rule) || is_unnestable(&inner.rule) {
+        if forbids_subpartitioning(&outer.rule) || forbids_subpartitioning(&inner.rule) {
             return Err(SqlError::at(
                 SqlState::InvalidTableDefinition,
                 sub_clause.span,

@@ -218,7 +218,7 @@ impl SsiTracker {
     /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
     fn find_victim(&self) -> Option<TxnId> {
         let is_abortable = |it: &SsiTxn| it.commit_seq.is_none() && !it.doomed && !it.prepared;
-        for (txn_id, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
+        for (pivot_id, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
             for out_id in &pivot.out_conflicts {
                 let Some(out_txn) = self.0.get(out_id).filter(|it| !it.doomed) else { continue };
                 // An active transaction may still commit first.
@@ -243,7 +243,7 @@ impl SsiTracker {
                         continue;
                     }
                     if is_abortable(pivot) {
-                        return Some(*txn_id);
+                        return Some(*pivot_id);
                     }
                     if is_abortable(in_txn) {
                         return Some(*in_id);

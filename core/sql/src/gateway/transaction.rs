@@ -222,7 +222,7 @@ impl TransactionManager {
         let writers = self.ssi.active_writers();
         txn.awaited_writers.retain(|it| writers.contains(it));
         // The transaction holds no locks, so this wait cannot deadlock.
-        self.locks.wait(txn_id, txn.awaited_writers.clone());
+        self.locks.try_wait(txn_id, txn.awaited_writers.clone());
         !txn.awaited_writers.is_empty()
     }
 

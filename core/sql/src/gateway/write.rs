@@ -149,11 +149,12 @@ impl WriteExecution {
                 }
                 let RowChanges { deleted, inserted, before_update, deleted_rows, .. } =
                     &self.changes;
-                let has_unknown_rows = deleted.len() > before_update.len().max(deleted_rows.len());
+                let lacks_before_images =
+                    deleted.len() > before_update.len().max(deleted_rows.len());
                 gateway.track_ssi_writes(
                     &self.table.name,
                     &[inserted, before_update, deleted_rows],
-                    has_unknown_rows,
+                    lacks_before_images,
                 )?;
                 self.lock_unique_keys(gateway);
                 if let Some(on_conflict) = &self.options.on_conflict {
@@ -200,7 +201,7 @@ impl WriteExecution {
             )),
             WritePhase::EvalReturning => Ok(WriteStep::Send(self.write_requests(gateway))),
             WritePhase::Apply {
-                row_count_deltas: row_count_delta,
+                row_count_deltas,
                 index_rounds: mut rounds,
                 async_index_deltas,
             } => {
@@ -211,22 +212,26 @@ impl WriteExecution {
                 }
                 if let Some(requests) = rounds.pop() {
                     self.phase = WritePhase::Apply {
-                        row_count_deltas: row_count_delta,
+                        row_count_deltas: row_count_deltas,
                         index_rounds: rounds,
                         async_index_deltas,
                     };
                     return Ok(WriteStep::Send(requests));
                 }
                 if let Some(txn) = gateway.current_transaction_mut() {
-                    txn.defer_effects(self.table.name.clone(), row_count_delta, async_index_deltas);
+                    txn.defer_effects(
+                        self.table.name.clone(),
+                        row_count_deltas,
+                        async_index_deltas,
+                    );
                     return Ok(WriteStep::Done);
                 }
                 gateway.enqueue_index_deltas(async_index_deltas);
                 let sizes = gateway
                     .row_counts
                     .entry(self.table.name.clone())
-                    .or_insert_with(|| vec![0; row_count_delta.len()]);
-                for (size, row_count_delta) in sizes.iter_mut().zip(row_count_delta) {
+                    .or_insert_with(|| vec![0; row_count_deltas.len()]);
+                for (size, row_count_delta) in sizes.iter_mut().zip(row_count_deltas) {
                     *size = size.saturating_add_signed(row_count_delta);
                 }
                 Ok(WriteStep::Done)
@@ -284,12 +289,7 @@ impl WriteExecution {
         gateway.settings.shards == 1
             || self.is_reference()
             || index.backing_table.is_none()
-                && self
-                    .table
-                    .sharding
-                    .columns
-                    .iter()
-                    .all(|column| index.columns.contains(column))
+                && self.table.sharding.columns.iter().all(|column| index.columns.contains(column))
     }
 
     /// Whether the shards' local uniqueness checks suffice and cannot disagree.
@@ -486,12 +486,12 @@ impl WriteExecution {
                 per_shard[self.shard(gateway, &row)].inserted.push(row);
             }
         }
-        let row_count_delta = per_shard
+        let row_count_deltas = per_shard
             .iter()
             .map(|ShardWrite { deleted, inserted }| inserted.len() as i64 - deleted.len() as i64)
             .collect();
         self.phase = WritePhase::Apply {
-            row_count_deltas: row_count_delta,
+            row_count_deltas: row_count_deltas,
             index_rounds: rounds,
             async_index_deltas,
         };

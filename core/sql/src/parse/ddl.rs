@@ -14,7 +14,7 @@ use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
-// Values of the flag that accompanies each column list in `CreateTable::keys`.
+// Values of the flag that accompanies each column list in `CreateTable::unique_constraints`.
 const PRIMARY_KEY: bool = true;
 const UNIQUE_KEY: bool = false;
 
@@ -149,10 +149,10 @@ impl Parser<'_> {
         }
         if self.eat_keywords(&["primary", "key"]) {
             let columns = self.parse_ident_list("a column")?;
-            table.keys.push((columns, PRIMARY_KEY));
+            table.unique_constraints.push((columns, PRIMARY_KEY));
         } else if self.eat_keyword("unique") {
             let columns = self.parse_ident_list("a column")?;
-            table.keys.push((columns, UNIQUE_KEY));
+            table.unique_constraints.push((columns, UNIQUE_KEY));
         } else if self.eat_keyword("check") {
             table.checks.push(self.parse_check()?);
         } else if self.eat_keywords(&["foreign", "key"]) {
@@ -230,7 +230,7 @@ impl Parser<'_> {
             if self.eat_keyword("constraint") {
                 self.parse_ident("the constraint")?;
             } else if self.eat_keywords(&["primary", "key"]) {
-                table.keys.push((key_columns(), PRIMARY_KEY));
+                table.unique_constraints.push((key_columns(), PRIMARY_KEY));
                 if !self.eat_keyword("desc") {
                     self.eat_keyword("asc");
                 }
@@ -238,7 +238,7 @@ impl Parser<'_> {
                     self.eat_keyword("autoincrement");
                 }
             } else if self.eat_keyword("unique") {
-                table.keys.push((key_columns(), UNIQUE_KEY));
+                table.unique_constraints.push((key_columns(), UNIQUE_KEY));
             } else if self.eat_keywords(&["not", "null"]) {
                 column.not_null = true;
             } else if self.eat_keyword("null") {

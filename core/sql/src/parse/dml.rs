@@ -85,9 +85,9 @@ impl Parser<'_> {
         } else {
             None
         };
-        let is_partial =
+        let has_index_predicate =
             matches!(target, Some(ConflictTarget::Columns(_))) && self.eat_keyword("where");
-        let index_predicate = if is_partial { Some(self.parse_expr()?) } else { None };
+        let index_predicate = if has_index_predicate { Some(self.parse_expr()?) } else { None };
         self.expect_keyword("do")?;
         if self.eat_keyword("nothing") {
             let span = start.through(self.prev_span());

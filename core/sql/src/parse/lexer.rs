@@ -244,9 +244,11 @@ impl Lexer<'_> {
                 self.pos += 1;
                 self.skip_digits();
             }
-            let sign = usize::from(matches!(self.peek(1), b'+' | b'-'));
-            if matches!(self.peek(0), b'e' | b'E') && self.peek(1 + sign).is_ascii_digit() {
-                self.pos += 1 + sign;
+            let exponent_sign_len = usize::from(matches!(self.peek(1), b'+' | b'-'));
+            if matches!(self.peek(0), b'e' | b'E')
+                && self.peek(1 + exponent_sign_len).is_ascii_digit()
+            {
+                self.pos += 1 + exponent_sign_len;
                 self.skip_digits();
             }
         }

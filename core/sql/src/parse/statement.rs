@@ -112,7 +112,7 @@ pub struct CreateTable {
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDef>,
     /// Unique constraints; the flag marks the primary key.
-    pub keys: Vec<(Vec<Ident>, bool)>,
+    pub unique_constraints: Vec<(Vec<Ident>, bool)>,
     pub checks: Vec<Expr>,
     pub foreign_keys: Vec<ForeignKey>,
     pub sharding: Option<ShardBy>,
@@ -128,7 +128,7 @@ impl CreateTable {
             name,
             if_not_exists: false,
             columns: Vec::new(),
-            keys: Vec::new(),
+            unique_constraints: Vec::new(),
             checks: Vec::new(),
             foreign_keys: Vec::new(),
             sharding: None,

@@ -88,10 +88,11 @@ impl<C, Q> Expr<C, Q> {
         if let Some(replacement) = rewriter.replace_subtree(self) {
             return Ok(replacement);
         }
-        let rewrite_pair =
-            |(left, right): &(Self, Self), rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| -> SqlResult<_> {
-                Ok((left.rewrite(rewriter)?, right.rewrite(rewriter)?))
-            };
+        let rewrite_pair = |(left, right): &(Self, Self),
+                            rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>|
+         -> SqlResult<_> {
+            Ok((left.rewrite(rewriter)?, right.rewrite(rewriter)?))
+        };
         let rewrite_boxed = |expr: &Self, rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| {
             expr.rewrite(rewriter).map(Box::new)
         };

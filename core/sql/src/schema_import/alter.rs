@@ -54,7 +54,7 @@ impl SchemaImporter {
         mut reader: TokenReader<'_>,
         line: u32,
     ) {
-        let start = reader;
+        let action_start = reader;
         if reader.eat(&["add"]) {
             reader.eat(&["column"]);
             reader.eat(&["if", "not", "exists"]);
@@ -70,7 +70,7 @@ impl SchemaImporter {
         } else if reader.eat(&["modify"]) || reader.eat(&["change"]) {
             reader.eat(&["column"]);
             let old_name = reader.peek().map(|it| it.text.clone());
-            if start.at(&["change"]) {
+            if action_start.at(&["change"]) {
                 // MySQL's CHANGE names the old column before the new definition; MODIFY does not.
                 reader.next();
             }
@@ -104,10 +104,10 @@ impl SchemaImporter {
                     "ALTER COLUMN TYPE is not supported; the original type is kept",
                 );
             }
-        } else if !start.at(&["owner"]) && !start.at(&["auto_increment"]) {
-            let keywords = start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
+        } else if !action_start.at(&["owner"]) && !action_start.at(&["auto_increment"]) {
+            let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
             let keywords: alloc::vec::Vec<String> = keywords.collect();
-            let changes_columns = start.at(&["drop"]) || start.at(&["rename"]);
+            let changes_columns = action_start.at(&["drop"]) || action_start.at(&["rename"]);
             let reason = if changes_columns {
                 "DROP and RENAME are not supported; the original definition is kept"
             } else {

@@ -15,7 +15,7 @@ pub(super) struct TableDraft {
     pub(super) name: String,
     pub(super) line: u32,
     pub(super) columns: Vec<ColumnDraft>,
-    pub(super) keys: Vec<UniqueKeyDraft>,
+    pub(super) unique_keys: Vec<UniqueKeyDraft>,
     /// CHECK expressions with their line numbers.
     pub(super) checks: Vec<(Vec<Token>, u32)>,
     pub(super) foreign_keys: Vec<ForeignKeyDraft>,
@@ -45,7 +45,7 @@ pub(super) struct UniqueKeyDraft {
 #[derive(Clone, Debug)]
 pub(super) struct ForeignKeyDraft {
     pub(super) columns: Vec<String>,
-    pub(super) table: QualifiedName,
+    pub(super) referenced_table: QualifiedName,
     pub(super) referenced_columns: Vec<String>,
     /// SQL for ON DELETE and ON UPDATE.
     pub(super) actions: String,

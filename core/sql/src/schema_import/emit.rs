@@ -53,7 +53,11 @@ impl SchemaImporter {
     /// Sorts tables topologically by foreign key. On a cycle, the first blocked table goes next.
     fn creation_order(&self) -> Vec<usize> {
         let dependencies = |draft: &TableDraft| -> Vec<usize> {
-            draft.foreign_keys.iter().filter_map(|it| self.draft_index(&it.table)).collect()
+            draft
+                .foreign_keys
+                .iter()
+                .filter_map(|it| self.draft_index(&it.referenced_table))
+                .collect()
         };
         let dependencies: Vec<Vec<usize>> = self.drafts.iter().map(dependencies).collect();
         let mut pending: Vec<usize> = (0..self.drafts.len())
@@ -85,14 +89,14 @@ impl SchemaImporter {
             lines.push(self.emit_column(&draft, column));
         }
         // `emit_column` declares a single-column primary key inline.
-        for key in draft.keys.iter().filter(|it| it.columns.len() > 1 || !it.primary) {
+        for key in draft.unique_keys.iter().filter(|it| it.columns.len() > 1 || !it.primary) {
             let keyword = if key.primary { "primary key" } else { "unique" };
             lines.push(format!("{keyword} ({})", identifier_list(&key.columns)));
         }
         let mut constraints = self.emit_checks(&draft);
         for foreign_key in core::mem::take(&mut draft.foreign_keys) {
             let referenced_draft =
-                self.draft_index(&foreign_key.table).filter(|it| *it != position);
+                self.draft_index(&foreign_key.referenced_table).filter(|it| *it != position);
             let tables = &cluster.gateway().catalog().tables;
             if referenced_draft.is_some_and(|it| !tables.contains_key(&self.drafts[it].name)) {
                 let object = format!("foreign key on {}", draft.name);
@@ -169,12 +173,13 @@ impl SchemaImporter {
 
     fn emit_column(&mut self, draft: &TableDraft, column: &ColumnDraft) -> String {
         let object = format!("{}.{}", draft.name, column.name);
-        let is_key = draft.keys.iter().any(|it| it.primary && it.columns == [column.name.as_str()]);
+        let is_sole_primary_key =
+            draft.unique_keys.iter().any(|it| it.primary && it.columns == [column.name.as_str()]);
         let quoted_name = quote_identifier(&column.name);
         let default = column.default.as_deref().unwrap_or_default();
         let is_identity = column.is_identity
             || default.iter().any(|it| matches!(it.text.as_str(), "nextval" | "unique_rowid"));
-        if is_identity && is_key {
+        if is_identity && is_sole_primary_key {
             let serial_type =
                 if column.data_type.name == "bigint" { "bigserial" } else { "serial" };
             return format!("{quoted_name} {serial_type} primary key");
@@ -196,7 +201,7 @@ impl SchemaImporter {
                 }
             }
         }
-        if is_key {
+        if is_sole_primary_key {
             sql += " primary key";
         } else if column.not_null {
             sql += " not null";
@@ -235,8 +240,8 @@ impl SchemaImporter {
         foreign_key: &ForeignKeyDraft,
     ) -> OptionalConstraint {
         let table = self
-            .draft_index(&foreign_key.table)
-            .map_or(&foreign_key.table.name, |position| &self.drafts[position].name);
+            .draft_index(&foreign_key.referenced_table)
+            .map_or(&foreign_key.referenced_table.name, |position| &self.drafts[position].name);
         let targets = match &foreign_key.referenced_columns[..] {
             [] => String::new(),
             targets => format!(" ({})", identifier_list(targets)),

@@ -118,7 +118,7 @@ pub fn needs_import(text: &str) -> bool {
         let is_create_table = reader.at(&["create", "table"]);
         has_tables |= is_create_table;
         has_alter_table |= reader.at(&["alter", "table"]);
-        let is_call = reader.at(&["select"])
+        let is_foreign_function_call = reader.at(&["select"])
             && statement.iter().any(|it| {
                 matches!(
                     it.text.as_str(),
@@ -141,8 +141,9 @@ pub fn needs_import(text: &str) -> bool {
             tail.take_until(&["partition", "locality", "engine", "as"]);
             tail.peek().is_some_and(|it| it.text != "as")
         };
-        is_foreign |=
-            is_call || has_foreign_options || foreign_prefixes.iter().any(|words| reader.at(words));
+        is_foreign |= is_foreign_function_call
+            || has_foreign_options
+            || foreign_prefixes.iter().any(|words| reader.at(words));
     });
     if is_foreign || !has_tables {
         return is_foreign;
@@ -159,7 +160,7 @@ pub fn needs_import(text: &str) -> bool {
     });
     // The only foreign feature may be a type or key syntax.
     let lexeme = text.get(span.start as usize..span.end as usize);
-    is_foreign || lexeme.is_some_and(|word| table::is_foreign_keyword(&word.to_lowercase()))
+    is_foreign || lexeme.is_some_and(|word| table::is_other_dialect_keyword(&word.to_lowercase()))
 }
 
 #[must_use]

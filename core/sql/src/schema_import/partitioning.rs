@@ -120,7 +120,7 @@ impl SchemaImporter {
                 token.text.clone()
             }
             // MySQL's `KEY ()` means the primary key.
-            None => match draft.keys.iter().find(|it| it.primary) {
+            None => match draft.unique_keys.iter().find(|it| it.primary) {
                 Some(key) if !key.columns.is_empty() => key.columns[0].clone(),
                 _ => return,
             },
@@ -260,9 +260,9 @@ impl SchemaImporter {
             TableDistribution::Reference
         } else {
             // The positional arguments are the table, the shard key column and the method.
-            let is_named = args.get(2).is_some_and(|it| it.len() > 1);
+            let is_third_arg_named = args.get(2).is_some_and(|it| it.len() > 1);
             let method = named_arg("distribution_type")
-                .or_else(|| string_arg(2).map(String::as_str).filter(|_| !is_named));
+                .or_else(|| string_arg(2).map(String::as_str).filter(|_| !is_third_arg_named));
             if method.is_some_and(|it| it != "hash") {
                 self.warn(line, &name, "distribution type is not supported; using hash sharding");
             }

@@ -31,7 +31,7 @@ const DEFAULT_TERMINATORS: [&str; 14] = [
 ];
 
 /// Whether a parse error at `word` indicates another database's CREATE TABLE syntax.
-pub(super) fn is_foreign_keyword(word: &str) -> bool {
+pub(super) fn is_other_dialect_keyword(word: &str) -> bool {
     let keywords = [
         "uuid",
         "json",
@@ -196,8 +196,8 @@ impl SchemaImporter {
         match reader.column_list() {
             Some(columns) => {
                 // CockroachDB lists the primary key twice.
-                if !primary || !draft.keys.iter().any(|it| it.primary) {
-                    draft.keys.push(UniqueKeyDraft { columns, primary });
+                if !primary || !draft.unique_keys.iter().any(|it| it.primary) {
+                    draft.unique_keys.push(UniqueKeyDraft { columns, primary });
                 }
             }
             None => self.warn(line, object, "keys on expressions are not supported"),
@@ -211,7 +211,7 @@ impl SchemaImporter {
         columns: Vec<String>,
         line: u32,
     ) {
-        let Some(table) = reader.qualified_name() else { return };
+        let Some(referenced_table) = reader.qualified_name() else { return };
         let referenced_columns = reader.column_list().unwrap_or_default();
         let mut actions = String::new();
         loop {
@@ -243,7 +243,7 @@ impl SchemaImporter {
         }
         draft.foreign_keys.push(ForeignKeyDraft {
             columns,
-            table,
+            referenced_table,
             referenced_columns,
             actions,
             line,
@@ -276,10 +276,10 @@ impl SchemaImporter {
             } else if reader.eat(&["default"]) {
                 column.default = Some(reader.take_until(&DEFAULT_TERMINATORS).into());
             } else if reader.eat(&["primary", "key"]) {
-                draft.keys.push(UniqueKeyDraft { columns: key_columns(), primary: true });
+                draft.unique_keys.push(UniqueKeyDraft { columns: key_columns(), primary: true });
             } else if reader.eat(&["unique"]) {
                 reader.eat(&["key"]);
-                draft.keys.push(UniqueKeyDraft { columns: key_columns(), primary: false });
+                draft.unique_keys.push(UniqueKeyDraft { columns: key_columns(), primary: false });
             } else if reader.eat(&["check"]) {
                 draft.checks.extend(reader.bracketed().map(|it| (it.into(), line)));
             } else if reader.eat(&["references"]) {

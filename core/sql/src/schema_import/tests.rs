@@ -269,7 +269,7 @@ fn cockroachdb_locality_determines_sharding() {
 }
 
 #[test]
-fn vschema_determines_sharding() {
+fn vitess_vschema_determines_sharding() {
     let (text, warnings) = import_and_run(
         r#"create table customer(customer_id bigint, email varchar(128), primary key(customer_id));
         create table corder(order_id bigint, customer_id bigint, primary key(order_id));

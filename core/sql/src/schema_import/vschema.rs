@@ -122,8 +122,9 @@ impl SchemaImporter {
                 self.warn(line, &format!("{name}.{column}"), reason);
                 continue;
             }
-            let matches_type =
-                |(hash_name, _): &&(&str, VendorHash)| hash_name.strip_prefix("vitess_") == Some(vindex_type);
+            let matches_type = |(hash_name, _): &&(&str, VendorHash)| {
+                hash_name.strip_prefix("vitess_") == Some(vindex_type)
+            };
             if let Some((_, vendor_hash)) = VendorHash::ALL.iter().find(matches_type) {
                 self.set_distribution(
                     index,

@@ -348,7 +348,7 @@ impl TablePartition {
     fn replace(&mut self, rows: &RowOverrides) -> Vec<(i64, Option<Row>)> {
         let before_images = rows.keys().map(|row_id| (*row_id, self.take(*row_id)));
         let before_images = before_images.collect();
-        rows.values().flatten().for_each(|row| self.put(row));
+        rows.values().flatten().for_each(|row| self.insert_unchecked(row));
         before_images
     }
 }

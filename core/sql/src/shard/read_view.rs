@@ -35,7 +35,7 @@ impl Overlays {
         for (row_id, row) in overrides.iter() {
             overlay.hidden.insert(*row_id);
             if let Some(row) = row {
-                overlay.partition.put(row);
+                overlay.partition.insert_unchecked(row);
             }
         }
         self.0.insert(table.name.clone(), overlay);

@@ -109,8 +109,8 @@ impl ShardStore {
             ShardRequest::Prepare { txn_id, write_ids } => {
                 self.prepare(*txn_id, write_ids).map(|()| ShardResponse::Done)
             }
-            ShardRequest::Commit { txn_id, commit_seq: commit, watermark } => {
-                self.commit(*txn_id, *commit, *watermark).map(|()| ShardResponse::Done)
+            ShardRequest::Commit { txn_id, commit_seq, watermark } => {
+                self.commit(*txn_id, *commit_seq, *watermark).map(|()| ShardResponse::Done)
             }
         };
         (result.unwrap_or_else(ShardResponse::Failed), rows_processed)
@@ -155,8 +155,8 @@ impl ShardStore {
         };
         let response = match fragment {
             // Partial aggregate states go to the gateway in one block instead of row by row.
-            PhysicalPlan::Aggregate(group) if group.mode == AggregateMode::PartialBlock => {
-                executor.aggregate_to_block(group).map(ShardResponse::Groups)
+            PhysicalPlan::Aggregate(aggregate) if aggregate.mode == AggregateMode::PartialBlock => {
+                executor.aggregate_to_block(aggregate).map(ShardResponse::Groups)
             }
             _ => executor.collect_rows(fragment).map(ShardResponse::Rows),
         };
@@ -368,7 +368,7 @@ impl TablePartition {
     }
 
     /// Inserts without checking uniqueness.
-    pub(super) fn put(&mut self, row: &Row) {
+    pub(super) fn insert_unchecked(&mut self, row: &Row) {
         self.chunks.invalidate(row_id(row));
         self.bytes += row_bytes(row);
         self.bytes -= self.rows.insert(row_id(row), Rc::clone(row)).as_ref().map_or(0, row_bytes);
@@ -399,7 +399,7 @@ impl TablePartition {
                 return Err(self.table.unique_violation(index, &key));
             }
         }
-        self.put(row);
+        self.insert_unchecked(row);
         Ok(())
     }
 }

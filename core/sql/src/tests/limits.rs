@@ -51,7 +51,7 @@ fn excessive_nesting_is_rejected() {
     assert_eq!(run_on_large_stack(&nested("abs(", "7", ")", 100)), "7");
     assert_eq!(run_on_large_stack(&nested("CASE WHEN true THEN ", "7", " END", 60)), "7");
     assert_eq!(run_on_large_stack(&nested("(SELECT ", "7", ")", 20)), "7");
-    let fragments = [
+    let nesting_delimiters = [
         ("(", ")"),
         ("(1 + ", ")"),
         ("NOT ", ""),
@@ -60,7 +60,7 @@ fn excessive_nesting_is_rejected() {
         ("(SELECT ", ")"),
         ("(SELECT * FROM ", ")"),
     ];
-    for (open, close) in fragments {
+    for (open, close) in nesting_delimiters {
         for count in [300, 5_000, 100_000] {
             let output = run_on_large_stack(&nested(open, "7", close, count));
             assert!(

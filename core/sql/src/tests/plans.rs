@@ -33,7 +33,7 @@ fn last_reply(cluster: &mut Cluster, sql: &str) -> Reply {
 #[test]
 fn shards_are_pruned() {
     let mut cluster = shop();
-    for (condition, shards) in [
+    for (from_clause, expected_shards) in [
         ("users WHERE id = 7", 1),
         ("users WHERE 7 = id AND name <> 'x'", 1),
         ("users WHERE id IN (7, 7)", 1),
@@ -52,9 +52,9 @@ fn shards_are_pruned() {
         ("places WHERE region IS NULL", 1),
         ("countries", 1),
     ] {
-        let result = last_reply(&mut cluster, &alloc::format!("SELECT * FROM {condition}"));
+        let result = last_reply(&mut cluster, &alloc::format!("SELECT * FROM {from_clause}"));
         // Each contacted shard accounts for one request and one response.
-        assert_eq!(result.traffic.messages, 2 * shards, "{condition}");
+        assert_eq!(result.traffic.messages, 2 * expected_shards, "{from_clause}");
     }
 }
 

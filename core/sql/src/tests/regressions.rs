@@ -32,7 +32,7 @@ fn string_literals_are_coerced() {
 #[test]
 fn unsupported_queries_are_rejected() {
     // Builds CTEs `c0` to `c18`; `next(level)` is the body of the one that reads `c{level}`.
-    let chain = |first: &str, next: &dyn Fn(usize) -> String| {
+    let cte_chain = |first: &str, next: &dyn Fn(usize) -> String| {
         let rest: String =
             (0..18).map(|level| format!(", c{} as ({})", level + 1, next(level))).collect();
         format!("with c0 as ({first}){rest} select * from c18 where a = 0")
@@ -45,7 +45,7 @@ fn unsupported_queries_are_rejected() {
         ("select (select max(t.id)) from t".into(), "over only outer query columns"),
         (r"select substr('\xdead'::bytea, 2)".into(), "substr(bytea) does not exist"),
         ("with recursive r (n, s) as (select 1, 'x' union all select n + 1, s || s from r where n < 40) select count(*) from r".into(), "more than 50000000 values"),
-        (chain("select 1 a", &|level| format!("select x.a from c{level} x, c{level} y, c{level} z")), "more than 512 table references"),
+        (cte_chain("select 1 a", &|level| format!("select x.a from c{level} x, c{level} y, c{level} z")), "more than 512 table references"),
         (format!("select {nested_row_comparison} from t"), "more than 2000 row comparisons"),
     ] {
         let output = run_with_table(&sql);
@@ -53,7 +53,7 @@ fn unsupported_queries_are_rejected() {
     }
     // This chain must succeed, although inlining its expressions would yield 4^18 terms.
     assert_eq!(
-        run_with_table(&chain("select id * 0.0 a from t limit 1", &|level| format!(
+        run_with_table(&cte_chain("select id * 0.0 a from t limit 1", &|level| format!(
             "select a + a + a + a a from c{level}"
         ))),
         "0.0"

@@ -53,10 +53,10 @@ impl Interval {
         if !fits(months) || !fits(days) {
             return None;
         }
-        let spilled_days = round_to_micros((months - (months as i64) as f64) * 30.0);
+        let spilled_days = round_to_six_decimals((months - (months as i64) as f64) * 30.0);
         let day_fraction =
             days - (days as i64) as f64 + spilled_days - (spilled_days as i64) as f64;
-        let mut seconds = round_to_micros(day_fraction * 86_400.0);
+        let mut seconds = round_to_six_decimals(day_fraction * 86_400.0);
         let mut whole_days = days as i64 + spilled_days as i64;
         if seconds.abs() >= 86_400.0 {
             let carry_days = (seconds / 86_400.0) as i64;
@@ -179,7 +179,7 @@ impl Interval {
 }
 
 /// Removes floating-point noise.
-fn round_to_micros(number: f64) -> f64 {
+fn round_to_six_decimals(number: f64) -> f64 {
     round_even(number * 1e6) / 1e6
 }
 

@@ -3,10 +3,10 @@
 /// Takes O(text length * pattern length) time at worst.
 #[must_use]
 pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> bool {
-    let is_special = |pattern_char: u8| {
+    let needs_slow_path = |pattern_char: u8| {
         pattern_char == b'_' || escape.is_some_and(|it| !it.is_ascii() || it as u8 == pattern_char)
     };
-    if !ignore_case && !pattern.bytes().any(is_special) {
+    if !ignore_case && !pattern.bytes().any(needs_slow_path) {
         return matches_segments(text.as_bytes(), pattern.as_bytes());
     }
     let chars_match = |left: char, right: char| {

@@ -123,7 +123,7 @@ impl Value {
     }
 }
 
-fn midnight(day: i32) -> i64 {
+fn midnight_micros(day: i32) -> i64 {
     i64::from(day) * calendar::MICROS_PER_DAY
 }
 
@@ -181,10 +181,10 @@ impl Value {
                 Self::Timestamp(right) | Self::TimestampTz(right),
             ) => left.cmp(right),
             (Self::Date(left), Self::Timestamp(right) | Self::TimestampTz(right)) => {
-                midnight(*left).cmp(right)
+                midnight_micros(*left).cmp(right)
             }
             (Self::Timestamp(left) | Self::TimestampTz(left), Self::Date(right)) => {
-                left.cmp(&midnight(*right))
+                left.cmp(&midnight_micros(*right))
             }
             (Self::Interval(left), Self::Interval(right)) => left.cmp(right),
             (Self::Numeric(left), Self::Numeric(right)) => left.cmp(right),
@@ -236,7 +236,7 @@ impl Hash for Value {
             }
             Self::Text(text) => state.write(text.as_bytes()),
             Self::Bytes(bytes) => state.write(bytes),
-            Self::Date(day) => state.write_u64(midnight(*day) as u64),
+            Self::Date(day) => state.write_u64(midnight_micros(*day) as u64),
             Self::Timestamp(timestamp) | Self::TimestampTz(timestamp) => {
                 state.write_u64(*timestamp as u64);
             }

@@ -138,7 +138,7 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
             format!("unit \"{field}\" not supported for this type"),
         )
     };
-    let (day, time_of_day, months) = match value {
+    let (day, time_of_day, interval_months) = match value {
         Value::Date(day) => (*day, None, None),
         Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
             let day =
@@ -166,14 +166,14 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
             _ => {}
         }
     }
-    let epoch = |seconds: i64| match time_of_day {
+    let add_time_of_day = |seconds: i64| match time_of_day {
         Some(micros) => Decimal::new(
             i128::from(seconds) * i128::from(MICROS_PER_SECOND) + i128::from(micros),
             6,
         ),
         None => Ok(Decimal::from(seconds)),
     };
-    if let Some(months) = months {
+    if let Some(months) = interval_months {
         return Ok(Decimal::from(match field {
             "year" => months / 12,
             "month" => months % 12,
@@ -183,7 +183,7 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
                 // A year counts as 365.25 days.
                 let (years, months) = (months / 12, months % 12);
                 let seconds = years * 31_557_600 + months * 30 * 86_400 + i64::from(day) * 86_400;
-                return epoch(seconds);
+                return add_time_of_day(seconds);
             }
             _ => return Err(unsupported_unit()),
         }));
@@ -201,7 +201,7 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
         "doy" => civil_date(day).day_of_year().into(),
         "week" => civil_date(day).iso_week_date().week().into(),
         "isoyear" => civil_date(day).iso_week_date().year().into(),
-        "epoch" => return epoch((i64::from(day) + UNIX_EPOCH_OFFSET_DAYS) * 86_400),
+        "epoch" => return add_time_of_day((i64::from(day) + UNIX_EPOCH_OFFSET_DAYS) * 86_400),
         _ => return Err(unsupported_unit()),
     }))
 }

@@ -164,7 +164,7 @@ fn mutated_writes_do_not_panic() {
 }
 
 #[test]
-fn shuffled_ddl_does_not_panic() {
+fn mutated_ddl_does_not_panic() {
     let statements = [
         "alter table t add column c int default 1 check ( c > b )",
         "alter table t drop column a",

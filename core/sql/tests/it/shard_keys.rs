@@ -20,7 +20,7 @@ const SUBPARTITIONS: &str = "list (a) in ((0, 1), (2)) subpartition by hash (b) 
 
 #[test]
 fn predicates_prune_shards() {
-    for (sharding, filter, count, shards) in [
+    for (sharding, filter, expected_rows, expected_shards) in [
         ("hash (a, b)", "b = 2 and a = 1", 1, 1),
         ("hash (a, b)", "(a, b) = (1, 2)", 1, 1),
         ("hash (a, b)", "a = 1", 10, 6),
@@ -44,7 +44,7 @@ fn predicates_prune_shards() {
         // Each contacted shard accounts for one request and one response.
         assert_eq!(
             (result.rows.len(), result.traffic.messages / 2),
-            (count, shards),
+            (expected_rows, expected_shards),
             "{sharding}: {filter}"
         );
     }
@@ -102,12 +102,16 @@ fn partial_index_is_used_only_if_query_implies_its_predicate() {
         &mut cluster,
         "create index b_is_3 on t (n) where b = 3; create index half_n_is_2 on t (n) where n / 2.0 = 2",
     );
-    for (filter, count, rows_scanned) in
+    for (filter, expected_rows, rows_scanned) in
         [("b = 3", 10, 10), ("b = 4", 10, 100), ("b = 3 and n = 13", 1, 1), ("n / 2 = 2", 2, 100)]
     {
         cluster.rows_processed = 0;
         let result = rows(&mut cluster, &format!("select n from t where {filter}"));
-        assert_eq!((result.len(), cluster.rows_processed), (count, rows_scanned), "{filter}");
+        assert_eq!(
+            (result.len(), cluster.rows_processed),
+            (expected_rows, rows_scanned),
+            "{filter}"
+        );
     }
     // The plan cached for `n = 5` uses the partial index and must not be reused for `n = 16`.
     reply(&mut cluster, "create index n_is_5 on t (n) where n = 5; select a from t where n = 5");

@@ -155,10 +155,10 @@ impl DiskEngine {
         }
     }
 
-    pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
+    pub fn on_read_complete(&mut self, read_id: u32, blocks: &[Block], out: &mut EngineOutput) {
         match self {
-            Self::Lsm(engine) => engine.on_read_complete(id, blocks, out),
-            Self::Btree(engine) => engine.on_read_complete(id, blocks, out),
+            Self::Lsm(engine) => engine.on_read_complete(read_id, blocks, out),
+            Self::Btree(engine) => engine.on_read_complete(read_id, blocks, out),
         }
     }
 

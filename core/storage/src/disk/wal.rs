@@ -31,8 +31,8 @@ pub struct Wal {
 impl Wal {
     /// Starts segment `file` after the existing `files`.
     #[must_use]
-    pub fn new(mut files: Vec<u32>, file: u32, seq: u32, early_ack: bool) -> Self {
-        files.push(file);
+    pub fn new(mut files: Vec<u32>, active_segment: u32, seq: u32, early_ack: bool) -> Self {
+        files.push(active_segment);
         let (unsynced, deferred) = (BTreeMap::new(), VecDeque::new());
         Self {
             files,
@@ -65,7 +65,7 @@ impl Wal {
 
     /// The active segment.
     #[must_use]
-    pub fn file(&self) -> u32 {
+    pub fn active_segment(&self) -> u32 {
         self.files.last().copied().unwrap_or_default()
     }
 
@@ -105,7 +105,7 @@ impl Wal {
         let last = self.batch.last()?.seq;
         let record = Block::WalRecord(core::mem::take(&mut self.batch).into());
         self.bytes += record.bytes();
-        let addr = BlockAddr { file: self.file(), block: self.next_block };
+        let addr = BlockAddr { file: self.active_segment(), block: self.next_block };
         self.next_block += 1;
         out.changes.push(FileChange::Write(addr, record));
         Some(last)

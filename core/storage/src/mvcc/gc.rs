@@ -53,10 +53,10 @@ impl Mvcc {
     /// Deletes the obsolete versions of `key` among the scanned `entries`, which are newest first.
     pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
         let version_count = entries.partition_point(|entry| decode(entry).key == key);
-        let is_deleted = version_count > 0 && decode(&entries[0]).value_len.is_none();
+        let newest_is_tombstone = version_count > 0 && decode(&entries[0]).value_len.is_none();
         // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
-        let retained = usize::from(!is_deleted || version_count > 1);
-        if version_count == SWEEP_BATCH as usize || is_deleted && version_count > 1 {
+        let retained = usize::from(!newest_is_tombstone || version_count > 1);
+        if version_count == SWEEP_BATCH as usize || newest_is_tombstone && version_count > 1 {
             self.gc_pending.insert(key, ());
         }
         for entry in entries[..version_count].iter().skip(retained) {

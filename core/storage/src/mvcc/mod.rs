@@ -60,7 +60,7 @@ pub struct Mvcc {
     sweeps: BTreeMap<Key, u32>,
     /// Queued and running engine operations, by engine operation ID.
     tasks: BTreeMap<u32, Task>,
-    last_op_id: u32,
+    last_engine_op_id: u32,
     queued_ops: VecDeque<(u32, StorageOp)>,
     /// One call may merge several of the engine's disk write batches into one. This holds the
     /// number of engine batches in each merged write that is in flight, oldest first.
@@ -197,9 +197,9 @@ impl Mvcc {
     }
 
     fn enqueue(&mut self, op: StorageOp, task: Task) {
-        self.last_op_id = self.last_op_id.wrapping_add(1);
-        self.tasks.insert(self.last_op_id, task);
-        self.queued_ops.push_back((self.last_op_id, op));
+        self.last_engine_op_id = self.last_engine_op_id.wrapping_add(1);
+        self.tasks.insert(self.last_engine_op_id, task);
+        self.queued_ops.push_back((self.last_engine_op_id, op));
     }
 
     /// Tells the engine that `completed` of its disk write batches have finished, then drives it
@@ -207,7 +207,7 @@ impl Mvcc {
     fn run(
         &mut self,
         engine: &mut DiskEngine,
-        mut completed: u32,
+        mut completed_batches: u32,
         mut engine_out: EngineOutput,
     ) -> EngineOutput {
         let (mut out, mut batches) = (EngineOutput::default(), 0);
@@ -219,8 +219,8 @@ impl Mvcc {
             for (op_id, response, cost) in engine_out.responses.drain(..) {
                 self.on_response(op_id, &response, cost, &mut out);
             }
-            if completed > 0 {
-                completed -= 1;
+            if completed_batches > 0 {
+                completed_batches -= 1;
                 engine.on_write_complete(&mut engine_out);
                 continue;
             }

@@ -24,7 +24,7 @@ struct Harness {
     durable: Files,
     /// The files as reads see them: `durable` plus the in-flight writes.
     visible: Files,
-    in_flight: VecDeque<Vec<FileChange>>,
+    in_flight_writes: VecDeque<Vec<FileChange>>,
     reads: Vec<BlockRead>,
     /// All acknowledged versions, the oldest first.
     history: Vec<Entry>,
@@ -39,14 +39,14 @@ impl Harness {
         let (mvcc, mut history) =
             Mvcc::open(&recoverable_entries(config, &durable), StorageBugs::default());
         history.sort_by_key(|it| it.seq);
-        let (in_flight, reads, pending, last_response) = Default::default();
+        let (in_flight_writes, reads, pending, last_response) = Default::default();
         Self {
             config,
             engine,
             mvcc,
             visible: durable.clone(),
             durable,
-            in_flight,
+            in_flight_writes,
             reads,
             history,
             pending,
@@ -74,14 +74,14 @@ impl Harness {
         Ok(())
     }
 
-    fn release(&mut self, snapshot: Timestamp) {
+    fn release_snapshot(&mut self, snapshot: Timestamp) {
         let out = self.mvcc.release(&mut self.engine, snapshot);
         self.handle_output(out);
     }
 
     fn handle_output(&mut self, out: EngineOutput) {
         out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
-        self.in_flight.extend(Some(out.changes).filter(|it| !it.is_empty()));
+        self.in_flight_writes.extend(Some(out.changes).filter(|it| !it.is_empty()));
         self.reads.extend(out.reads);
         for (op_id, response, _) in out.responses {
             match (
@@ -116,12 +116,13 @@ impl Harness {
 
     /// Completes a read or the oldest write; false if idle.
     fn step(&mut self, rng: &mut Rng) -> bool {
-        let out = if !self.reads.is_empty() && (self.in_flight.is_empty() || rng.bernoulli(700_000))
+        let out = if !self.reads.is_empty()
+            && (self.in_flight_writes.is_empty() || rng.bernoulli(700_000))
         {
             let read = self.reads.swap_remove(rng.below(self.reads.len() as u64) as usize);
             self.mvcc.on_read_complete(&mut self.engine, read.id, &self.visible.read(&read))
         } else {
-            let Some(changes) = self.in_flight.pop_front() else { return false };
+            let Some(changes) = self.in_flight_writes.pop_front() else { return false };
             changes.into_iter().for_each(|change| self.durable.apply(change));
             self.mvcc.on_write_complete(&mut self.engine)
         };
@@ -137,7 +138,7 @@ impl Harness {
     /// Recovers from a crash and checks that no acknowledged version is lost.
     fn crash_and_recover(&self, rng: &mut Rng) -> Self {
         let mut files = self.durable.clone();
-        for change in self.in_flight.iter().flatten().cloned() {
+        for change in self.in_flight_writes.iter().flatten().cloned() {
             // Each in-flight write is lost, completed or torn.
             match rng.below(3) {
                 0 => {}
@@ -193,7 +194,7 @@ fn reads_match_model_and_gc_completes() {
                 }
                 97 => snapshots.push(harness.mvcc.snapshot()),
                 _ if snapshots.is_empty() => {}
-                _ => harness.release(snapshots.swap_remove(0)),
+                _ => harness.release_snapshot(snapshots.swap_remove(0)),
             }
             while (harness.pending.len() > 8 || rng.bernoulli(700_000)) && harness.step(&mut rng) {}
             let recovered = harness.crash_and_recover(&mut rng);
@@ -201,7 +202,7 @@ fn reads_match_model_and_gc_completes() {
                 (harness, snapshots) = (recovered, Vec::new());
             }
         }
-        snapshots.into_iter().for_each(|snapshot| harness.release(snapshot));
+        snapshots.into_iter().for_each(|snapshot| harness.release_snapshot(snapshot));
         harness.run_until_idle();
         let live: Vec<Entry> =
             (0..KEYS).filter_map(|key| harness.model_get(key, MAX_TIMESTAMP)).collect();
@@ -215,7 +216,7 @@ fn reads_match_model_and_gc_completes() {
 }
 
 #[test]
-fn scan_key_version_encoding() {
+fn encoding_round_trips_and_sorts_newest_first() {
     let versions = [0, 1, 256, KEY_MAX].map(|key| {
         [MAX_TIMESTAMP, 256, 2, 1]
             .map(|seq| [Some(0), None].map(|value_len| Entry { key, seq, value_len }))
@@ -253,7 +254,7 @@ fn rejects_out_of_range_operations() {
         Err(MvccError::TooNew)
     );
     assert_eq!(harness.submit(StorageOp::Get(KEY_MAX + 1), None), Err(MvccError::KeyOutOfRange));
-    harness.release(0);
+    harness.release_snapshot(0);
     assert_eq!(harness.submit(StorageOp::Get(2), Some(59)), Err(MvccError::TooOld));
 }
 

@@ -17,7 +17,11 @@ fn parses_id_generators() {
     assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["a", "b"]);
     // `b` has one node by default.
     assert_eq!(
-        scenario.clusters.iter().map(|it| it.kind.capabilities().nodes(&it.common)).sum::<u32>(),
+        scenario
+            .clusters
+            .iter()
+            .map(|it| it.lab_spec.capabilities().nodes(&it.common))
+            .sum::<u32>(),
         4
     );
 }

@@ -14,7 +14,8 @@ fn enumerates_each_interleaving_once() {
     // The two steps of `t2` can take any two of the five positions.
     assert_eq!(interleavings.total(), 10);
     let is_sampled = false;
-    let texts: BTreeSet<String> = (0..10).map(|rank| interleavings.text(rank, is_sampled)).collect();
+    let texts: BTreeSet<String> =
+        (0..10).map(|rank| interleavings.text(rank, is_sampled)).collect();
     assert_eq!(texts.len(), 10);
     for text in texts.iter() {
         assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
@@ -34,7 +35,8 @@ fn sampling_covers_all_interleavings() {
     let interleavings = Interleavings::from_source(LABS, SCENARIO).expect("two sessions");
     let mut counts: std::collections::BTreeMap<String, u32> = Default::default();
     let is_sampled = true;
-    (0..2_000).for_each(|seed| *counts.entry(interleavings.text(seed, is_sampled)).or_default() += 1);
+    (0..2_000)
+        .for_each(|seed| *counts.entry(interleavings.text(seed, is_sampled)).or_default() += 1);
     assert_eq!(counts.len(), 10);
     assert!(counts.values().all(|count| (120..300).contains(count)), "{counts:?}");
 }

@@ -55,8 +55,9 @@ fn every_fault_is_healed() {
     let expanded_source = expand_source(LABS, SCENARIO).expect("scenario should have a nemesis");
     let count =
         |fragment: &str| expanded_source.lines().filter(|line| line.contains(fragment)).count();
-    let crashes = [" crash ", " wipe ", " corrupt ", " full"].map(count).iter().sum::<usize>();
-    assert_eq!(crashes, count(" restart "));
+    let faults_needing_restart =
+        [" crash ", " wipe ", " corrupt ", " full"].map(count).iter().sum::<usize>();
+    assert_eq!(faults_needing_restart, count(" restart "));
     // After `lie`, a disk acknowledges writes before they are durable; `honest` ends that.
     assert_eq!(count(" lie "), count(" honest"));
     assert_eq!(count(" full"), count(" size none"));

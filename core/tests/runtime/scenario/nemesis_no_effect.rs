@@ -13,7 +13,7 @@ use shardlab::scenario::parse;
 
 #[test]
 fn warns_about_ineffective_faults() {
-    for (cluster, faults, ineffective) in [
+    for (setup, faults, ineffective) in [
         ("raft 3 nodes", "crash jump skew", &["jump", "skew"] as &[&str]),
         ("ring 3 nodes, 2 replicas", "jump skew wipe partition replay join leave", &[]),
         ("ring 3 nodes", "wipe corrupt lie crash", &["wipe", "corrupt", "lie"]),
@@ -42,7 +42,7 @@ fn warns_about_ineffective_faults() {
         ("raft a: 3 nodes\nring b: 3 nodes, 2 replicas", "jump wipe", &[]),
         ("quorum 3 nodes, 3 replicas, write 2\nat 1s c1: delete x", "jump wipe", &[]),
     ] {
-        let text = format!("{cluster}\nnemesis {faults}, until 9s\nend 20s\n");
+        let text = format!("{setup}\nnemesis {faults}, until 9s\nend 20s\n");
         let (_, diagnostics) = parse(LABS, &text);
         let span_texts: Vec<&str> =
             diagnostics.iter().map(|it| &text[it.start as usize..it.end as usize]).collect();

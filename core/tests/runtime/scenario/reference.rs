@@ -52,11 +52,7 @@ fn percentiles_document_their_error() {
         // Percentiles and maxima come from histogram buckets, which round values up.
         let is_bucketed =
             keyword.split('-').any(|part| matches!(part, "p50" | "p99" | "p999" | "max"));
-        assert_eq!(
-            description_of(keyword).contains("up to 3.1%"),
-            is_bucketed,
-            "{keyword}"
-        );
+        assert_eq!(description_of(keyword).contains("up to 3.1%"), is_bucketed, "{keyword}");
         assert!(
             !is_bucketed || description_of(keyword).starts_with(short_description),
             "{keyword}"

@@ -10,7 +10,7 @@ fn parses_table_definition() {
     let (scenario, diagnostics) = parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     let users = &scenario.tables[0];
-    assert_eq!(users.table.columns, [8, 40, 4_000, 30_000]);
+    assert_eq!(users.table.column_bytes, [8, 40, 4_000, 30_000]);
     assert_eq!((users.table.rows, users.table.page_bytes), (5_000, 16_000));
     // Groups list column indexes without the key (0). The ungrouped `avatar` gets its own group.
     assert_eq!(users.effective_groups(), [vec![1], vec![2], vec![3]]);

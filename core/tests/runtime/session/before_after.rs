@@ -58,7 +58,6 @@ fn warm_up_can_be_excluded() {
 #[test]
 fn slowdown_shows_after_split_point() {
     let periods = &run_with_series(SCENARIO).before_after(Time::ZERO, Time(3_000_000))[0];
-    let median =
-        |period: &PeriodStats| period.percentiles.map_or(0, |[p50, ..]| p50.0);
+    let median = |period: &PeriodStats| period.percentiles.map_or(0, |[p50, ..]| p50.0);
     assert!(median(&periods.after) > median(&periods.before) * 3, "{periods:?}");
 }

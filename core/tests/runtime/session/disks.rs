@@ -30,7 +30,7 @@ fn fake_sync_loses_data_only_on_crash() {
 }
 
 #[test]
-fn stored_invariant_is_untested_with_fake_syncs() {
+fn majority_durable_is_untested_with_fake_syncs() {
     let verdict_with = |disk_options: &str| {
         let text = format!(
             "raft 3 nodes\n{disk_options}end 4s\nat 1s c1: put x 1\nat 2s c1: put y 2\nexpect majority-durable\n"

@@ -89,9 +89,9 @@ fn incremental_check_matches_eager_check() {
                 at 3s partition n3 | n1 n2\nat 6s heal\nexpect linearizable\n";
     let eager = run_to_end(text);
     let mut incremental = Session::open_incremental(LABS, text);
-    let mut checker_slices = 0;
+    let mut calls_after_run = 0;
     while !incremental.compute(10_000) {
-        checker_slices += u32::from(incremental.is_complete());
+        calls_after_run += u32::from(incremental.is_complete());
         assert!(
             !incremental.is_complete()
                 || !incremental.is_check_complete() && incremental.history(0, None, true).is_none()
@@ -100,8 +100,8 @@ fn incremental_check_matches_eager_check() {
     let checker_steps =
         incremental.checked_histories().map(|histories| histories[0].checker().search_cost());
     assert!(
-        incremental.is_check_complete() && checker_slices > 0,
-        "{checker_slices} {checker_steps:?}"
+        incremental.is_check_complete() && calls_after_run > 0,
+        "{calls_after_run} {checker_steps:?}"
     );
     assert_eq!(incremental.verdicts(), eager.verdicts());
     // An edit cancels the check in progress.
@@ -115,13 +115,13 @@ fn incremental_trace_read_includes_late_scan() {
     let text = "raft a: 3 nodes\nraft b: 3 nodes\nload 50 keys\nend 6s\ntraffic c: 1000/s\n\
                 at 5900ms b.d: scan user:1 3\nexpect linearizable(a)\nexpect linearizable(b)\n";
     let (eager, mut incremental) = (run_to_end(text), Session::open_incremental(LABS, text));
-    let mut checker_slices = 0;
+    let mut calls_after_run = 0;
     while !incremental.compute(10_000) {
-        checker_slices += u32::from(incremental.is_complete());
+        calls_after_run += u32::from(incremental.is_complete());
     }
     assert!(
-        checker_slices >= incremental.event_count() / 10_000 && checker_slices > 5,
-        "{checker_slices}"
+        calls_after_run >= incremental.event_count() / 10_000 && calls_after_run > 5,
+        "{calls_after_run}"
     );
     assert_eq!(incremental.verdicts(), eager.verdicts());
     assert_eq!(incremental.clusters_with_history(), [0, 1]);

@@ -27,7 +27,7 @@ fn assert_holds(text: &str) {
 }
 
 #[test]
-fn concurrent_reads_are_fully_attributed() {
+fn messages_per_read_stays_accurate_with_reads_in_flight() {
     // About 200 reads are always in flight, including at the end of the run.
     assert_holds(
         "seed 1\nend 4s\nnetwork latency 100ms\nring a: 3 nodes\nload 300 keys \"u{n}\"\n\
@@ -96,8 +96,8 @@ fn expected_movement_matches_actual() {
             found.map_or(0, |metric| metric.value)
         };
         let (moved, expected) = (metric_value("moved"), metric_value("expected-moved"));
-        let error = (moved - expected).abs();
-        assert!(moved > 0 && error < 15_000, "{strategy}: moved {moved}, expected {expected}");
+        let error_ppm = (moved - expected).abs();
+        assert!(moved > 0 && error_ppm < 15_000, "{strategy}: moved {moved}, expected {expected}");
     }
 }
 
@@ -348,7 +348,7 @@ fn small_percentage_does_not_round_to_zero() {
 }
 
 #[test]
-fn empty_placement_is_untested() {
+fn expectations_are_untested_without_keys() {
     let session = run_to_end("place ring, 8 nodes\nexpect balance < 1.2\nexpect moved < 20%\n");
     assert!(
         session.verdicts().iter().all(shardlab::session::Verdict::is_untested),

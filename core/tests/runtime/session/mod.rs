@@ -336,7 +336,7 @@ fn placement_matches_shard_key_estimate() {
         queries_guessed: false,
     };
     for (column, column_name) in ["id", "tenant"].into_iter().enumerate() {
-        let measured =
+        let estimate =
             shard_key::measure(&sample, &shard_key::ShardKey::hashed(&[column]), &requirements)
                 .expect("sample should have rows");
         let metric_value = |text: &str, name: &str| {
@@ -348,8 +348,8 @@ fn placement_matches_shard_key_estimate() {
         };
         let text = format!("place jump, 8 nodes\nload file \"t.csv\" column \"{column_name}\"\n");
         let balance = metric_value(&text, "balance");
-        assert!((balance - measured.imbalance).abs() < 1e-3, "{balance} {}", measured.imbalance);
+        assert!((balance - estimate.imbalance).abs() < 1e-3, "{balance} {}", estimate.imbalance);
         let moved = metric_value(&format!("{text}at 1s join n9\n"), "moved");
-        assert!((moved - measured.moved_share).abs() < 1e-3, "{moved} {}", measured.moved_share);
+        assert!((moved - estimate.moved_share).abs() < 1e-3, "{moved} {}", estimate.moved_share);
     }
 }

@@ -28,12 +28,12 @@ fn racks_and_regions_expand_to_nodes() {
 #[test]
 fn region_expands_in_node_lists() {
     let regions = "region us: n1 n2 n5\nregion eu: n3 n4\n";
-    let members_hash = |names: &str| {
+    let trace_hash_with_members = |names: &str| {
         let text = format!("raft 4 nodes\n{regions}end 4s\nat 2s members {names}\n");
         run_to_end(&text).hash()
     };
-    assert_eq!(members_hash("us"), members_hash("n1 n2"));
-    assert_ne!(members_hash("us"), members_hash("n1 n2 n3 n4"));
+    assert_eq!(trace_hash_with_members("us"), trace_hash_with_members("n1 n2"));
+    assert_ne!(trace_hash_with_members("us"), trace_hash_with_members("n1 n2 n3 n4"));
     // Joining a region adds its nodes, not a node named after it.
     for (store, keyword) in [("raft 4 nodes", "learner"), ("ring 4 nodes", "join")] {
         let run_with_join = |name: &str| {

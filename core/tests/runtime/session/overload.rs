@@ -46,12 +46,13 @@ fn shed_operations_reduce_availability() {
         let count = |name: &str| metric_value(&heavy, name).unwrap_or(0) / METRIC_SCALE;
         let (completed, failed) = (count("operations"), count("failed"));
         // With a single client, the whole queue is overdue if any in-flight operation is.
-        let run = heavy.timeline().frontier();
-        let in_flight = run.metrics.clusters()[0].client.pending_as_failed(heavy.end());
+        let final_state = heavy.timeline().frontier();
+        let in_flight = final_state.metrics.clusters()[0].client.pending_as_failed(heavy.end());
         let overdue_in_flight = in_flight
             .filter(|it| it.latency > heavy.scenario().clusters[0].common.timeout.0)
             .count() as i64;
-        let machines = (0..run.world.len() as u32).filter_map(|id| run.world.machine(NodeId(id)));
+        let machines = (0..final_state.world.len() as u32)
+            .filter_map(|id| final_state.world.machine(NodeId(id)));
         let overdue = overdue_in_flight
             + overdue_in_flight.signum()
                 * machines.map(|process| process.queued_count()).sum::<u64>() as i64;

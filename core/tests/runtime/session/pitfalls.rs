@@ -70,7 +70,7 @@ fn linearizability_needs_one_completed_operation() {
 
 #[test]
 fn clock_settings_apply_when_node_appears() {
-    let clock_error = |text: &str, name: &str| {
+    let clock_error_micros = |text: &str, name: &str| {
         let mut session = run_to_end(text);
         session.seek(session.end());
         let nodes = session.snapshot().nodes;
@@ -78,19 +78,19 @@ fn clock_settings_apply_when_node_appears() {
     };
     let late_client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms skew c1 10s\n\
                   at 700ms skew c1 -1s\nat 1s c1: put x 1\n";
-    assert_eq!(clock_error(late_client, "c1"), Some(9_000_000));
+    assert_eq!(clock_error_micros(late_client, "c1"), Some(9_000_000));
     // Equivalent to an initial skew, and other nodes are unaffected.
     let at_start = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 9s\nat 1s c1: put x 1\n";
-    assert_eq!(clock_error(at_start, "c1"), Some(9_000_000));
-    assert_eq!(clock_error(late_client, "n1"), Some(0));
+    assert_eq!(clock_error_micros(at_start, "c1"), Some(9_000_000));
+    assert_eq!(clock_error_micros(late_client, "n1"), Some(0));
     // The last drift setting applies, from the time the node joins.
     let ring =
         "end 3s\nring 3 nodes\nat 200ms drift n4 -10%\nat 400ms drift n4 10%\nat 1s join n4\n";
-    assert_eq!(clock_error(ring, "n4"), Some(200_000));
+    assert_eq!(clock_error_micros(ring, "n4"), Some(200_000));
     // A skew applied to an existing node is not applied again.
     let existing_client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms c1: put x 1\n\
                  at 1s skew c1 10s\nat 2s c1: put x 2\n";
-    assert_eq!(clock_error(existing_client, "c1"), Some(10_000_000));
+    assert_eq!(clock_error_micros(existing_client, "c1"), Some(10_000_000));
 }
 
 #[test]

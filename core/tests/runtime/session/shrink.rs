@@ -57,7 +57,7 @@ fn shrink_and_check(text: &str, expectation: &str) -> Session {
     session
 }
 
-fn operations(session: &Session) -> u32 {
+fn completed_operation_count(session: &Session) -> u32 {
     session.lanes().operations.iter().map(|bar| bar.succeeded + bar.failed).sum()
 }
 
@@ -69,7 +69,7 @@ traffic c: 100/s, 100% get, keys uniform, 4 clients\nat 2s slow n1 20x\nat 4s cr
 expect read p99 < 50ms\n",
         "read p99 < 50ms",
     );
-    assert!(operations(&session) > 0, "{}", session.text());
+    assert!(completed_operation_count(&session) > 0, "{}", session.text());
 }
 
 #[test]
@@ -80,7 +80,7 @@ traffic c: 100/s, 100% get, keys uniform, 4 clients\nat 1s caption \"soon\"\nat 
 expect throughput > 80\n",
         "throughput > 80",
     );
-    assert!(operations(&session) > 0, "{}", session.text());
+    assert!(completed_operation_count(&session) > 0, "{}", session.text());
     assert!(session.text().contains("crash"), "{}", session.text());
 }
 

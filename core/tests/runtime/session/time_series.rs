@@ -14,12 +14,12 @@ traffic  c: 200/s, 80% get 20% put
 at 1s    crash a.n2
 ";
 
-fn run_with_series(text: &str, budget: u32) -> Session {
+fn run_with_series(text: &str, events_per_update: u32) -> Session {
     let mut session = Session::open(LABS, text);
     while !session.compute(1_000) {
-        session.update_time_series(budget);
+        session.update_time_series(events_per_update);
     }
-    while !session.update_time_series(budget) {}
+    while !session.update_time_series(events_per_update) {}
     session
 }
 

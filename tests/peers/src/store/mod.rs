@@ -32,7 +32,7 @@ struct EngineStats {
     space_amplification: f64,
 }
 
-pub(crate) fn store() -> bool {
+pub(crate) fn compare_storage_engines() -> bool {
     let dir = dir();
     println!(
         "store: {OPERATIONS} random writes and as many random reads; files of all engines in {}",
@@ -103,7 +103,7 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
         newest[key as usize] = Some(seq);
     }
     store.quiesce();
-    let ((read_before, written_after), write) = (io_bytes(), cpu_seconds() - started);
+    let ((read_before, written_after), write_seconds) = (io_bytes(), cpu_seconds() - started);
     let live_bytes = newest.iter().flatten().count() as f64 * ROW_BYTES;
     let space_amplification = size(dir) as f64 / live_bytes;
     let started = cpu_seconds();
@@ -111,12 +111,12 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
         let key = rng.below(u64::from(OPERATIONS)) as u32;
         assert_eq!(store.get(key), newest[key as usize], "a read of key {key}");
     }
-    let read = cpu_seconds() - started;
+    let read_seconds = cpu_seconds() - started;
     let ((read_after, _), to_micros_per_op) = (io_bytes(), 1e6 / f64::from(OPERATIONS));
     let logical_bytes = f64::from(OPERATIONS) * ROW_BYTES;
     EngineStats {
-        write_micros: write * to_micros_per_op,
-        read_micros: read * to_micros_per_op,
+        write_micros: write_seconds * to_micros_per_op,
+        read_micros: read_seconds * to_micros_per_op,
         write_amplification: (written_after - written_before) as f64 / logical_bytes,
         read_amplification: (read_after - read_before) as f64 / logical_bytes,
         space_amplification,

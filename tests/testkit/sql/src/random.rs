@@ -114,11 +114,11 @@ impl QueryGenerator {
         self.add_order_and_limit(sql, count)
     }
 
-    fn add_order_and_limit(&mut self, sql: String, count: usize) -> GeneratedQuery {
+    fn add_order_and_limit(&mut self, sql: String, column_count: usize) -> GeneratedQuery {
         if !self.percent_chance(40) {
             return GeneratedQuery { sql, is_ordered: false };
         }
-        let mut keys: Vec<String> = (1..=count).map(|index| index.to_string()).collect();
+        let mut keys: Vec<String> = (1..=column_count).map(|index| index.to_string()).collect();
         for key in &mut keys {
             if self.percent_chance(30) {
                 *key += " DESC";
@@ -151,8 +151,8 @@ impl QueryGenerator {
     fn table_expression(&mut self, outer: &[Column], depth: u32) -> (String, Vec<Column>) {
         let mut sql = String::new();
         let mut columns: Vec<Column> = Vec::new();
-        let count = 1 + self.random_below(3);
-        for index in 0..count {
+        let table_count = 1 + self.random_below(3);
+        for index in 0..table_count {
             let (table, names) = self.choose(&TABLES);
             self.alias_count += 1;
             let alias = format!("x{}", self.alias_count);
@@ -190,8 +190,11 @@ impl QueryGenerator {
             columns.append(&mut source_columns);
             // A comma binds more loosely than JOIN and would hide earlier tables from later ON
             // clauses.
-            let join_type =
-                if join_type == ", " && index + 1 < count { " CROSS JOIN " } else { join_type };
+            let join_type = if join_type == ", " && index + 1 < table_count {
+                " CROSS JOIN "
+            } else {
+                join_type
+            };
             sql += &format!("{join_type}{source}");
             if join_type.contains("CROSS") || join_type == ", " {
                 continue;

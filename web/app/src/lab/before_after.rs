@@ -30,7 +30,7 @@ fn first_faults(lanes: &TimelineLanes) -> Vec<(u64, String)> {
 fn period_summary(stats: &PeriodStats) -> PeriodSummary {
     PeriodSummary {
         duration: stats.duration.0 as f64,
-        completed: stats.completed as f64,
+        succeeded: stats.completed as f64,
         failed: stats.failed as f64,
         mean: stats.mean.0 as f64,
         quantiles: stats.percentiles.map(|times| times.map(|latency| latency.0 as f64)),
@@ -43,7 +43,7 @@ pub fn BeforeAfter(
     /// Incremented whenever more of the trace has been aggregated.
     revision: RwSignal<u64>,
 ) -> impl IntoView {
-    let faults = Memo::new(move |_| {
+    let split_choices = Memo::new(move |_| {
         let mut choices = player.lanes.with(first_faults);
         if choices.is_empty() {
             choices.push((player.read(|session| session.end().0) / 2, "midpoint".to_owned()));
@@ -53,7 +53,7 @@ pub fn BeforeAfter(
     // `None` defaults to the first fault; `Some(None)` follows the playhead.
     let selected = RwSignal::new(None::<Option<u64>>);
     let fixed_split_time = Memo::new(move |_| {
-        let first = || faults.with(|faults| faults.first().map(|(at, _)| *at));
+        let first = || split_choices.with(|faults| faults.first().map(|(at, _)| *at));
         selected.get().unwrap_or_else(first)
     });
     let node = NodeRef::<html::Section>::new();
@@ -64,7 +64,7 @@ pub fn BeforeAfter(
             player.clock.get_untracked()
         })
     });
-    let clusters = Memo::new(move |_| {
+    let comparisons = Memo::new(move |_| {
         revision.track();
         // Skip the warm-up: the initial election would make any fault look like an improvement.
         player.read(|session| {
@@ -84,7 +84,7 @@ pub fn BeforeAfter(
         }
     };
     let buttons = move || {
-        let faults = faults.get().into_iter();
+        let faults = split_choices.get().into_iter();
         let faults =
             faults.map(|(at, text)| (Some(at), format!("{}: {text}", unit::timestamp(at))));
         faults.chain([(None, "Current time".to_owned())]).map(button).collect_view()
@@ -93,7 +93,7 @@ pub fn BeforeAfter(
         <section class="halves" node_ref=node data-role="halves" aria-label="Before and after">
             <Tables title=title>
                 <div class="button-row" role="group" aria-label="Split time">{buttons}</div>
-                <div class="bars">{move || clusters.with(|clusters| clusters.iter().map(|cluster| table(cluster, clusters.len() > 1)).collect_view())}</div>
+                <div class="bars">{move || comparisons.with(|clusters| clusters.iter().map(|cluster| table(cluster, clusters.len() > 1)).collect_view())}</div>
             </Tables>
         </section>
     }

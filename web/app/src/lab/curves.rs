@@ -27,7 +27,7 @@ use shardlab_worker::parameter_sweep::{VariantResult, Variants};
 const DEBOUNCE: Duration = Duration::from_millis(700);
 const FIT_SAMPLES: u32 = 32;
 /// Adding this to a color index selects the same color with a dashed line.
-const DASHED: usize = 8;
+const DASHED_COLOR_OFFSET: usize = 8;
 /// An axis becomes logarithmic at about this ratio of its largest to its smallest value.
 const X_LOG_SCALE_RATIO: f64 = 8.0;
 const Y_LOG_SCALE_RATIO: f64 = 30.0;
@@ -82,7 +82,7 @@ fn plot(
             } else {
                 "USL fit".to_owned()
             };
-            Some(PlotSeries { name, color: line.color + DASHED, points })
+            Some(PlotSeries { name, color: line.color + DASHED_COLOR_OFFSET, points })
         };
         let fitted_lines: Vec<PlotSeries> = lines.iter().filter_map(fitted).collect();
         lines.extend(fitted_lines);
@@ -96,7 +96,7 @@ fn plot(
             .filter_map(|variant| variant.numeric_value)
             .filter(|vnodes| *vnodes > 0.0);
         let points = vnode_counts.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
-        lines.push(PlotSeries { name: "theory".to_owned(), color: DASHED, points });
+        lines.push(PlotSeries { name: "theory".to_owned(), color: DASHED_COLOR_OFFSET, points });
     }
     // Throughput keeps a linear axis, so that sublinear scaling is visible as a bend.
     let log = x_range
@@ -125,14 +125,14 @@ fn has_nonzero(plot: &Plot) -> bool {
 }
 
 /// Describes how the number of virtual nodes affects balance.
-fn vnode_summary(variants: &[VariantResult], name: &str) -> Option<String> {
+fn vnode_summary(variants: &[VariantResult], cluster_name: &str) -> Option<String> {
     let by_value = |left: &&VariantResult, right: &&VariantResult| {
         left.numeric_value.partial_cmp(&right.numeric_value).unwrap_or(core::cmp::Ordering::Equal)
     };
     let numeric_variants = || variants.iter().filter(|variant| variant.numeric_value.is_some());
     let (low, high) = (numeric_variants().min_by(by_value)?, numeric_variants().max_by(by_value)?);
     let formatted = |variant: &VariantResult| {
-        Some(variant.metric(VARIATION_CURVE.metric, name)?.formatted.clone())
+        Some(variant.metric(VARIATION_CURVE.metric, cluster_name)?.formatted.clone())
     };
     Some(format!(
         "From {} to {} virtual nodes, the coefficient of variation goes from {} to {}. In \

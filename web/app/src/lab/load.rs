@@ -70,7 +70,7 @@ fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usiz
     for load in &loads {
         heat.bucket_micros = load.bucket_width.0 as f64;
         for (node, cells) in &load.nodes {
-            heat.names.push(if has_multiple_clusters {
+            heat.row_names.push(if has_multiple_clusters {
                 format!("{} {node}", load.name)
             } else {
                 node.clone()

@@ -42,15 +42,15 @@ pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static Co
     let has_workload = session
         .scenario()
         .active_clusters()
-        .any(|spec| spec.kind.capabilities().has_builtin_workload());
-    let mut lab_profile = labs.used_by(session).filter_map(|lab_ui| lab_ui.comparison);
-    match lab_profile.find(|profile| has_workload || profile.applies_without_workload) {
+        .any(|spec| spec.lab_spec.capabilities().has_builtin_workload());
+    let mut lab_profiles = labs.used_by(session).filter_map(|lab_ui| lab_ui.comparison);
+    match lab_profiles.find(|profile| has_workload || profile.applies_without_workload) {
         Some(lab_profile) => lab_profile,
         None if has_workload => &REQUEST_COMPARISON,
         // Live metrics are shown as of the playback position instead of for the whole run.
         None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
         // Precomputed clusters place all their keys before the run starts.
-        None if session.scenario().stores().all(|spec| spec.kind.lab().is_precomputed) => {
+        None if session.scenario().stores().all(|spec| spec.lab_spec.lab().is_precomputed) => {
             &PLACEMENT_COMPARISON
         }
         None => &REQUEST_COMPARISON,
@@ -62,14 +62,14 @@ pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static Co
 #[must_use]
 pub fn expectation_bands(
     player: Player,
-    names: &[String],
-    key: &str,
+    cluster_names: &[String],
+    keyword: &str,
     scale: f64,
 ) -> Vec<ExpectedBand> {
     player.text.track();
     let band = |cluster_name: Option<&String>| {
         let (low, high) = player.read(|session| {
-            session.expected_duration_range(key, cluster_name.map(String::as_str))
+            session.expected_duration_range(keyword, cluster_name.map(String::as_str))
         })?;
         // The bounds are in millionths of the metric's unit.
         Some(ExpectedBand {
@@ -78,33 +78,33 @@ pub fn expectation_bands(
             high: high / 1e6 * scale,
         })
     };
-    names.iter().map(Some).chain([None]).filter_map(band).collect()
+    cluster_names.iter().map(Some).chain([None]).filter_map(band).collect()
 }
 
 /// Returns the primary metrics (expected, or named by the profile) and the rest.
 #[must_use]
 pub fn compare_metrics(
     metrics: &[MetricView],
-    names: &[String],
+    cluster_names: &[String],
     profile: &ComparisonSpec,
     expected: &[String],
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
     let metrics = metrics.iter().filter_map(|entry| {
-        let (key, formatted, value, description) =
+        let (keyword, formatted, value, description) =
             (entry.keyword, &*entry.formatted, entry.value, entry.description);
         Some(Measurement {
-            name: key,
-            column: column(entry, names)?,
+            name: keyword,
+            cluster: cluster_index(entry, cluster_names)?,
             formatted: formatted,
             value,
             description: description,
         })
     });
-    compare_clusters(metrics, names.len(), profile, expected)
+    compare_clusters(metrics, cluster_names.len(), profile, expected)
 }
 
 /// The index in `names` of the metric's cluster.
-fn column(metric: &MetricView, names: &[String]) -> Option<usize> {
+fn cluster_index(metric: &MetricView, names: &[String]) -> Option<usize> {
     names.iter().position(|name| Some(name) == metric.subject.as_ref())
 }
 
@@ -147,7 +147,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let global_metrics = Memo::new(move |_| {
         names.with(|names| {
             let all = final_metrics.get().into_iter();
-            all.filter(|metric| column(metric, names).is_none()).collect::<Vec<_>>()
+            all.filter(|metric| cluster_index(metric, names).is_none()).collect::<Vec<_>>()
         })
     });
     // The primary metrics and the remaining ones, each with one cell per cluster.
@@ -264,13 +264,13 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
 }
 
 /// The standard term for a metric, followed by its keyword if that differs.
-fn metric_label(key: &str) -> String {
-    let term = match key {
+fn metric_label(keyword: &str) -> String {
+    let term = match keyword {
         "stale-reads" => Some("stale reads"),
         "lost" => Some("data loss"),
-        _ => placement_comparison::display_name(key),
+        _ => placement_comparison::display_name(keyword),
     };
-    term.map_or_else(|| key.to_owned(), |term| format!("{term} ({key})"))
+    term.map_or_else(|| keyword.to_owned(), |term| format!("{term} ({keyword})"))
 }
 
 fn column_header(index: usize, metric: &ComparedMetric, sort: TableSort) -> impl IntoView + use<> {
@@ -314,7 +314,7 @@ fn metric_row(metric: ComparedMetric) -> impl IntoView {
 #[must_use]
 pub fn series_names(labs: &'static Labs, session: &Session) -> Vec<String> {
     let all = available_series(labs, session).into_iter();
-    all.map(|(key, cluster_name)| MetricView::qualified_name(key, cluster_name.as_deref()))
+    all.map(|(keyword, cluster_name)| MetricView::qualified_name(keyword, cluster_name.as_deref()))
         .collect()
 }
 
@@ -326,9 +326,9 @@ pub fn default_series(labs: &'static Labs, session: &Session) -> String {
         (available_series(labs, session), session.first_expectation_subject());
     let find_series = |expected: &String| {
         let series_of = |cluster| {
-            available
-                .iter()
-                .find(|(key, cluster_name)| key == expected && cluster_name.as_deref() == cluster)
+            available.iter().find(|(keyword, cluster_name)| {
+                keyword == expected && cluster_name.as_deref() == cluster
+            })
         };
         series_of(expected_cluster).or_else(|| series_of(None))
     };
@@ -337,7 +337,7 @@ pub fn default_series(labs: &'static Labs, session: &Session) -> String {
         .or_else(|| available.iter().find(|(_, cluster)| cluster.as_deref() == expected_cluster))
         .or(available.first());
     found
-        .map(|(key, cluster_name)| MetricView::qualified_name(key, cluster_name.as_deref()))
+        .map(|(keyword, cluster_name)| MetricView::qualified_name(keyword, cluster_name.as_deref()))
         .unwrap_or_default()
 }
 
@@ -348,33 +348,33 @@ fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str
     let mut found: Vec<(&'static str, usize)> = Vec::new();
     for lab_ui in labs.views {
         for cluster in (lab_ui.clusters)(session) {
-            found.extend(lab_ui.time_series.iter().map(|key| (*key, cluster)));
+            found.extend(lab_ui.time_series.iter().map(|keyword| (*keyword, cluster)));
         }
     }
     // Group by metric, then by cluster.
     let mut keys: Vec<&'static str> = Vec::new();
-    for (key, _) in &found {
-        if !keys.contains(key) {
-            keys.push(key);
+    for (keyword, _) in &found {
+        if !keys.contains(keyword) {
+            keys.push(keyword);
         }
     }
-    let mut names = Vec::new();
-    for key in keys {
+    let mut available = Vec::new();
+    for keyword in keys {
         let mut indices: Vec<usize> = found
             .iter()
-            .filter(|(existing, _)| *existing == key)
+            .filter(|(existing, _)| *existing == keyword)
             .map(|(_, cluster)| *cluster)
             .collect();
         indices.sort_unstable();
         let name = |cluster: usize| {
             clusters.get(cluster).filter(|_| has_multiple_clusters).map(|it| it.name.clone())
         };
-        names.extend(indices.into_iter().map(|cluster| (key, name(cluster))));
+        available.extend(indices.into_iter().map(|cluster| (keyword, name(cluster))));
     }
-    names.retain(|(key, cluster_name)| {
-        session.series(&MetricView::qualified_name(key, cluster_name.as_deref())).is_some()
+    available.retain(|(keyword, cluster_name)| {
+        session.series(&MetricView::qualified_name(keyword, cluster_name.as_deref())).is_some()
     });
-    names
+    available
 }
 
 /// A time series, drawn over the range that an expectation allows.

@@ -70,7 +70,7 @@ fn use_aggregation(player: Player) -> RwSignal<u64> {
     revision
 }
 
-fn response_summaries(
+fn request_stats_by_cluster(
     latencies: &[LatencyView],
     final_metrics: &[MetricView],
 ) -> Vec<RequestStats> {
@@ -79,7 +79,7 @@ fn response_summaries(
         // Metric values are in millionths.
         (metric.map_or(0, |metric| metric.value) / 1_000_000) as u64
     };
-    latencies.iter().map(|stats| response_summary(stats, stale_reads(&stats.name))).collect()
+    latencies.iter().map(|stats| request_stats(stats, stale_reads(&stats.name))).collect()
 }
 
 /// The results of another run, overlaid on the charts.
@@ -101,7 +101,7 @@ fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> 
         let (latencies, final_metrics) =
             overlay_player.read(|session| (session.latencies(), session.final_metrics()));
         let mut summary =
-            summary::summarize_requests(&response_summaries(&latencies, &final_metrics));
+            summary::summarize_requests(&request_stats_by_cluster(&latencies, &final_metrics));
         if let Some(halt) = overlay_player.halted.get() {
             summary += &format!(
                 " These results end at {}, where the run halted before a long-running statement.",
@@ -161,12 +161,12 @@ fn OverlayPicker(player: Player, overlay: OverlayData) -> impl IntoView {
 pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let revision = use_aggregation(player);
     let overlay: OverlayData = RwSignal::new(None);
-    let current = Memo::new(move |_| {
+    let current_latencies = Memo::new(move |_| {
         revision.track();
         player.read(Session::latencies)
     });
     let latencies = Memo::new(move |_| {
-        let mut latencies = current.get();
+        let mut latencies = current_latencies.get();
         overlay.with(|overlay| {
             let Some(OverlayRun { latencies: overlay_latencies, name: overlay_name, .. }) = overlay
             else {
@@ -201,7 +201,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         player.text.track();
         player.read(|session| comparison_profile(player.labs, session))
     });
-    let names = player.watch_text(|session| {
+    let cluster_names = player.watch_text(|session| {
         session.scenario().cluster_names().map(String::from).collect::<Vec<String>>()
     });
     let final_metrics = player.final_metrics();
@@ -214,7 +214,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                 primary
             })
         };
-        final_metrics.with(|metrics| names.with(|names| primary_metrics(metrics, names)))
+        final_metrics.with(|metrics| cluster_names.with(|names| primary_metrics(metrics, names)))
     });
     let expected_violation = player.watch_run(|session| {
         let mut verdicts = session.verdicts().into_iter();
@@ -227,15 +227,15 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     });
     let complete = player.watch_run(Session::is_complete);
     let headline = Memo::new(move |_| {
-        let (primary, names, expected_metrics) =
-            (&primary.get(), &names.get(), &expected_metrics.get());
+        let (primary, cluster_names, expected_metrics) =
+            (&primary.get(), &cluster_names.get(), &expected_metrics.get());
         // The scenario's expectations take precedence over the default summary.
-        let expected = summary::summarize_expected(primary, names, expected_metrics);
+        let expected = summary::summarize_expected(primary, cluster_names, expected_metrics);
         let (has_expected, has_overlay) = (!expected.is_empty(), overlay.with(Option::is_some));
         let input = SummaryInput {
             primary,
-            names,
-            expected: expected_metrics,
+            cluster_names,
+            expectation_metrics: expected_metrics,
             has_expectation_summary: has_expected,
             has_overlay,
             has_expected_violation: expected_violation.get().is_some(),
@@ -255,8 +255,8 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         {
             return summary::summarize_violation(&expectation, &reason);
         }
-        let responses = current.with(|current| {
-            final_metrics.with(|final_metrics| response_summaries(current, final_metrics))
+        let responses = current_latencies.with(|current| {
+            final_metrics.with(|final_metrics| request_stats_by_cluster(current, final_metrics))
         });
         // With too few responses for latency statistics, use the last caption, provided that all
         // expectations hold.
@@ -291,7 +291,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let has_multiple_series = Memo::new(move |_| latencies.with(Vec::len) > 1);
     // A band shades the range that an `expect` allows. `scale` converts metric units to axis units.
     let bands_for = move |metric: &str, scale: f64| {
-        names.with(|names| expectation_bands(player, names, metric, scale))
+        cluster_names.with(|names| expectation_bands(player, names, metric, scale))
     };
     let latency = Memo::new(move |_| {
         // The metric for p99.9 is named `p999`.
@@ -327,8 +327,8 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             latencies.iter().any(|stats| completed_count(stats) >= summary::MIN_QUANTILE_SAMPLES)
         })
     });
-    let movement = Memo::new(move |_| {
-        primary.with(|primary| names.with(|names| movement_plot(primary, names)))
+    let key_movement_plot = Memo::new(move |_| {
+        primary.with(|primary| cluster_names.with(|names| movement_plot(primary, names)))
     });
     // Label partial results as such.
     let partial_notice = player.watch_run(|session| {
@@ -341,11 +341,14 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let conclusion = Memo::new(move |_| {
         let last = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         last.filter(|_| {
-            complete.get() && expected_violation.with(Option::is_some) && names.with(Vec::len) == 1
+            complete.get()
+                && expected_violation.with(Option::is_some)
+                && cluster_names.with(Vec::len) == 1
         })
     });
-    let has_machines = player
-        .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.lab().has_machines));
+    let has_simulated_nodes = player.watch_text(|session| {
+        session.scenario().stores().any(|spec| spec.lab_spec.lab().has_machines)
+    });
     // Sheets (a lab's HTML tables on the stage) do not fit next to the summary.
     let has_no_sheets = player.watch_text(move |session| {
         player.labs.used_by(session).all(|lab_ui| lab_ui.sheet.is_none())
@@ -358,13 +361,14 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         (0..player.labs.views.len()).filter(has_clusters).collect::<Vec<_>>()
     });
     let shows_thumbnail = Memo::new(move |_| {
-        names.with(Vec::len) <= MAX_THUMBNAIL_CLUSTERS
-            && has_machines.get()
+        cluster_names.with(Vec::len) <= MAX_THUMBNAIL_CLUSTERS
+            && has_simulated_nodes.get()
             && has_no_sheets.get()
             && !is_parameter_sweep.get()
     });
-    let is_comparison =
-        Memo::new(move |_| names.with(|names| names.len() > 1) && !primary.with(Vec::is_empty));
+    let is_comparison = Memo::new(move |_| {
+        cluster_names.with(|names| names.len() > 1) && !primary.with(Vec::is_empty)
+    });
     // Bars of expected metrics precede the latency charts, unless those metrics are latencies.
     let bars_first = Memo::new(move |_| {
         let first = primary.with(|primary| primary.first().map(|compared| compared.name.clone()));
@@ -390,7 +394,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                 </Show>
             </div>
             {move || sampling_notice.get().map(|text| view! { <p class="quiet" data-role="sampled">{text}</p> })}
-            <Show when=move || !has_requests.get() && has_machines.get() && !is_parameter_sweep.get()>
+            <Show when=move || !has_requests.get() && has_simulated_nodes.get() && !is_parameter_sweep.get()>
                 <p class="quiet" data-role="results-empty">"No client requests yet. Add a “traffic” statement to generate load."</p>
             </Show>
             <Show when=move || has_enough_samples.get() || overlay.with(Option::is_some)><OverlayPicker player=player overlay=overlay /></Show>
@@ -401,17 +405,17 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                  the maximum across seeds; the middle number is the median. The best is marked \
                  only if its range overlaps no other." />
                 <Tables title="Cluster comparison (dashed line: mean)">
-                    <div class="bars" data-role="bars">{move || variance.seeds.results.with(|seed_results| {
-                        let metrics = names.with(|names| variance.retain_significant(primary.get(), names));
+                    <div class="bars" data-role="bars">{move || variance.runs.results.with(|seed_results| {
+                        let metrics = cluster_names.with(|names| variance.retain_significant(primary.get(), names));
                         let nonzero_metrics = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
-                        nonzero_metrics.map(|compared| names.with(|names| bars(compared, names, seed_results))).collect_view()
+                        nonzero_metrics.map(|compared| cluster_names.with(|names| bars(compared, names, seed_results))).collect_view()
                     })}</div>
                 </Tables>
             </Show>
             <Show when=move || has_enough_samples.get() && bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple_series /></Show>
             <div class="charts">
-                <Show when=move || movement.with(Option::is_some)>
-                    <Chart player=player plot=Memo::new(move |_| movement.get().unwrap_or_default()) />
+                <Show when=move || key_movement_plot.with(Option::is_some)>
+                    <Chart player=player plot=Memo::new(move |_| key_movement_plot.get().unwrap_or_default()) />
                 </Show>
                 <For each=move || lab_indices.get() key=|index| *index children=move |index| untrack(|| (player.labs.views[index].charts)(player)) />
                 <Show when=move || has_enough_samples.get()><Chart player=player plot=rate time_axis=true /></Show>
@@ -459,7 +463,7 @@ fn latency_quantile(stats: &LatencyView, per_mille: u64) -> f64 {
     step.map_or(0.0, |(latency, _)| latency.0 as f64)
 }
 
-fn response_summary(stats: &LatencyView, stale_reads: u64) -> RequestStats {
+fn request_stats(stats: &LatencyView, stale_reads: u64) -> RequestStats {
     RequestStats {
         name: stats.name.clone(),
         completed: completed_count(stats),

@@ -19,7 +19,7 @@ pub type SeedRange<'m> = [(f64, &'m VariantResult); 3];
 pub struct SeedVariance {
     player: Player,
     /// Empty until the user starts the runs.
-    pub seeds: VariantRuns,
+    pub runs: VariantRuns,
     /// False if the clusters only compute key placements, with no simulated machines or workload.
     /// Every seed then gives the same result.
     pub is_seed_dependent: Memo<bool>,
@@ -28,18 +28,19 @@ pub struct SeedVariance {
 impl SeedVariance {
     #[must_use]
     pub fn new(player: Player) -> Self {
-        let seeds = VariantRuns::default();
+        let runs = VariantRuns::default();
         Effect::new(move || {
             // An edit invalidates the results.
             player.text.track();
-            seeds.clear();
+            runs.clear();
         });
         let is_seed_dependent = player.watch_text(|session| {
             session.scenario().active_clusters().any(|spec| {
-                spec.kind.lab().has_machines || spec.kind.capabilities().has_builtin_workload()
+                spec.lab_spec.lab().has_machines
+                    || spec.lab_spec.capabilities().has_builtin_workload()
             })
         });
-        Self { player, seeds, is_seed_dependent }
+        Self { player, runs, is_seed_dependent }
     }
 
     /// Clears the marks that rank a cluster best or worst in a metric if the difference may be
@@ -51,7 +52,7 @@ impl SeedVariance {
         cluster_names: &[String],
     ) -> Vec<ComparedMetric> {
         for metric in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
-            let ranges: Vec<_> = self.seeds.results.with(|seeds| {
+            let ranges: Vec<_> = self.runs.results.with(|seeds| {
                 let runs = if seeds.len() < SEED_COUNT as usize { &[] } else { &seeds[..] };
                 let bounds = |[(min, _), _, (max, _)]: SeedRange<'_>| (min, max);
                 seed_ranges(metric, cluster_names, runs)
@@ -91,7 +92,7 @@ pub fn RunSeedsButton(
     /// Explanation shown once there are results.
     explanation: &'static str,
 ) -> impl IntoView {
-    let seeds = variance.seeds;
+    let seeds = variance.runs;
     let start = move |()| seeds.start(variance.player, Variants::Seeds(SEED_COUNT));
     let label = Memo::new(move |_| match seeds.total.get() {
         0 => format!("Check variance with {SEED_COUNT} seeds"),

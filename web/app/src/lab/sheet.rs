@@ -38,14 +38,14 @@ pub fn Sheets(
         <Show when=move || !clusters.with(Vec::is_empty) || !tables.with(Vec::is_empty)>
             <div class="sheets" class:small=thumbnail tabindex=(!thumbnail).then_some("0") role="group" aria-label="Sheets">
                 <For each=move || clusters.get() key=key children=sheet />
-                {move || tables.get().into_iter().map(|layout| table(layout, thumbnail)).collect_view()}
+                {move || tables.get().into_iter().map(|layout| column_layout_sheet(layout, thumbnail)).collect_view()}
             </div>
         </Show>
     }
 }
 
 /// A table's column groups, and the bytes each query reads before and after partitioning.
-fn table(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
+fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
     // The first column is the key, which every group stores. The first group is the unpartitioned
     // table and is not listed.
     let key = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
@@ -59,8 +59,11 @@ fn table(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
         view! { <li><code>{names}</code><span>{format!("{rows}, {pages} pages")}</span></li> }
     };
     let (bytes_before, bytes_after) = layout.bytes_read;
-    let summary =
-        format!("{} before partitioning, {} after", bytes(bytes_before), bytes(bytes_after));
+    let summary = format!(
+        "{} before partitioning, {} after",
+        format_bytes(bytes_before),
+        format_bytes(bytes_after)
+    );
     view! {
         <section class="sheet" data-sheet="columns">
             <h3>{layout.name}</h3>
@@ -83,10 +86,10 @@ fn query(query: &QueryCostView) -> impl IntoView + use<> {
     let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
     let (bytes_before, bytes_after) = query.bytes_read;
     view! {
-        <tr><th scope="row">{label}</th><td>{bytes(bytes_before)}</td><td>{bytes(bytes_after)}</td></tr>
+        <tr><th scope="row">{label}</th><td>{format_bytes(bytes_before)}</td><td>{format_bytes(bytes_after)}</td></tr>
     }
 }
 
-fn bytes(count: u64) -> String {
+fn format_bytes(count: u64) -> String {
     unit::bytes(count as f64)
 }

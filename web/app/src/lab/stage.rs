@@ -24,8 +24,8 @@ pub fn Stage(
     #[prop(into, default = "Stage".to_owned())]
     label: String,
 ) -> impl IntoView {
-    let node = NodeRef::<html::Div>::new();
-    let size = use_element_size(node);
+    let stage_ref = NodeRef::<html::Div>::new();
+    let size = use_element_size(stage_ref);
     let cluster_count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
     // Height reserved under the drawings for a lab's own controls.
     let footer_height = Memo::new(move |_| {
@@ -73,7 +73,7 @@ pub fn Stage(
         overlays.push(layer.overlay);
     }
     view! {
-        <div class="stage" class:small=thumbnail node_ref=node data-role="stage">
+        <div class="stage" class:small=thumbnail node_ref=stage_ref data-role="stage">
             {backgrounds}
             <svg
                 class="stage-drawing"
@@ -83,7 +83,7 @@ pub fn Stage(
                 height=move || format_px(size.get().1)
                 on:click=move |_| player.clear_selection()
             >
-                <Definitions />
+                <PatternDefs />
                 {drawing}
             </svg>
             {overlays}
@@ -132,7 +132,7 @@ pub fn HaltNotice(player: Player) -> impl IntoView {
 
 /// SVG patterns that convey state without relying on color.
 #[component]
-fn Definitions() -> impl IntoView {
+fn PatternDefs() -> impl IntoView {
     view! {
         <defs>
             <pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">

@@ -29,7 +29,10 @@ const LABEL_PADDING: f64 = 16.0;
 const LABEL_CHAR_WIDTH: f64 = 6.4;
 
 /// Lab-specific lanes, each with its cluster index.
-fn lanes_of(labs: &'static Labs, session: &Session) -> impl Iterator<Item = (usize, TimelineLane)> {
+fn lab_specific_lanes(
+    labs: &'static Labs,
+    session: &Session,
+) -> impl Iterator<Item = (usize, TimelineLane)> {
     let lanes =
         labs.views.iter().copied().filter_map(|lab_ui| Some((lab_ui.clusters, lab_ui.lane?)));
     lanes.flat_map(|(clusters, lane)| {
@@ -48,7 +51,7 @@ pub fn Timeline(
     let lanes = player.lanes;
     let end = player.watch_run(|session| session.end().0);
     let computed_until = player.watch_run(|session| session.frontier_time().0);
-    let names = player.watch_text(move |session| series_names(player.labs, session));
+    let metric_names = player.watch_text(move |session| series_names(player.labs, session));
     let series = Memo::new(move |_| {
         player.run_revision.track();
         player.read(|session| session.series(&selected_series.get()).unwrap_or_default())
@@ -71,9 +74,9 @@ pub fn Timeline(
             ScrubAction::SeekBy(fraction) => {
                 player.seek((now + fraction * (scale.end - scale.start)).max(0.0) as u64);
             }
-            ScrubAction::Start => player.seek(0),
-            ScrubAction::End => player.seek(end.get_untracked()),
-            ScrubAction::Release => {}
+            ScrubAction::SeekToStart => player.seek(0),
+            ScrubAction::SeekToEnd => player.seek(end.get_untracked()),
+            ScrubAction::EndDrag => {}
         }
     };
     let wheel = move |event: WheelEvent| {
@@ -95,7 +98,7 @@ pub fn Timeline(
         });
     };
     let lane_clusters = player.watch_text(move |session| {
-        lanes_of(player.labs, session).map(|(cluster, _)| cluster).collect::<Vec<_>>()
+        lab_specific_lanes(player.labs, session).map(|(cluster, _)| cluster).collect::<Vec<_>>()
     });
     // A single lane is titled by its content, several by their cluster names.
     let titles = player.watch_text(move |session| {
@@ -103,12 +106,12 @@ pub fn Timeline(
         let name = |cluster: usize| {
             clusters.get(cluster).map_or_else(String::new, |cluster| cluster.name.clone())
         };
-        let is_single_lane = lanes_of(player.labs, session).count() == 1;
+        let is_single_lane = lab_specific_lanes(player.labs, session).count() == 1;
         let title = |(cluster, lane): (usize, TimelineLane)| match is_single_lane {
             true => lane.title.to_owned(),
             false => name(cluster),
         };
-        lanes_of(player.labs, session).map(title).collect::<Vec<String>>()
+        lab_specific_lanes(player.labs, session).map(title).collect::<Vec<String>>()
     });
     let failed_count =
         move || lanes.with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
@@ -123,7 +126,7 @@ pub fn Timeline(
                 <li class="lane-course">" "</li>
                 <li>"Verdicts"</li>
             </ul>
-            <label class="course-pick" hidden=move || names.with(Vec::is_empty)>
+            <label class="course-pick" hidden=move || metric_names.with(Vec::is_empty)>
                 <span class="hidden-words">"Metric to plot"</span>
                 <select
                     data-role="course"
@@ -131,7 +134,7 @@ pub fn Timeline(
                     on:keydown=|event| event.stop_propagation()
                 >
                     {move || {
-                        names
+                        metric_names
                             .get()
                             .into_iter()
                             .map(|name| {
@@ -148,7 +151,7 @@ pub fn Timeline(
                     <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lanes.with(|lanes| lanes.faults.clone())) />
                     <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(annotation_markers)) />
                     <For each=move || lane_clusters.get() key=|index| *index let:cluster>
-                        {player.read(|session| lanes_of(player.labs, session).find(|(index, _)| *index == cluster)).map(|(_, lane)| {
+                        {player.read(|session| lab_specific_lanes(player.labs, session).find(|(index, _)| *index == cluster)).map(|(_, lane)| {
                             untrack(|| (lane.view)(player, cluster, scale, computed_until))
                         })}
                     </For>
@@ -417,7 +420,7 @@ fn VerdictMarks(
 ) -> impl IntoView {
     // Verdicts may be withheld during playback, so that they do not give away the outcome.
     let (all_hidden, hidden_from) =
-        (Memo::new(move |_| player.hides_verdicts()), player.next_hidden_verdict());
+        (Memo::new(move |_| player.hides_verdicts()), player.verdicts_hidden_from());
     let marker_view = move |marker: VerdictMarker| {
         let (class, symbol, _) = verdicts::outcome_style(marker.outcome);
         let class = format!("mark {class}");

@@ -13,7 +13,7 @@ use shardlab_ui::widgets::icon::Icon;
 
 #[component]
 pub fn PlaybackControls(player: Player) -> impl IntoView {
-    let end = player.watch_run(|session| session.end().0);
+    let end_micros = player.watch_run(|session| session.end().0);
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
     view! {
@@ -32,7 +32,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
             </div>
             <p class="transport-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
                 <span class="mono">{move || unit::clock(player.render_time())}</span>
-                <span class="quiet wide-only">{move || format!(" of {}", unit::time(end.get() as f64))}</span>
+                <span class="quiet wide-only">{move || format!(" of {}", unit::time(end_micros.get() as f64))}</span>
             </p>
             <SpeedSlider player=player />
             <RunUntil player=player />

@@ -57,7 +57,7 @@ struct AdvisorState {
     /// The table's name and the fraction of it that was read.
     table: RwSignal<(String, f64)>,
     nodes: RwSignal<u32>,
-    nodes_after: RwSignal<u32>,
+    nodes_after_resize: RwSignal<u32>,
     replicas: RwSignal<u32>,
     /// Also evaluate column pairs that no query filters on.
     include_all_pairs: RwSignal<bool>,
@@ -80,7 +80,7 @@ impl AdvisorState {
             sample: StoredValue::new_local(None),
             table: RwSignal::new((String::new(), 1.0)),
             nodes: RwSignal::new(8),
-            nodes_after: RwSignal::new(9),
+            nodes_after_resize: RwSignal::new(9),
             replicas: RwSignal::new(3),
             include_all_pairs: RwSignal::new(false),
             queries: RwSignal::new(String::new()),
@@ -93,7 +93,7 @@ impl AdvisorState {
         }
     }
 
-    fn next_generation(self) -> u32 {
+    fn begin_task(self) -> u32 {
         if self.analysis.with_untracked(Result::is_err) {
             self.analysis.set(Ok(None));
         }
@@ -137,7 +137,7 @@ impl AdvisorState {
                 self.load_generated("synthetic.csv", &generated.csv, Some(input));
             }
             Err(text) => {
-                self.next_generation();
+                self.begin_task();
                 self.fail(text);
             }
         }
@@ -147,14 +147,14 @@ impl AdvisorState {
     fn load_generated(self, name: &str, csv: &[u8], input: Option<WorkloadInput>) {
         let parts = js_sys::Array::of1(&js_sys::Uint8Array::from(csv));
         if let Ok(file) = File::new_with_u8_array_sequence(&parts, name) {
-            self.read(file, input);
+            self.load_file(file, input);
         }
     }
 
     /// Samples a table and analyzes it. Without `input`, the queries are guessed.
-    fn read(self, file: File, input: Option<WorkloadInput>) {
+    fn load_file(self, file: File, input: Option<WorkloadInput>) {
         ADVISOR_TABLE.set(Some(file.clone()));
-        let generation = self.next_generation();
+        let generation = self.begin_task();
         self.analysis.set(Ok(None));
         spawn_local(async move {
             let name = file.name();
@@ -218,8 +218,9 @@ impl AdvisorState {
 
     /// Evaluates the candidate keys, yielding to the browser between them.
     fn evaluate_candidates(self) {
-        let generation = self.next_generation();
-        let (nodes, nodes_after) = (self.nodes.get_untracked(), self.nodes_after.get_untracked());
+        let generation = self.begin_task();
+        let (nodes, nodes_after) =
+            (self.nodes.get_untracked(), self.nodes_after_resize.get_untracked());
         let input = self.queries.get_untracked();
         if input.trim().is_empty() {
             return self.reject_queries(
@@ -247,11 +248,14 @@ impl AdvisorState {
             guessed: workload.queries_guessed,
             assumptions,
         }));
-        let count = self
+        let column_count = self
             .sample
             .with_value(|sample| sample.as_ref().map_or(0, |sample| sample.column_names.len()));
-        let candidate_keys =
-            shard_key::candidates(count, &workload.queries, self.include_all_pairs.get_untracked());
+        let candidate_keys = shard_key::candidates(
+            column_count,
+            &workload.queries,
+            self.include_all_pairs.get_untracked(),
+        );
         spawn_local(async move {
             let mut candidates = Vec::new();
             for (index, columns) in candidate_keys.iter().enumerate() {
@@ -304,7 +308,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
     let state = AdvisorState::new();
     // Restore the table when the user returns from the lab.
     if let Some(table) = ADVISOR_TABLE.with_borrow(Clone::clone) {
-        state.read(table, LAST_WORKLOAD.with_borrow(Clone::clone));
+        state.load_file(table, LAST_WORKLOAD.with_borrow(Clone::clone));
     }
     let edit_count = StoredValue::new(0_u32);
     let evaluate_debounced = move || {
@@ -322,7 +326,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
     let number_field = move |label: &'static str,
                              role: &'static str,
                              target: RwSignal<u32>,
-                             max: u32| {
+                             slider_max: u32| {
         let on_input = move |event: Event| {
             let parsed = event_target_value(&event).parse().ok();
             if let Some(number) = parsed.filter(|count| (1..=shard_key::MAX_NODES).contains(count))
@@ -337,7 +341,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                     {label}
                     <input class="field" type="number" min="1" max="1000" data-role=role prop:value=move || target.get().to_string() on:input=on_input />
                 </label>
-                <input type="range" min="1" max=max aria-label=label prop:value=move || target.get().to_string() on:input=on_input />
+                <input type="range" min="1" max=slider_max aria-label=label prop:value=move || target.get().to_string() on:input=on_input />
             </div>
         }
     };
@@ -369,7 +373,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                     event.prevent_default();
                     let files = event.data_transfer().and_then(|data| data.files());
                     if let Some(file) = files.and_then(|files| files.get(0)) {
-                        state.read(file, None);
+                        state.load_file(file, None);
                     }
                 }
             >
@@ -383,7 +387,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                             on:change=move |event: Event| {
                                 let input = event_target::<HtmlInputElement>(&event);
                                 if let Some(file) = input.files().and_then(|files| files.get(0)) {
-                                    state.read(file, None);
+                                    state.load_file(file, None);
                                 }
                                 input.set_value("");
                             } />
@@ -413,7 +417,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                                 } />
                         </label>
                         {number_field("Nodes", "choose-nodes", state.nodes, 64)}
-                        {number_field("Nodes after resize", "choose-then", state.nodes_after, 64)}
+                        {number_field("Nodes after resize", "choose-then", state.nodes_after_resize, 64)}
                         {number_field("Replication factor", "choose-replicas", state.replicas, 7)}
                     </form>
                     {move || Some(state.query_error.get()).filter(|text| !text.is_empty()).map(|text| view! {
@@ -475,7 +479,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     // every replica of the new one.
     let scale = f64::from(replicas) * rows_read as f64 / fraction_read / sampled.max(1) as f64;
     let data_moved_header = format!("Data moved, × {replicas}");
-    let lines: Vec<Vec<String>> = advice
+    let table_rows: Vec<Vec<String>> = advice
         .ranking
         .iter()
         .map(|index| {
@@ -483,12 +487,8 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
             let (top_value, top_value_share) = &candidate.top_value;
             vec![
                 shard_key::candidate_name(candidate, &names),
-                unit::with_commas(candidate.distinct as u64),
-                if candidate.is_unique {
-                    "all unique".to_owned()
-                } else {
-                    top_value.clone()
-                },
+                unit::with_commas(candidate.distinct_values as u64),
+                if candidate.is_unique { "all unique".to_owned() } else { top_value.clone() },
                 if candidate.is_unique {
                     "1 row".to_owned()
                 } else {
@@ -509,7 +509,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     // Only hashed single-column keys get a link. The first cell of a row is the key's name.
     let links: Vec<Option<String>> = ranked
         .iter()
-        .zip(&lines)
+        .zip(&table_rows)
         .map(|(candidate, line)| {
             (candidate.key.columns.len() == 1 && !candidate.key.by_range).then(|| {
                 format!(
@@ -524,13 +524,13 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
         })
         .collect();
     // The array follows the order of `headers`; text columns have placeholder values.
-    let value = move |column: usize, index: usize| {
+    let sort_key = move |column: usize, index: usize| {
         let candidate = &ranked[index];
         let bytes = candidate.moved_bytes as f64;
         let (_, top_value_share) = candidate.top_value;
         [
             index as f64,
-            candidate.distinct as f64,
+            candidate.distinct_values as f64,
             0.0,
             top_value_share,
             candidate.imbalance,
@@ -560,7 +560,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     });
     let row = move |index: usize| {
         let link = links[index].clone();
-        let mut cells = lines[index].clone().into_iter();
+        let mut cells = table_rows[index].clone().into_iter();
         let key = cells.next().unwrap_or_default();
         view! {
             <tr class:best=index == 0>
@@ -577,7 +577,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
             <table class="metrics compare-table">
                 <caption>{sample_description}</caption>
                 <thead><tr>{headers.collect_view()}</tr></thead>
-                <tbody>{move || sort.sorted_indices(count, &value).into_iter().map(&row).collect_view()}</tbody>
+                <tbody>{move || sort.sorted_indices(count, &sort_key).into_iter().map(&row).collect_view()}</tbody>
             </table>
         </div>
     };

@@ -1,5 +1,5 @@
 //! The start page: the hero banner, and the gallery of scenarios by theme. A theme is a topic here,
-//! except in `ThemeSwitch`, which selects the color scheme. A `Header` is a scenario's metadata.
+//! except in `ThemeSwitch`, which selects the color scheme. A `ScenarioHeader` is a scenario's metadata.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use web_sys::Event;
 
 use super::hero::Hero;
 use super::preview::{self, Picture, Preview, VerdictLine};
-use super::scenarios::{self, GalleryFilter, Header, LearningPath, Level};
+use super::scenarios::{self, GalleryFilter, LearningPath, Level, ScenarioHeader};
 use crate::panels::history::OpenHistoryImport;
 
 #[component]
@@ -47,7 +47,7 @@ pub fn Gallery(
                 </div>
             </header>
             <main>
-                <Hero text=scenarios::HERO />
+                <Hero text=scenarios::START_PAGE_SCENARIO />
                 <p class="quiet gallery-comes" role="status" hidden=move || ready.get()>"Loading the gallery …"</p>
                 <Show when=move || ready.get()><Catalog render_eagerly=is_return_visit search=search /></Show>
             </main>
@@ -67,11 +67,11 @@ fn Catalog(
     search: RwSignal<String>,
 ) -> impl IntoView {
     let level = RwSignal::new(None);
-    let seconds = RwSignal::new(None);
+    let max_seconds = RwSignal::new(None);
     let filter = Memo::new(move |_| GalleryFilter {
         query: search.get(),
         level: level.get(),
-        seconds: seconds.get(),
+        max_seconds: max_seconds.get(),
     });
     let previews = LocalResource::new(preview::load);
     let themes = scenarios::themes();
@@ -79,7 +79,7 @@ fn Catalog(
     let counts = {
         let themes = themes.clone();
         Memo::new(move |_| {
-            let match_count = |headers: &Vec<&Header>| {
+            let match_count = |headers: &Vec<&ScenarioHeader>| {
                 filter.with(|filter| headers.iter().filter(|header| filter.matches(header)).count())
             };
             themes.iter().map(|(_, headers)| match_count(headers)).collect::<Vec<usize>>()
@@ -94,8 +94,8 @@ fn Catalog(
     };
     let rendered = RwSignal::new(if render_eagerly { themes.len() } else { 0 });
     render_incrementally(rendered, themes.len());
-    let theme = |index: usize, title: &'static str, headers: Vec<&'static Header>| {
-        let card = move |&header: &&'static Header| {
+    let theme = |index: usize, title: &'static str, headers: Vec<&'static ScenarioHeader>| {
+        let card = move |&header: &&'static ScenarioHeader| {
             let preview = Signal::derive(move || previews.get()?.ok()?.get(header.name));
             view! { <Card header=header filter=filter preview=preview /> }
         };
@@ -131,7 +131,7 @@ fn Catalog(
                     {LEVELS.iter().map(|(_, label)| view! { <option value=*label>{*label}</option> }).collect_view()}
                 </select>
                 <select class="field" aria-label="Time to read" data-role="gallery-time"
-                    on:change=move |event: Event| seconds.set(event_target_value(&event).parse().ok())>
+                    on:change=move |event: Event| max_seconds.set(event_target_value(&event).parse().ok())>
                     <option value="">"Any length"</option>
                     {scenarios::DURATION_FILTERS.iter().map(|(seconds, text)| view! { <option value=seconds.to_string()>{*text}</option> }).collect_view()}
                 </select>
@@ -157,7 +157,7 @@ fn Catalog(
 }
 
 /// The first matching scenario, or `None` if the query is empty.
-fn first_match(filter: &GalleryFilter) -> Option<&'static Header> {
+fn first_match(filter: &GalleryFilter) -> Option<&'static ScenarioHeader> {
     let all = scenarios::themes().into_iter().flat_map(|(_, headers)| headers);
     all.filter(|_| !filter.query.trim().is_empty()).find(|header| filter.matches(header))
 }
@@ -218,7 +218,7 @@ fn focus_section(target: &str) {
 /// One scenario: its picture, its question and answer, and the measured result.
 #[component]
 fn Card(
-    header: &'static Header,
+    header: &'static ScenarioHeader,
     filter: Memo<GalleryFilter>,
     preview: Signal<Option<&'static Preview>>,
 ) -> impl IntoView {

@@ -84,7 +84,7 @@ pub fn Hero(
     let crash_icon = Memo::new(move |_| {
         if crashed_node.get().is_some() { "restart" } else { "crash" }.to_owned()
     });
-    let crash = move |()| {
+    let crash_or_restart = move |()| {
         if let Some(name) = crashed_node.get_untracked() {
             player.inject(&format!("restart {name}"));
             player.play();
@@ -127,7 +127,7 @@ pub fn Hero(
                 </p>
                 <div class="button-row hero-buttons">
                     <Button label="Add a node" icon="plus" class="main" data_role="hero-add" on_press=add_node />
-                    <Button label=crash_label icon=crash_icon data_role="hero-crash" on_press=crash />
+                    <Button label=crash_label icon=crash_icon data_role="hero-crash" on_press=crash_or_restart />
                     <a class="button" href=link data-role="hero-open">
                         <Icon name="open" />
                         <span>"Open in the lab"</span>

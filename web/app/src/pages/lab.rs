@@ -158,7 +158,7 @@ pub fn Lab(
         }
     });
     // Verdicts decided at or after this time are withheld, to avoid spoilers.
-    let hidden_from = player.next_hidden_verdict();
+    let hidden_from = player.verdicts_hidden_from();
     let verdicts_note = Memo::new(move |_| {
         player.run_revision.track();
         if player.hides_verdicts() {
@@ -179,7 +179,7 @@ pub fn Lab(
             }
         })
     });
-    let branch_count = player.watch_run(|session| match session.branches().len() {
+    let branches_note = player.watch_run(|session| match session.branches().len() {
         0 => String::new(),
         count => format!("{count} saved"),
     });
@@ -208,7 +208,7 @@ pub fn Lab(
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
         let mut stores = session.scenario().stores();
-        stores.any(|spec| spec.kind.lab().has_machines)
+        stores.any(|spec| spec.lab_spec.lab().has_machines)
     });
     let has_captions = player.watch_text(Session::has_captions);
     let panel_view = move |panel: &'static Panel| {
@@ -331,7 +331,7 @@ pub fn Lab(
                                 let open = is_log_tab.get();
                                 view! { <Collapsible name="log" title="Log" open=open><Trace player=player /></Collapsible> }
                             }}
-                            <Collapsible name="branches" title="Branches" note=branch_count open=false><Branches player=player compared_branch=compared_branch /></Collapsible>
+                            <Collapsible name="branches" title="Branches" note=branches_note open=false><Branches player=player compared_branch=compared_branch /></Collapsible>
                         </div>
                     </section>
                 </Show>
@@ -373,7 +373,7 @@ fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
     let nodes_label = player.watch_text(move |session| {
         player.labs.used_by(session).find_map(|lab_ui| lab_ui.stage_label).unwrap_or("Nodes")
     });
-    let has_legend = player.watch_text(move |session| {
+    let has_message_legend = player.watch_text(move |session| {
         player.labs.used_by(session).any(|lab_ui| !lab_ui.legend.is_empty())
     });
     let button = move |role: &'static str, mode: StageMode| {
@@ -384,7 +384,7 @@ fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
             StageMode::Results => "Results",
         };
         let hidden = move || match mode {
-            StageMode::Messages => !has_machines.get() && !has_legend.get(),
+            StageMode::Messages => !has_machines.get() && !has_message_legend.get(),
             StageMode::History => !has_machines.get(),
             StageMode::Nodes | StageMode::Results => false,
         };

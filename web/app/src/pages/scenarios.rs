@@ -4,7 +4,7 @@ use shardlab_ui::url;
 
 /// Scenario metadata, extracted from the source by the build script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Header {
+pub struct ScenarioHeader {
     /// Identifier used in URLs.
     pub name: &'static str,
     pub title: &'static str,
@@ -20,7 +20,7 @@ pub struct Header {
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
 /// The scenario that the start page runs.
-pub const HERO: &str = include_str!("hero.lab");
+pub const START_PAGE_SCENARIO: &str = include_str!("hero.lab");
 
 /// Theme titles in display order, with their tags. A scenario's first tag selects its theme.
 const THEMES: [(&str, &[&str]); 22] = [
@@ -113,7 +113,7 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
 
 /// Looks up the successor by title, so that an edited scenario stays on its path.
 #[must_use]
-pub fn next_on_path(title: &str) -> Option<&'static Header> {
+pub fn next_on_path(title: &str) -> Option<&'static ScenarioHeader> {
     let current = HEADERS.iter().find(|header| header.title == title)?.name;
     let next_name = LEARNING_PATHS.iter().find_map(|path| {
         let index = path.steps.iter().position(|step| *step == current)?;
@@ -130,7 +130,7 @@ pub fn source_of(name: &str) -> String {
 
 /// Looks up a scenario's metadata by name.
 #[must_use]
-pub fn header(name: &str) -> Option<&'static Header> {
+pub fn header(name: &str) -> Option<&'static ScenarioHeader> {
     HEADERS.iter().find(|header| header.name == name)
 }
 
@@ -142,7 +142,7 @@ pub enum Level {
     Advanced,
 }
 
-impl Header {
+impl ScenarioHeader {
     fn tags(&self) -> impl Iterator<Item = &'static str> {
         self.tags.split([',', ' ']).filter(|tag| !tag.is_empty())
     }
@@ -163,7 +163,7 @@ impl Header {
         self.seconds.div_ceil(60)
     }
 
-    fn theme(&self) -> usize {
+    fn theme_index(&self) -> usize {
         let first = self.tags().next().unwrap_or_default();
         THEMES.iter().position(|(_, tags)| tags.contains(&first)).unwrap_or(THEMES.len())
     }
@@ -205,7 +205,8 @@ const STOP_WORDS: &str = " a an and are data do does from happens how i in is it
 /// Whether `text` contains the word or its synonym. A number means "growth", as in `8 to 9`.
 fn matches_term(text: &str, word: &str) -> bool {
     let entry = SYNONYMS.iter().find(|(aliases, _)| aliases.split(' ').any(|alias| alias == word));
-    let synonym = if word.parse::<u32>().is_ok() { Some("growth") } else { entry.map(|(_, term)| *term) };
+    let synonym =
+        if word.parse::<u32>().is_ok() { Some("growth") } else { entry.map(|(_, term)| *term) };
     // Strip a plural suffix.
     let singular = word.strip_suffix('s').filter(|singular| singular.len() > 3).unwrap_or(word);
     text.contains(singular) || synonym.is_some_and(|synonym| text.contains(synonym))
@@ -219,13 +220,13 @@ pub struct GalleryFilter {
     /// Every word must occur in the title, summary, tags, name or theme.
     pub query: String,
     pub level: Option<Level>,
-    pub seconds: Option<u32>,
+    pub max_seconds: Option<u32>,
 }
 
 impl GalleryFilter {
     #[must_use]
-    pub fn matches(&self, header: &Header) -> bool {
-        let theme = THEMES.get(header.theme()).map_or("", |(title, _)| *title);
+    pub fn matches(&self, header: &ScenarioHeader) -> bool {
+        let theme = THEMES.get(header.theme_index()).map_or("", |(title, _)| *title);
         let haystack = [header.title, header.summary, header.tags, header.name, theme]
             .join(" ")
             .to_lowercase();
@@ -236,7 +237,7 @@ impl GalleryFilter {
             .filter(|word| !STOP_WORDS.contains(&format!(" {word} ")));
         query.all(|word| word.is_empty() || matches_term(&haystack, word))
             && self.level.is_none_or(|level| level == header.level())
-            && self.seconds.is_none_or(|seconds| header.seconds <= seconds)
+            && self.max_seconds.is_none_or(|seconds| header.seconds <= seconds)
     }
 }
 
@@ -263,15 +264,15 @@ const FEATURED: [&str; 17] = [
 
 /// Scenarios grouped by theme. Those without a theme come last.
 #[must_use]
-pub fn themes() -> Vec<(&'static str, Vec<&'static Header>)> {
+pub fn themes() -> Vec<(&'static str, Vec<&'static ScenarioHeader>)> {
     let titles = THEMES.iter().map(|(title, _)| *title).chain(["More"]);
     let mut themes: Vec<_> = titles.map(|title| (title, Vec::new())).collect();
     for header in HEADERS {
-        themes[header.theme()].1.push(header);
+        themes[header.theme_index()].1.push(header);
     }
     for (_, list) in &mut themes {
         let rank = |name: &str| FEATURED.iter().position(|featured| *featured == name);
-        let index = |header: &&Header| rank(header.name).unwrap_or(FEATURED.len());
+        let index = |header: &&ScenarioHeader| rank(header.name).unwrap_or(FEATURED.len());
         list.sort_by_key(index);
     }
     themes.retain(|(_, headers)| !headers.is_empty());
@@ -295,7 +296,7 @@ mod tests {
     #[test]
     #[cfg(not(target_arch = "wasm32"))]
     fn embedded_sources_match_files() {
-        for Header { name, .. } in HEADERS {
+        for ScenarioHeader { name, .. } in HEADERS {
             let labs = std::fs::read_dir("../../static/scenarios")
                 .expect("the gallery should be readable")
                 .flatten();
@@ -370,7 +371,7 @@ mod tests {
         assert!(levels.iter().all(|count| *count >= 15), "{levels:?}");
         assert_eq!(levels.iter().sum::<usize>(), HEADERS.len());
         let counts = DURATION_FILTERS.map(|it| {
-            match_count(GalleryFilter { seconds: Some(it.0), ..GalleryFilter::default() })
+            match_count(GalleryFilter { max_seconds: Some(it.0), ..GalleryFilter::default() })
         });
         assert!(
             (15..HEADERS.len() / 2).contains(&counts[0]),

@@ -185,13 +185,13 @@ fn toggle_crash(player: Player) {
 }
 
 fn select_nth_node(player: Player, digit: &str) {
-    let index: usize = digit.parse().unwrap_or(0);
+    let ordinal: usize = digit.parse().unwrap_or(0);
     let name = player.snapshot.with_untracked(|snapshot| {
         snapshot
             .nodes
             .iter()
             .filter(|node| matches!(node.role, Role::Storage | Role::Replica))
-            .nth(index.wrapping_sub(1))
+            .nth(ordinal.wrapping_sub(1))
             .map(|node| node.name.clone())
     });
     if let Some(name) = name {

@@ -53,7 +53,7 @@ impl KeyImport {
     }
 
     /// Cancels the current read and returns the next generation.
-    fn stop(self) -> u32 {
+    fn cancel_read(self) -> u32 {
         self.status.set(String::new());
         self.generation.update_value(|generation| *generation += 1);
         self.generation.get_value()
@@ -106,19 +106,19 @@ impl KeyImport {
     /// Imports the column that `selector` identifies, by name or 1-based position.
     fn read_column(self, selector: String) {
         let Some(file) = self.file.get_value() else { return };
-        let generation = self.stop();
+        let generation = self.cancel_read();
         spawn_local(async move {
             let name = file.name();
             // Build a CSV file of only this column, in which `selector` still finds it: a name needs
             // a header row, and a position needs empty columns in front.
             let skipped_columns = selector.parse().unwrap_or(1_usize).saturating_sub(1);
-            let mut keys = Vec::new();
+            let mut column_csv = Vec::new();
             if selector.parse::<usize>().is_err() {
-                csv::push_row(&mut keys, [&selector]);
+                csv::push_row(&mut column_csv, [&selector]);
             }
-            let (mut offset, mut count, mut non_utf8) = (0.0, 0_usize, 0_usize);
+            let (mut offset, mut key_count, mut non_utf8_count) = (0.0, 0_usize, 0_usize);
             let mut column = None;
-            while offset < file.size() && count < MAX_FILE_KEYS {
+            while offset < file.size() && key_count < MAX_FILE_KEYS {
                 let Some(chunk) = read_chunk(&file, offset, offset + CHUNK_BYTES).await else {
                     return self.report(
                         NoticeLevel::Error,
@@ -133,15 +133,15 @@ impl KeyImport {
                 let column =
                     column.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
                 let mut rest = &chunk[..];
-                while count < MAX_FILE_KEYS
+                while key_count < MAX_FILE_KEYS
                     && let Some(cell) = column.next(&mut rest, offset >= file.size())
                 {
-                    non_utf8 += usize::from(std::str::from_utf8(cell).is_err());
+                    non_utf8_count += usize::from(std::str::from_utf8(cell).is_err());
                     csv::push_row(
-                        &mut keys,
+                        &mut column_csv,
                         std::iter::repeat_n(&[][..], skipped_columns).chain([cell]),
                     );
-                    count += 1;
+                    key_count += 1;
                 }
                 if column.pending_bytes() as f64 > CHUNK_BYTES {
                     return self.report(
@@ -156,10 +156,10 @@ impl KeyImport {
                     "Reading {name}: {} of {}, {} keys",
                     unit::bytes(offset.min(file.size())),
                     unit::bytes(file.size()),
-                    unit::with_commas(count as u64)
+                    unit::with_commas(key_count as u64)
                 ));
             }
-            if count == 0 {
+            if key_count == 0 {
                 return self.report(
                     NoticeLevel::Error,
                     format!("{name} has no keys in column {selector}."),
@@ -168,12 +168,12 @@ impl KeyImport {
             let mut text = format!(
                 "Imported {} keys from {name}. They stay in this browser; shared links contain \
                  only the file name.",
-                unit::with_commas(count as u64)
+                unit::with_commas(key_count as u64)
             );
-            if non_utf8 > 0 {
+            if non_utf8_count > 0 {
                 text = format!(
                     "{text} {} of them are not UTF-8 and are placed by their bytes.",
-                    unit::with_commas(non_utf8 as u64)
+                    unit::with_commas(non_utf8_count as u64)
                 );
             }
             let multiline_row = column.as_ref().and_then(csv::ColumnReader::first_multiline_row);
@@ -183,17 +183,17 @@ impl KeyImport {
                      quote is missing and some keys were skipped. {text}"
                 );
             }
-            if count == MAX_FILE_KEYS {
+            if key_count == MAX_FILE_KEYS {
                 text = format!(
                     "{text} Only the first {} keys are used.",
-                    unit::with_commas(count as u64)
+                    unit::with_commas(key_count as u64)
                 );
             }
-            store_file(&name, &keys).await;
+            store_file(&name, &column_csv).await;
             if self.player.text.is_disposed() {
                 return;
             }
-            attach_file(self.player, &name, &keys);
+            attach_file(self.player, &name, &column_csv);
             let configured = self.player.read(|session| session.requested_column(&name));
             if configured.as_ref() != Some(&selector) {
                 self.player.rewrite(&Edit::LoadFile { file: &name, column: &selector });
@@ -234,7 +234,7 @@ pub async fn read_chunk(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
 }
 
 /// Writes a file to browser storage, or reads it if `bytes` is null.
-async fn file_store(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
+async fn access_stored_file(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
     let function =
         js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;
     let function: js_sys::Function = function.dyn_into().ok()?;
@@ -245,7 +245,7 @@ async fn file_store(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
 
 async fn store_file(name: &str, bytes: &[u8]) {
     // If storage is unavailable, the user is asked for the file again next time.
-    let _ = file_store(name, &js_sys::Uint8Array::from(bytes)).await;
+    let _ = access_stored_file(name, &js_sys::Uint8Array::from(bytes)).await;
 }
 
 #[component]
@@ -271,7 +271,7 @@ fn ReadProgress(import: KeyImport) -> impl IntoView {
     view! {
         <p role="status" data-role="reading">{move || import.status.get()}</p>
         <Show when=move || import.status.with(|status| !status.is_empty())>
-            <div class="button-row"><Button label="Cancel" class="small" data_role="stop-reading" on_press=move |()| { import.stop(); } /></div>
+            <div class="button-row"><Button label="Cancel" class="small" data_role="stop-reading" on_press=move |()| { import.cancel_read(); } /></div>
         </Show>
         {move || {
             let columns = import.columns.get();
@@ -386,7 +386,7 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
                 continue;
             }
             spawn_local(async move {
-                if let Some(bytes) = file_store(&name, &JsValue::NULL).await
+                if let Some(bytes) = access_stored_file(&name, &JsValue::NULL).await
                     && !player.text.is_disposed()
                 {
                     attach_file(player, &name, &bytes);

@@ -23,8 +23,8 @@ struct FaultTargets {
 fn targets(session: &Session) -> FaultTargets {
     let stores = || session.scenario().stores();
     FaultTargets {
-        has_nodes: stores().any(|spec| spec.kind.lab().has_machines),
-        has_consensus_group: stores().any(|spec| spec.kind.lab().is_consensus_group),
+        has_nodes: stores().any(|spec| spec.lab_spec.lab().has_machines),
+        has_consensus_group: stores().any(|spec| spec.lab_spec.lab().is_consensus_group),
     }
 }
 
@@ -33,7 +33,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
     let targets = player.watch_text(targets);
     let configured = player.watch_text(Session::nemesis);
     // An option's value is an index into `FAULT_MIXES`, `CUSTOM_MIX`, or empty for no nemesis.
-    let current = Memo::new(move |_| {
+    let selected_value = Memo::new(move |_| {
         let has_consensus_group = targets.get().has_consensus_group;
         match configured.get() {
             None => String::new(),
@@ -58,7 +58,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
         if !targets.get().has_nodes {
             return "This scenario has no simulated nodes to inject faults into.".to_owned();
         }
-        let current = current.get();
+        let current = selected_value.get();
         match current.parse::<usize>().ok().and_then(|index| FAULT_MIXES.get(index)) {
             Some(mix) => mix.description.to_owned(),
             None if current == CUSTOM_MIX => "The scenario defines a custom fault mix.".to_owned(),
@@ -80,13 +80,13 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                     on:keydown=|event| event.stop_propagation()
                 >
                     {move || {
-                        let (current, has_consensus_group) = (current.get(), targets.get().has_consensus_group);
+                        let (current, has_consensus_group) = (selected_value.get(), targets.get().has_consensus_group);
                         let option = |value: String, name: &'static str, disabled: bool| {
                             let selected = value == current;
                             view! { <option value=value prop:selected=selected disabled=disabled>{name}</option> }
                         };
                         let mixes = FAULT_MIXES.iter().enumerate();
-                        let mixes = mixes.map(|(index, mix)| option(index.to_string(), mix.name, mix.replicated_only && !has_consensus_group));
+                        let mixes = mixes.map(|(index, mix)| option(index.to_string(), mix.name, mix.requires_consensus && !has_consensus_group));
                         let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "Custom", false));
                         let none = option(String::new(), "Scripted faults only", false);
                         std::iter::once(none).chain(mixes).chain(custom).collect_view()

@@ -107,8 +107,11 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
             break;
         }
     }
-    let start =
-        messages.iter().map(|message| message.sent_micros).min().unwrap_or(now.saturating_sub(DEFAULT_SPAN_MICROS));
+    let start = messages
+        .iter()
+        .map(|message| message.sent_micros)
+        .min()
+        .unwrap_or(now.saturating_sub(DEFAULT_SPAN_MICROS));
     for message in snapshot.in_flight.iter().take(MAX_MESSAGES) {
         if has_lifeline(message.from) && has_lifeline(message.to) {
             messages.push(MessageArrow {
@@ -140,7 +143,11 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         .collect();
     let start = start.min(now.saturating_sub(MIN_SPAN_MICROS));
     // Limit trailing idle time to a quarter of the active time, so that messages stay legible.
-    let last = messages.iter().map(|arrow| arrow.arrival_micros).chain(dots.iter().map(|dot| dot.at)).max();
+    let last = messages
+        .iter()
+        .map(|arrow| arrow.arrival_micros)
+        .chain(dots.iter().map(|dot| dot.at))
+        .max();
     let visible_end = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
     // Leave a margin for in-flight messages.
     Diagram {

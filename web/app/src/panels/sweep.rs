@@ -33,8 +33,8 @@ struct Sweep {
     /// The scenario and its files as they were when the sweep started.
     scenario: StoredValue<String>,
     files: StoredValue<Rc<Files>, LocalStorage>,
-    seeds: RwSignal<Vec<SeedReport>>,
-    total: RwSignal<u64>,
+    reports: RwSignal<Vec<SeedReport>>,
+    requested_seeds: RwSignal<u64>,
     worker: Worker,
     shrink: Shrink,
 }
@@ -44,8 +44,8 @@ impl Sweep {
         Self {
             scenario: StoredValue::default(),
             files: StoredValue::new_local(Rc::default()),
-            seeds: RwSignal::default(),
-            total: RwSignal::new(0),
+            reports: RwSignal::default(),
+            requested_seeds: RwSignal::new(0),
             worker: Worker::default(),
             shrink: Shrink::default(),
         }
@@ -54,8 +54,8 @@ impl Sweep {
     /// Runs seeds 1 to `count`, then shrinks the first one that failed.
     fn start(self, player: Player, count: u64) {
         self.shrink.clear();
-        self.seeds.set(Vec::new());
-        self.total.set(count);
+        self.reports.set(Vec::new());
+        self.requested_seeds.set(count);
         self.scenario.set_value(player.text.get_untracked());
         self.files.set_value(player.read(Session::files));
         let job = SweepJob {
@@ -64,10 +64,10 @@ impl Sweep {
             seeds: 1..count + 1,
         };
         self.worker.start(job, move |response| match response {
-            SweepResponse::Batch(batch) => self.seeds.update(|seeds| seeds.extend(batch)),
+            SweepResponse::Batch(batch) => self.reports.update(|seeds| seeds.extend(batch)),
             SweepResponse::Done => {
                 self.worker.stop();
-                let seeds = self.seeds.read_untracked();
+                let seeds = self.reports.read_untracked();
                 if let Some(report) =
                     seeds.iter().find(|report| outcome(report) == SeedStatus::Failed)
                 {
@@ -167,11 +167,11 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
                     {move || if sweep.worker.is_running() { "Cancel" } else { "Run" }}
                 </button>
             </div>
-            <Show when=move || { sweep.total.get() > 0 }>
+            <Show when=move || { sweep.requested_seeds.get() > 0 }>
                 <progress
                     aria-label="Seeds run"
-                    max=move || sweep.total.get().to_string()
-                    prop:value=move || sweep.seeds.with(Vec::len).to_string()
+                    max=move || sweep.requested_seeds.get().to_string()
+                    prop:value=move || sweep.reports.with(Vec::len).to_string()
                 ></progress>
                 <p data-role="sweep-summary" role="status">{move || summary(sweep)}</p>
             </Show>
@@ -184,13 +184,13 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
 }
 
 fn summary(sweep: Sweep) -> String {
-    sweep.seeds.with(|seeds| {
+    sweep.reports.with(|seeds| {
         let count =
             |wanted: SeedStatus| seeds.iter().filter(|seed| outcome(seed) == wanted).count();
         let mut text = format!(
             "{} of {} seeds, {} failed",
             unit::with_commas(seeds.len() as u64),
-            unit::with_commas(sweep.total.get()),
+            unit::with_commas(sweep.requested_seeds.get()),
             unit::with_commas(count(SeedStatus::Failed) as u64),
         );
         let untested = count(SeedStatus::Untested);
@@ -220,8 +220,8 @@ fn summary(sweep: Sweep) -> String {
 #[component]
 fn SeedGrid(sweep: Sweep) -> impl IntoView {
     let cells = Memo::new(move |_| {
-        let total = usize::try_from(sweep.total.get()).unwrap_or_default();
-        sweep.seeds.with(|seeds| {
+        let total = usize::try_from(sweep.requested_seeds.get()).unwrap_or_default();
+        sweep.reports.with(|seeds| {
             let mut outcomes: Vec<SeedStatus> = seeds.iter().map(outcome).collect();
             // Placeholders are limited to the size of the grid.
             outcomes.resize(outcomes.len().max(total.min(MAX_CELLS)), SeedStatus::Pending);
@@ -231,7 +231,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
     });
     let cell_view = move |(index, outcome): (usize, SeedStatus)| {
         let (class, symbol) = outcome.class_and_symbol();
-        let report = sweep.seeds.with_untracked(|seeds| seeds.get(index).cloned());
+        let report = sweep.reports.with_untracked(|seeds| seeds.get(index).cloned());
         match report {
             None => {
                 Either::Left(view! { <li class=format!("seed {class}") aria-hidden="true"></li> })
@@ -248,7 +248,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
         }
     };
     let overflow_note = move || {
-        let completed = sweep.seeds.with(Vec::len);
+        let completed = sweep.reports.with(Vec::len);
         let hidden = completed.saturating_sub(cells.with(Vec::len));
         (hidden > 0).then(|| {
             let text = format!(
@@ -273,7 +273,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
             </For>
         </ul>
         {overflow_note}
-        <Show when=move || sweep.seeds.with(|seeds| !seeds.is_empty())>
+        <Show when=move || sweep.reports.with(|seeds| !seeds.is_empty())>
             <p class="quiet seeds-legend" aria-hidden="true">
                 <span><span class="seed good"></span>"passed"</span>
                 <span><span class="seed fault">"×"</span>"failed"</span>
@@ -340,13 +340,13 @@ fn move_focus(sweep: Sweep, event: &web_sys::KeyboardEvent) {
 #[component]
 fn Failures(sweep: Sweep) -> impl IntoView {
     let failing = Memo::new(move |_| {
-        sweep.seeds.with(|seeds| {
+        sweep.reports.with(|seeds| {
             let failing = seeds.iter().filter(|seed| outcome(seed) == SeedStatus::Failed);
             failing.take(MAX_LISTED_FAILURES).cloned().collect::<Vec<_>>()
         })
     });
     let counts = Memo::new(move |_| {
-        sweep.seeds.with(|seeds| tally(seeds.iter().flat_map(|seed| &seed.failed_expectations)))
+        sweep.reports.with(|seeds| tally(seeds.iter().flat_map(|seed| &seed.failed_expectations)))
     });
     let row = move |report: SeedReport| {
         let text = sweep.scenario_with(report.seed);

@@ -74,9 +74,8 @@ fn errors_notice(error_count: usize) -> Option<String> {
 pub fn Verdicts(player: Player) -> impl IntoView {
     let verdicts = player.watch_run(|session| {
         let numbered = session.verdicts().into_iter().enumerate();
-        let all = numbered.map(|(number, verdict)| {
-            (verdict, untested_notice(&session.untested_conjuncts(number)))
-        });
+        let all = numbered
+            .map(|(index, verdict)| (verdict, untested_notice(&session.untested_conjuncts(index))));
         all.collect::<Vec<_>>()
     });
     let truncated =
@@ -86,7 +85,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
     });
     let suggestion = player.watch_text(|session| session.scenario().suggested_expectation());
     let all_hidden = Memo::new(move |_| player.hides_verdicts());
-    let hidden_from = player.next_hidden_verdict();
+    let hidden_from = player.verdicts_hidden_from();
     // Verdicts stay revealed once the playhead has reached the end.
     Effect::new(move || {
         if !player.verdicts_revealed.get()
@@ -138,7 +137,7 @@ const MAX_INLINE_CHARS: usize = 8;
 
 #[component]
 fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -> impl IntoView {
-    let (class, symbol, text) = outcome_style(verdict.outcome());
+    let (class, symbol, outcome_label) = outcome_style(verdict.outcome());
     let passed = verdict.holds == Some(true);
     let label_class = if verdict.outcome() == Outcome::ExpectedViolation {
         "verdict-caught"
@@ -152,8 +151,8 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
         if let Some(at) = at {
             player.seek(at);
         }
-        if let Some(seq) = evidence {
-            player.selection.set(vec![SelectedItem::Event(seq)]);
+        if let Some(event_seq) = evidence {
+            player.selection.set(vec![SelectedItem::Event(event_seq)]);
         }
     };
     // A long value gets its own line and is not repeated in the reason.
@@ -163,7 +162,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
         <li class=format!("verdict {class}{}", if is_long { " long" } else { "" }) data-verdict=class>
             <span class="verdict-sign" aria-hidden="true">{symbol}</span>
             <div class="verdict-words">
-                <p class="verdict-text"><code>{verdict.text}</code><span class=label_class>{format!(" {text}")}</span></p>
+                <p class="verdict-text"><code>{verdict.text}</code><span class=label_class>{format!(" {outcome_label}")}</span></p>
                 {is_long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
                 <p class="quiet">{reason}</p>
                 {passed.then_some(untested_note).flatten().map(|text| view! { <p class="quiet">{text}</p> })}

@@ -24,21 +24,22 @@ pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
 /// Omits the latency ranking if the scenario's expectations already distinguish the clusters or
 /// predict a violation, unless one of them is about `inconsistent-time`.
 fn summarize(input: &SummaryInput<'_>) -> Option<String> {
-    let compares_protocols = input.expected.iter().any(|name| name == "inconsistent-time");
-    let has_other_finding =
-        input.names.len() > 1 && (input.has_expectation_summary || input.has_expected_violation);
+    let compares_protocols =
+        input.expectation_metrics.iter().any(|name| name == "inconsistent-time");
+    let has_other_finding = input.cluster_names.len() > 1
+        && (input.has_expectation_summary || input.has_expected_violation);
     (compares_protocols || !has_other_finding)
-        .then(|| summarize_transfers(input.primary, input.names))
+        .then(|| summarize_transfers(input.primary, input.cluster_names))
 }
 
 /// Names the fastest protocol that kept the total consistent, and any faster one that did not.
-fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
+fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> String {
     let cell = |name: &str, index: usize| find_cells(metrics, name).get(index);
     let value = |name: &str, index: usize| cell(name, index).map_or(0, |cell| cell.value);
     let formatted =
         |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
     let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
-    let measured = || (0..names.len()).filter(|index| value("p99", *index) > 0);
+    let measured = || (0..cluster_names.len()).filter(|index| value("p99", *index) > 0);
     let fastest = measured().min_by_key(|index| value("p99", *index));
     let fastest_consistent =
         measured().filter(is_consistent).min_by_key(|index| value("p99", *index));
@@ -51,7 +52,7 @@ fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
         };
         sentences.push(format!(
             "The fastest{qualifier} is {}: p99 latency {}, with {} messages and {} writes per transfer.",
-            names[index],
+            cluster_names[index],
             formatted("p99", index),
             formatted("transfer-messages", index),
             formatted("transfer-writes", index),
@@ -61,7 +62,7 @@ fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
         let reason = if value("lock-time", index) == 0 { " because it holds no locks" } else { "" };
         sentences.push(format!(
             "{} is faster (p99 {}){reason}, but the total balance was inconsistent for {}.",
-            names[index],
+            cluster_names[index],
             formatted("p99", index),
             formatted("inconsistent-time", index),
         ));

@@ -76,7 +76,7 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         }
         // Some protocols split one shared account across all shards; it must not be overdrawn.
         () if bank.deadlock.is_some()
-            || bank.shared_account.is_some_and(|(remaining_stock, _)| remaining_stock < 0) =>
+            || bank.shared_account.is_some_and(|(balance, _)| balance < 0) =>
         {
             "fault"
         }

@@ -84,13 +84,13 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
     let costs = player.watch_run(view_model::transfer_costs);
     let imbalances = player.watch_run(view_model::imbalances);
     let plot = Memo::new(move |_| imbalance_plot(&imbalances.read()));
-    let counts = Signal::derive(move || costs.read().iter().map(cost_row).collect());
+    let cost_rows = Signal::derive(move || costs.read().iter().map(cost_row).collect());
     let latencies = Signal::derive(move || latency_rows(&costs.read()));
     view! {
         <Show when=move || !costs.read().is_empty()>
             <Chart player plot time_axis=true />
             <div data-role="transfer-prices">
-                <Table label="Cost per transfer" columns=["Protocol", "Shards (n)", "Messages", "Forced writes"] rows=counts />
+                <Table label="Cost per transfer" columns=["Protocol", "Shards (n)", "Messages", "Forced writes"] rows=cost_rows />
                 <p class="quiet">
                     "In parentheses: the cost without conflicts or faults. Gray and Lamport count 3n − 3 messages and n + 1 writes "
                     "for two-phase commit with the coordinator on a participant. Here each shard also logs and acknowledges the decision, so that the coordinator can discard it."

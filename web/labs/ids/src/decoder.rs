@@ -25,7 +25,7 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
     let recent = player.watch(view_model::recent_ids);
     // `recent` holds a (name, latest ID) pair per cluster of generators. Buttons are keyed by
     // cluster, so that they stay in place while new IDs are generated.
-    let groups = move || recent.get().into_iter().map(|(name, _)| name).enumerate();
+    let clusters = move || recent.get().into_iter().map(|(name, _)| name).enumerate();
     let recent_button = move |(index, name): (usize, String)| {
         let fill_input = move |()| {
             if let Some((_, id)) = recent.read_untracked().get(index) {
@@ -47,7 +47,7 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
             </label>
             <Show when=is_empty>
                 <div class="button-row" role="group" aria-label="Example IDs">
-                    <For each=groups key=Clone::clone children=recent_button />
+                    <For each=clusters key=Clone::clone children=recent_button />
                     {EXAMPLES.into_iter().map(example_button).collect_view()}
                 </div>
             </Show>

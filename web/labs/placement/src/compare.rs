@@ -4,7 +4,7 @@
 
 use leptos::prelude::*;
 
-use shardlab_lab_placement::views::{COLUMNS, all_strategies};
+use shardlab_lab_placement::views::{COLUMNS, place_arguments_per_strategy};
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Edit, csv};
@@ -69,7 +69,7 @@ impl Comparison {
             CompareJob { scenario, files, at_micros },
             move |response| match response {
                 CompareResponse::Placing { percent, .. } => self.percent_placed.set(percent),
-                CompareResponse::Total(total) => {
+                CompareResponse::RowCount(total) => {
                     self.percent_placed.set(100);
                     self.placement_count.set(total);
                 }
@@ -151,10 +151,10 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // scenario.
                     let nodes = player.read(|session| {
                         // Clusters declared with `place` are the precomputed ones.
-                        let placements = session.scenario().stores().filter(|spec| spec.kind.lab().is_precomputed);
-                        placements.map(|spec| spec.kind.capabilities().nodes(&spec.common) as usize).max()
+                        let placements = session.scenario().stores().filter(|spec| spec.lab_spec.lab().is_precomputed);
+                        placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
                     });
-                    player.rewrite(&Edit::Clusters { keyword: "place", declarations: all_strategies(nodes.unwrap_or(10)) });
+                    player.rewrite(&Edit::Clusters { keyword: "place", declarations: place_arguments_per_strategy(nodes.unwrap_or(10)) });
                 } />
             </div>
             <Show when=move || table.worker.is_running()>

@@ -44,7 +44,9 @@ pub(super) fn draw(
         DiagramKind::SlotMap { frame, columns, stride } => {
             EitherOf4::B(slot_map(stage_state, placement, *frame, *columns, *stride, geometry))
         }
-        DiagramKind::Ranges(bars) => EitherOf4::C(ranges(stage_state, placement, bars, geometry)),
+        DiagramKind::Ranges(bars) => {
+            EitherOf4::C(range_bars(stage_state, placement, bars, geometry))
+        }
         DiagramKind::Bars => EitherOf4::D(drop_target(geometry.frame)),
     }
 }
@@ -72,14 +74,14 @@ fn ring_diagram(
 ) -> impl IntoView + use<> {
     let (center, radius) = geometry.ring;
     let band_width = ring_geometry.band_width;
-    let points: Vec<(u64, usize)> = placement
+    let tokens: Vec<(u64, usize)> = placement
         .points
         .iter()
         .filter_map(|(position, node)| Some((*position, index_of(placement, *node)?)))
         .collect();
     // One path per node, or per hue if there are many nodes.
     let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
-    let slices = ring::token_slices(&points);
+    let slices = ring::token_slices(&tokens);
     let path_count = if merge_by_hue { MERGED_RING_HUES } else { placement.nodes.len() };
     let mut arcs = vec![String::new(); path_count];
     let mut start = slices.first().map_or(0.0, |slice| slice.start);
@@ -120,17 +122,17 @@ fn ring_diagram(
                 &format!("M{} {}h0", format_px(point.x), format_px(point.y));
         }
     }
-    let weights: Vec<f64> = placement.density.iter().map(|count| f64::from(*count)).collect();
-    let max_density = weights.iter().copied().fold(0.0, f64::max);
+    let densities: Vec<f64> = placement.density.iter().map(|count| f64::from(*count)).collect();
+    let max_density = densities.iter().copied().fold(0.0, f64::max);
     let positions: Vec<u64> = placement.points.iter().map(|(position, _)| *position).collect();
     let clip_id = format!("lens-{cluster}");
     let clip_url = format!("url(#{clip_id})");
     let frame = geometry.frame;
     let zoomed = geometry.zoom > 1.0;
-    let (top, bottom) = if geometry.has_labels { (42.0, 70.0) } else { (0.0, 0.0) };
+    let (top_margin, bottom_margin) = if geometry.has_labels { (42.0, 70.0) } else { (0.0, 0.0) };
     view! {
         {zoomed.then(|| view! {
-            <clipPath id=clip_id><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top) width=format_px(frame.width - 8.0) height=format_px((frame.height - top - bottom).max(1.0))></rect></clipPath>
+            <clipPath id=clip_id><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top_margin) width=format_px(frame.width - 8.0) height=format_px((frame.height - top_margin - bottom_margin).max(1.0))></rect></clipPath>
         })}
         <g clip-path=zoomed.then_some(clip_url)
             on:pointermove=move |event: PointerEvent| if !stage_state.is_thumbnail {
@@ -169,7 +171,7 @@ fn ring_diagram(
                 <path class="arc-ticks" d=ring::ticks_path(&positions, center, inner_radius - 2.0, radius + band_width / 2.0 + 2.0)></path>
             })}
             {(show_density && !zoomed).then(|| view! {
-                <path class="survey-density" d=ring::density_path(&weights, center, inner_radius - 2.0, radius * 0.22, max_density)></path>
+                <path class="survey-density" d=ring::density_path(&densities, center, inner_radius - 2.0, radius * 0.22, max_density)></path>
             })}
             {dot_paths
                 .into_iter()
@@ -247,8 +249,8 @@ fn token_labels(
     visible
         .into_iter()
         .filter_map(|(point, node)| {
-            let load = placement.nodes.get(index_of(placement, node)?)?;
-            Some(svg_label("inner-name", point.x, point.y + 4.0, load.name.clone()))
+            let node_view = placement.nodes.get(index_of(placement, node)?)?;
+            Some(svg_label("inner-name", point.x, point.y + 4.0, node_view.name.clone()))
         })
         .collect()
 }
@@ -318,7 +320,7 @@ fn slot_map(
     } else {
         format!("{} slots, row by row", unit::with_commas(placement.slot_owners.len() as u64))
     };
-    let names = geometry.has_labels.then(|| run_labels(placement, &owners, columns, frame));
+    let names = geometry.has_labels.then(|| slot_run_labels(placement, &owners, columns, frame));
     view! {
         {drop_target(geometry.frame)}
         {if stage_state.has_too_many_nodes(placement) {
@@ -336,7 +338,7 @@ fn slot_map(
 }
 
 /// Labels each sufficiently large run of slots that have the same owner.
-fn run_labels(
+fn slot_run_labels(
     placement: &AnalysisView,
     owners: &[usize],
     columns: usize,
@@ -369,18 +371,18 @@ fn run_labels(
     names
 }
 
-fn ranges(
+fn range_bars(
     stage_state: StageState,
     placement: &AnalysisView,
     bars: &[Rect],
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
     if stage_state.has_too_many_nodes(placement) {
-        let owner = |index: usize| {
+        let owner_hue = |index: usize| {
             placement.ranges.get(index).map(|range| range.node.0 as usize % ring::HUES)
         };
         let cells = paths_by_hue("survey-cells", &|hue| {
-            rects_path(bars, |index| owner(index) == Some(hue))
+            rects_path(bars, |index| owner_hue(index) == Some(hue))
         });
         return Either::Left((drop_target(geometry.frame), cells));
     }
@@ -417,15 +419,15 @@ pub(super) fn node_shape(
     index: usize,
     frame: Rect,
 ) -> impl IntoView + use<> {
-    let load = &placement.nodes[index];
-    let keys = unit::count(f64::from(load.keys));
+    let node_view = &placement.nodes[index];
+    let keys = unit::count(f64::from(node_view.keys));
     let point = frame.center();
     if let DiagramKind::Ring(ring_geometry) = &geometry.diagram {
         let node_position = &ring_geometry.nodes[index];
-        let name = ring_geometry.name_font_size(&load.name).map(|size| view! {
-            <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{load.name.clone()}</text>
+        let name = ring_geometry.name_font_size(&node_view.name).map(|size| view! {
+            <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{node_view.name.clone()}</text>
         });
-        let share = unit::percent(f64::from(load.share) / 1e6);
+        let share = unit::percent(f64::from(node_view.share) / 1e6);
         let show_metrics = geometry.has_labels && ring_geometry.show_labels;
         return Either::Left(view! {
             <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius + 6.0)></circle>
@@ -440,11 +442,12 @@ pub(super) fn node_shape(
         });
     }
     let fits_labels = geometry.has_labels && frame.width > 15.0;
-    let fits_name = fits_labels && frame.width * 1.2 > NAME_CHAR_WIDTH * load.name.chars().count() as f64;
+    let fits_name =
+        fits_labels && frame.width * 1.2 > NAME_CHAR_WIDTH * node_view.name.chars().count() as f64;
     Either::Right(view! {
         <rect class="node-halo" x=format_px(frame.x - 3.0) y=format_px(frame.y - 3.0) width=format_px(frame.width + 6.0) height=format_px(frame.height + 6.0) rx="3"></rect>
         <rect class="survey-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
-        {fits_name.then(|| svg_label("node-name survey-name", point.x, geometry.baseline + 13.0, load.name.clone()))}
+        {fits_name.then(|| svg_label("node-name survey-name", point.x, geometry.baseline + 13.0, node_view.name.clone()))}
         {(fits_labels && frame.width > 30.0).then(|| svg_label("survey-note strong", point.x, frame.y - 4.0, keys))}
     })
 }

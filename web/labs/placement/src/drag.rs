@@ -24,13 +24,13 @@ pub struct Drag {
 #[derive(Clone, Copy)]
 pub struct DragController {
     pub drag: RwSignal<Option<Drag>>,
-    dropped: RwSignal<bool>,
+    just_dragged: RwSignal<bool>,
 }
 
 impl DragController {
     #[must_use]
     pub fn new() -> Self {
-        Self { drag: RwSignal::new(None), dropped: RwSignal::new(false) }
+        Self { drag: RwSignal::new(None), just_dragged: RwSignal::new(false) }
     }
 
     pub fn start(self, event: &PointerEvent, statement: String, removes_node: bool) {
@@ -42,7 +42,7 @@ impl DragController {
             let _ = element.set_pointer_capture(event.pointer_id());
         }
         let position = (f64::from(event.client_x()), f64::from(event.client_y()));
-        self.dropped.set(false);
+        self.just_dragged.set(false);
         self.drag.set(Some(Drag {
             statement,
             removes_node,
@@ -66,7 +66,7 @@ impl DragController {
     pub fn release(self, player: Player) {
         let Some(drag) = self.drag.get_untracked() else { return };
         self.drag.set(None);
-        self.dropped.set(drag.past_threshold);
+        self.just_dragged.set(drag.past_threshold);
         if drag.can_drop {
             player.inject(&drag.statement);
         }
@@ -74,10 +74,10 @@ impl DragController {
 
     /// Whether the current click merely ends a drag. Clears the flag.
     #[must_use]
-    pub fn was_drag(self) -> bool {
-        let was_dropped = self.dropped.get_untracked();
-        self.dropped.set(false);
-        was_dropped
+    pub fn take_just_dragged(self) -> bool {
+        let just_dragged = self.just_dragged.get_untracked();
+        self.just_dragged.set(false);
+        just_dragged
     }
 }
 

@@ -105,7 +105,8 @@ impl Geometry {
         }
         let label_height = if has_labels { 16.0 } else { 0.0 };
         let has_partitions = !placement.slot_owners.is_empty() || !placement.ranges.is_empty();
-        let partition_area = Rect { height: inner.height * PARTITION_HEIGHT_SHARE - label_height, ..inner };
+        let partition_area =
+            Rect { height: inner.height * PARTITION_HEIGHT_SHARE - label_height, ..inner };
         if !placement.slot_owners.is_empty() {
             let stride = placement.slot_owners.len().div_ceil(MAX_CELLS);
             let columns = placement_layout::columns(
@@ -122,7 +123,11 @@ impl Geometry {
             };
             geometry.diagram = DiagramKind::Ranges(placement_layout::bars(&counts, range_area));
         }
-        let start = if has_partitions { inner.height * PARTITION_HEIGHT_SHARE + label_height } else { label_height };
+        let start = if has_partitions {
+            inner.height * PARTITION_HEIGHT_SHARE + label_height
+        } else {
+            label_height
+        };
         let node_area = Rect {
             y: inner.y + start,
             height: (inner.height - start - label_height).max(10.0),

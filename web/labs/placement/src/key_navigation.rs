@@ -63,7 +63,7 @@ pub fn KeyNavigator(
             .as_ref()
             .map_or_else(Vec::new, |layout| ordered_keys(session, cluster, &layout.placement))
     });
-    let position = Memo::new(move |_| {
+    let selected_index = Memo::new(move |_| {
         player.lookup_key.with(|key| keys.read().iter().position(|sample| sample.key == *key))
     });
     let description = derive_from_layout(layout, move |_, geometry| {
@@ -86,7 +86,7 @@ pub fn KeyNavigator(
         format!("{key}{ring_position}, on {}{replicas}", location.owner)
     });
     let navigate = move |pressed: &str| {
-        let from = position.get_untracked();
+        let from = selected_index.get_untracked();
         let next =
             keys.with_untracked(|keys| Some(keys[next_index(keys, from, pressed)?].key.clone()));
         let Some(key) = next else { return false };
@@ -110,7 +110,7 @@ pub fn KeyNavigator(
             aria-label=label
             aria-valuemin="1"
             aria-valuemax=move || keys.with(Vec::len)
-            aria-valuenow=move || position.get().map_or(1, |index| index + 1).to_string()
+            aria-valuenow=move || selected_index.get().map_or(1, |index| index + 1).to_string()
             aria-valuetext=description
             x=move || format_px(frame.get().x + 6.0)
             y=move || format_px(frame.get().y + 3.0)

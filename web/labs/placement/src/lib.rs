@@ -309,7 +309,8 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
     let moved = placement.total_moved as f64 / total_keys;
     // `total_expected` is the theoretical fraction of keys moved, in millionths.
     let expected = placement.total_expected as f64 / 1e6;
-    let (bar_width, max) = ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
+    let (bar_width, full_scale) =
+        ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
     let left = x - bar_width / 2.0;
     let mut caption = format!("moved {}", unit::percent(moved));
     if placement.total_expected > 0 {
@@ -329,13 +330,15 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         format!("{load} · {fan_out} nodes/query"),
         load,
     ];
-    let change = &placement.change;
-    let change_lines =
-        [format!("variation {} · {change}", placement.spread.format()), change.to_owned()];
+    let last_change = &placement.change;
+    let change_lines = [
+        format!("variation {} · {last_change}", placement.spread.format()),
+        last_change.to_owned(),
+    ];
     view! {
         <rect class="survey-bed" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width) height="5"></rect>
-        <rect class="survey-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / max) height="5"></rect>
-        <path class="survey-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / max), format_px(y - 65.0))></path>
+        <rect class="survey-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / full_scale) height="5"></rect>
+        <path class="survey-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
         <text class="survey-figure" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="survey-moved"
             data-moved=placement.total_moved data-expected=placement.total_expected>{caption}</text>
         {svg_label("ring-second", x, y - 25.0, truncate_to_width(longest_fitting(&cost_lines, geometry.frame.width), geometry.frame.width))}

@@ -22,15 +22,16 @@ const MIN_HIGHLIGHT_WIDTH_PX: f64 = 14.0;
 pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
     let is_merged =
         derive_from_layout(layout, move |placement, _| stage_state.has_too_many_nodes(placement));
-    let count = derive_from_layout(layout, |_, geometry| {
+    let selectable_count = derive_from_layout(layout, |_, geometry| {
         // A zoomed ring has no selectable nodes.
         if geometry.zoom > 1.0 { 0 } else { geometry.node_bounds.len() }
     });
-    let individual_count = Memo::new(move |_| if is_merged.get() { 0 } else { count.get() });
+    let individual_count =
+        Memo::new(move |_| if is_merged.get() { 0 } else { selectable_count.get() });
     let static_bars = move || view! { <g class="survey-crowd">{redraw(layout, merged_bars)}</g> };
     view! {
         <Show when=move || is_merged.get()>
-            <Show when=move || !stage_state.is_thumbnail && count.get() != 0 fallback=static_bars>
+            <Show when=move || !stage_state.is_thumbnail && selectable_count.get() != 0 fallback=static_bars>
                 <MergedNodes stage_state=stage_state layout=layout />
             </Show>
         </Show>
@@ -104,7 +105,7 @@ fn NodeMark(
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        if !drag_controller.was_drag() {
+        if !drag_controller.take_just_dragged() {
             select_node(event.shift_key() || event.ctrl_key() || event.meta_key());
         }
     };

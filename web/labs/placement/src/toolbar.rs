@@ -18,26 +18,26 @@ const VNODE_STOPS: [u32; 11] = [1, 2, 5, 10, 20, 50, 100, 150, 200, 500, 1000];
 pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let player = stage_state.player;
     let drag_controller = stage_state.drag_controller;
-    let name = player.watch_text(|session| session.next_node_name(None));
+    let new_node_name = player.watch_text(|session| session.next_node_name(None));
     // `points` are ring tokens.
     let has_rings = Memo::new(move |_| {
         placements(player)
             .with(|placements| placements.iter().any(|(_, placement)| !placement.points.is_empty()))
     });
     let vnodes = player.watch_text(|session| session.option("place", "vnodes"));
-    let join_statement = move || format!("join {}", name.get_untracked());
+    let join_statement = move || format!("join {}", new_node_name.get_untracked());
     let removes_node = false;
     view! {
         <div class="bench" role="group" aria-label="Controls for all placements">
             <button type="button" class="button small bench-node" data-role="add-node"
                 title="Click, or drag onto a diagram"
-                on:click=move |_: MouseEvent| if !drag_controller.was_drag() { player.inject(&join_statement()) }
+                on:click=move |_: MouseEvent| if !drag_controller.take_just_dragged() { player.inject(&join_statement()) }
                 on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), removes_node)
                 on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
                 on:pointerup=move |_: PointerEvent| drag_controller.release(player)
             >
                 <span class="bench-disk" aria-hidden="true">"+"</span>
-                {move || format!("Add {}", name.get())}
+                {move || format!("Add {}", new_node_name.get())}
             </button>
             <Show when=move || vnodes.with(Option::is_some)>
                 <VnodesSlider stage_state=stage_state vnodes=Signal::derive(move || vnodes.get().unwrap_or(1)) />
@@ -95,7 +95,7 @@ fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
                 on:input=move |event: Event| dragged_value.set(Some(event_value(&event)))
                 on:change=move |event: Event| {
                     dragged_value.set(None);
-                    stage_state.player.rewrite(&Edit::Option { keyword: "place", option: "vnodes", value: event_value(&event) });
+                    stage_state.player.rewrite(&Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: event_value(&event) });
                 } />
         </label>
     }

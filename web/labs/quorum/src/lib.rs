@@ -114,7 +114,7 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
         notes.push("stale".to_owned());
     }
     notes.extend(replica.hints.iter().map(|(target, value)| format!("hint for {target}: {value}")));
-    let state = if !replica.is_up {
+    let row_class = if !replica.is_up {
         "fault"
     } else if replica.is_up_to_date || replica.preference_rank.is_none() {
         "good"
@@ -123,7 +123,7 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     };
     let (name, label) = (replica.name.clone(), replica.name.clone());
     view! {
-        <tr class=state data-role="copy" data-node=replica.name>
+        <tr class=row_class data-role="copy" data-node=replica.name>
             <th scope="row">{rank}</th>
             <td><button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), /* extend */ false)>{label}</button></td>
             <td>

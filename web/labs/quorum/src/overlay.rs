@@ -27,7 +27,7 @@ struct PreferenceLines {
 
 #[component]
 pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
-    let pending = player.watch(move |session| {
+    let pending_hints = player.watch(move |session| {
         let with_title = |hint: HintView| {
             let (holder, target) = (session.name(hint.holder), session.name(hint.target));
             let title = format!("{holder} stores {} hints for {target}", hint.count);
@@ -35,7 +35,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
         };
         view_model::hints(session, cluster).into_iter().map(with_title).collect::<Vec<_>>()
     });
-    let hints = Memo::new(move |_| {
+    let hint_lines = Memo::new(move |_| {
         layout.with(|layout| {
             let line = |(hint, tooltip): (HintView, String)| {
                 // A mark is the circle that represents a node: its center and radius.
@@ -47,7 +47,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
                 let label_position = from.lerp(to, 0.3).lerp(layout.geometry.center, 0.15);
                 Some(HintLine { path, label_position, count: hint.count, tooltip })
             };
-            pending.get().into_iter().filter_map(line).collect::<Vec<_>>()
+            pending_hints.get().into_iter().filter_map(line).collect::<Vec<_>>()
         })
     });
     let preference_list = player.watch_text(move |session| {
@@ -61,7 +61,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
         let replicas = key_state.copies.iter().filter(|replica| replica.preference_rank.is_some());
         Some((key, key_state.position, replicas.map(|replica| replica.node.0).collect::<Vec<_>>()))
     });
-    let replicas = Memo::new(move |_| {
+    let preference_lines = Memo::new(move |_| {
         let (key, position, replicas) = preference_list.get()?;
         layout.with(|layout| {
             let key_position =
@@ -79,14 +79,14 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
     });
     view! {
         <g class="quorum-lines">
-            {move || hints.get().into_iter().map(|line| view! {
+            {move || hint_lines.get().into_iter().map(|line| view! {
                 <g class="hint" data-role="hint">
                     <title>{line.tooltip}</title>
                     <path class="hint-line" d=line.path></path>
                     <text class="hint-count" x=format_px(line.label_position.x) y=format_px(line.label_position.y) text-anchor="middle">{line.count.to_string()}</text>
                 </g>
             }).collect_view()}
-            {move || replicas.get().map(|replicas| view! {
+            {move || preference_lines.get().map(|replicas| view! {
                 <g class="homes" data-role="homes">
                     {replicas.lines.iter().map(|(path, label_position, rank)| view! {
                         <path class="home-line" d=path.clone()></path>

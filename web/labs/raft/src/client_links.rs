@@ -23,7 +23,13 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
                     // `marks` holds the center and radius of each node's symbol, by node ID.
                     let (from, from_radius) = *layout.marks.get(&client.id.0)?;
                     let (to, to_radius) = *layout.marks.get(&client.target?.0)?;
-                    let chord = Chord::between(from, from_radius + CLIENT_GAP, to, to_radius + REPLICA_GAP, NO_SIDEWAYS_SHIFT);
+                    let chord = Chord::between(
+                        from,
+                        from_radius + CLIENT_GAP,
+                        to,
+                        to_radius + REPLICA_GAP,
+                        NO_SIDEWAYS_SHIFT,
+                    );
                     Some((chord.path(), client.pending_ops > 0))
                 });
                 links.collect()

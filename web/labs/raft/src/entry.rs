@@ -17,11 +17,11 @@ pub fn EntryPanel(
 ) -> impl IntoView {
     let replicas = replicas(player);
     let heading = format!("Entry {index} of {name}");
-    let position =
+    let replica_index =
         Memo::new(move |_| replicas.read().iter().position(|replica| replica.name == name));
     let rows = Memo::new(move |_| {
         replicas.with(|replicas| {
-            rows(position.get().and_then(|position| replicas.get(position)), index)
+            rows(replica_index.get().and_then(|position| replicas.get(position)), index)
         })
     });
     // At a given index, the cluster and the term identify an entry.
@@ -29,7 +29,7 @@ pub fn EntryPanel(
         let entry = replica.entries.iter().find(|entry| entry.index == index)?;
         Some((replica.cluster as usize, entry.term))
     };
-    let entry = Memo::new(move |_| entry_identity(replicas.read().get(position.get()?)?));
+    let entry = Memo::new(move |_| entry_identity(replicas.read().get(replica_index.get()?)?));
     let history = player.watch_run(move |session| {
         entry.get().map_or_else(Vec::new, |(cluster, term)| {
             view_model::entry_history(session, cluster, index, term)

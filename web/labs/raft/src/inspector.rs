@@ -11,18 +11,18 @@ use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{ScenarioAction, action, link_actions};
 
-pub(super) fn entry(player: Player, selected: &SelectedItem) -> Option<AnyView> {
+pub(super) fn log_entry_panel(player: Player, selected: &SelectedItem) -> Option<AnyView> {
     let SelectedItem::LogEntry { node: name, index } = selected.clone() else { return None };
     Some(view! { <EntryPanel player=player name=name index=index /> }.into_any())
 }
 
-pub(super) fn node(player: Player, node: &NodeSnapshot) -> Option<NodeDetails> {
+pub(super) fn node_details(player: Player, node_details: &NodeSnapshot) -> Option<NodeDetails> {
     replicas(player).with(|replicas| {
-        let replica = replicas.iter().find(|replica| replica.id == node.id)?;
-        let state = ReplicaState::of(node, replica);
+        let replica = replicas.iter().find(|replica| replica.id == node_details.id)?;
+        let state = ReplicaState::of(node_details, replica);
         Some(NodeDetails {
             state: (state.css_class(), state.label()),
-            actions: actions(node, replica, replicas),
+            actions: actions(node_details, replica, replicas),
         })
     })
 }

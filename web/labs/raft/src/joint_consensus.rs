@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use super::membership_source;
+use super::leader_or_most_recent_replica;
 use super::replicas;
 use shardlab_layout::point::format_px;
 use shardlab_layout::replica_group::membership_path;
@@ -19,7 +19,7 @@ pub fn JointConsensus(
 ) -> impl IntoView {
     let voter_sets = Memo::new(move |_| {
         replicas(player).with(|replicas| {
-            let replica = membership_source(replicas, cluster)?;
+            let replica = leader_or_most_recent_replica(replicas, cluster)?;
             let joint = !replica.outgoing_voters.is_empty();
             joint.then(|| (replica.voters.clone(), replica.outgoing_voters.clone()))
         })

@@ -76,8 +76,8 @@ pub const UI: LabUi = LabUi {
     ],
     event_kinds: &["leader", "candidate", "follower", "members"],
     overlay_svg: svg_export::logs_svg,
-    inspect: inspector::entry,
-    node_details: inspector::node,
+    inspect: inspector::log_entry_panel,
+    node_details: inspector::node_details,
     has_live_metrics: true,
     starter_line: "raft 5 nodes",
     ..LabUi::DEFAULT
@@ -192,8 +192,8 @@ fn status_line(replicas: &[ReplicaView], cluster: usize, width: f64) -> String {
             format!("{names} claim leadership · terms {terms}")
         }
     };
-    let newest = leaders.iter().max_by_key(|replica| replica.term);
-    if let Some(transferee) = newest.and_then(|replica| replica.transferee)
+    let newest_leader = leaders.iter().max_by_key(|replica| replica.term);
+    if let Some(transferee) = newest_leader.and_then(|replica| replica.transferee)
         && let Some(transferee) = members().find(|replica| replica.id == transferee)
     {
         text.push_str(&format!(", transferring to {}", short_name(transferee)));
@@ -208,7 +208,10 @@ fn status_line(replicas: &[ReplicaView], cluster: usize, width: f64) -> String {
 /// The replica whose configuration is shown: the newest leader, else the one with the highest term
 /// and longest log. Replicas that are down have no role and are skipped.
 #[must_use]
-pub fn membership_source(replicas: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
+pub fn leader_or_most_recent_replica(
+    replicas: &[ReplicaView],
+    cluster: usize,
+) -> Option<&ReplicaView> {
     let members = replicas
         .iter()
         .filter(|replica| replica.cluster as usize == cluster && replica.role.is_some());

@@ -6,7 +6,7 @@ use wasm_bindgen::JsCast;
 use web_sys::{Event, KeyboardEvent, MouseEvent};
 
 use super::cell::{EntryCell, ReplicaLog, replica_log};
-use super::membership_source;
+use super::leader_or_most_recent_replica;
 use super::node::term_hue;
 use super::replicas;
 use shardlab_lab_raft::view_model::ReplicaView;
@@ -68,8 +68,8 @@ pub fn Logs(
             let min_snapshot = members().map(|replica| replica.snapshot_index).min().unwrap_or(0);
             let longest = members().map(|replica| replica.last_index).max().unwrap_or(0);
             // A long divergent tail must not push the shared entries out of view.
-            let leader_last =
-                membership_source(replicas, cluster).map_or(longest, |replica| replica.last_index);
+            let leader_last = leader_or_most_recent_replica(replicas, cluster)
+                .map_or(longest, |replica| replica.last_index);
             let (first_index, last_index) =
                 log_window(min_snapshot, longest.min(leader_last + MAX_TAIL_COLUMNS), MAX_COLUMNS);
             LogWindow { first_index, last_index, longest }
@@ -80,7 +80,7 @@ pub fn Logs(
         let CellPosition { node_id: id, index } = hovered.get()?;
         replicas(player).with(|replicas| {
             let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-            let row = replica_log(replica, membership_source(replicas, cluster), index);
+            let row = replica_log(replica, leader_or_most_recent_replica(replicas, cluster), index);
             let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
             Some(format!("{}: {}", replica.name, cell.description))
         })

@@ -7,7 +7,7 @@ use web_sys::{KeyboardEvent, MouseEvent};
 use super::appearance::{
     ReplicaAppearance, ReplicaState, accessible_label, appearance, crown, outline,
 };
-use super::membership_source;
+use super::leader_or_most_recent_replica;
 use super::replicas;
 use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::replica_group::arc_path;
@@ -49,7 +49,7 @@ pub fn ReplicaMark(
                 let replica_appearance = appearance(
                     node,
                     replica,
-                    membership_source(replicas, replica.cluster as usize),
+                    leader_or_most_recent_replica(replicas, replica.cluster as usize),
                 );
                 let label = accessible_label(&replica_appearance, replica, name);
                 Some(ReplicaDisplay { appearance: replica_appearance, accessible_label: label })
@@ -87,8 +87,9 @@ pub fn ReplicaMark(
         Memo::new(move |_| !is_thumbnail && layout.with(|layout| layout.geometry.show_labels));
     let is_selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
-    let select_node =
-        move |extend: bool| player.select(SelectedItem::Node(name.get_untracked()), extend);
+    let select_node = move |extend_selection: bool| {
+        player.select(SelectedItem::Node(name.get_untracked()), extend_selection)
+    };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         select_node(event.shift_key() || event.ctrl_key() || event.meta_key());
@@ -149,7 +150,7 @@ pub fn ReplicaMark(
     let faults = move || {
         display.with(|display| display.as_ref().map(|display| display.appearance.faults.clone()))
     };
-    let clock = move || {
+    let clock_offset_label = move || {
         let offset_micros = display
             .with(|display| display.as_ref().map_or(0, |display| display.appearance.clock_offset));
         (offset_micros.unsigned_abs() >= 1_000).then(|| {
@@ -196,7 +197,7 @@ pub fn ReplicaMark(
                 >
                     <tspan>{move || format!("term {}", term.get())}</tspan>
                     <tspan class="node-doing" x=move || format_px(label_offset().x) dy="1.25em">{status}</tspan>
-                    <tspan class="node-doing" x=move || format_px(label_offset().x) dy=move || clock().map(|_| "1.25em")>{clock}</tspan>
+                    <tspan class="node-doing" x=move || format_px(label_offset().x) dy=move || clock_offset_label().map(|_| "1.25em")>{clock_offset_label}</tspan>
                     <tspan class="node-ails" x=move || format_px(label_offset().x) dy="1.25em">{faults}</tspan>
                 </text>
             </Show>

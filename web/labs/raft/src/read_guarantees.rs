@@ -26,17 +26,19 @@ pub fn ReadGuarantees(player: Player) -> impl IntoView {
     // Each Raft cluster's name and default read mode; depends only on the scenario text.
     let modes = player.watch_text(view_model::read_modes);
     let metrics = player.final_metrics();
-    let row = |(name, mode): &(String, ReadMode), metrics: &[MetricView]| {
+    let row = |(cluster_name, mode): &(String, ReadMode), metrics: &[MetricView]| {
         let (description, forbids_stale_reads) = guarantee(*mode);
-        let stale_reads =
-            match metrics.iter().find(|it| it.matches("stale-reads", name) && it.value != 0) {
-                Some(stale) => &stale.formatted,
-                None if forbids_stale_reads => "0",
-                None => "0, not guaranteed",
-            };
+        let stale_reads = match metrics
+            .iter()
+            .find(|it| it.matches("stale-reads", cluster_name) && it.value != 0)
+        {
+            Some(stale) => &stale.formatted,
+            None if forbids_stale_reads => "0",
+            None => "0, not guaranteed",
+        };
         view! {
             <tr>
-                <th scope="row">{mode.keyword()}{(!name.is_empty() && name != mode.keyword()).then(|| format!(" ({name})"))}</th>
+                <th scope="row">{mode.keyword()}{(!cluster_name.is_empty() && cluster_name != mode.keyword()).then(|| format!(" ({cluster_name})"))}</th>
                 <td class="words">{description}</td>
                 <td>{stale_reads.to_owned()}</td>
             </tr>

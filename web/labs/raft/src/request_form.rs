@@ -53,16 +53,17 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         player.inject(&format!("{}: {operation}{read_mode_clause}", client.get_untracked()));
     };
     // `watch_text` reruns only on scenario edits; `throttled_revision` adds playback progress.
-    let state = player.watch_text(move |session| {
+    let client_state = player.watch_text(move |session| {
         player.throttled_revision.track();
         view_model::client(session, &client.read())
     });
     let responses = player.watch_text(move |session| {
         player.throttled_revision.track();
-        state.get().map_or_else(Vec::new, |client| session.client_log(client.id, MAX_EVENTS))
+        client_state.get().map_or_else(Vec::new, |client| session.client_log(client.id, MAX_EVENTS))
     });
-    let waiting =
-        move || !player.playing.get() && state.get().is_some_and(|client| client.pending_ops > 0);
+    let waiting = move || {
+        !player.playing.get() && client_state.get().is_some_and(|client| client.pending_ops > 0)
+    };
     let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
     view! {
         <form class="ask" data-role="ask" on:submit=submit>
@@ -113,11 +114,11 @@ fn read_modes() -> Vec<String> {
     std::iter::once(String::new()).chain(keywords).collect()
 }
 
-fn field(label: &'static str, role: &'static str, value: RwSignal<String>) -> impl IntoView {
+fn field(label: &'static str, data_role: &'static str, value: RwSignal<String>) -> impl IntoView {
     view! {
         <label>
             {label}
-            <input class="field" type="text" data-role=role spellcheck="false" autocomplete="off"
+            <input class="field" type="text" data-role=data_role spellcheck="false" autocomplete="off"
                 pattern="[^\"]*" title="Must not contain double quotes"
                 prop:value=move || value.get()
                 on:input=move |event: Event| value.set(event_target_value(&event))

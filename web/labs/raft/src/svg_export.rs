@@ -66,8 +66,8 @@ fn write_element(
 ) {
     let css_value = |name: &str| style.get_property_value(name).unwrap_or_default();
     let css_length = |name: &str, fallback: f64| {
-        let css_length = js_sys::parse_float(&css_value(name));
-        if css_length.is_finite() { css_length } else { fallback }
+        let length = js_sys::parse_float(&css_value(name));
+        if length.is_finite() { length } else { fallback }
     };
     let class = element.class_name();
     if class.contains("log-next") {

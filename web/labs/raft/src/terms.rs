@@ -62,11 +62,11 @@ fn term_bar(
         term.name,
         term.term
     );
-    let (at, seq) = (term.from.0, term.seq);
+    let (at, event_seq) = (term.from.0, term.seq);
     let seek = move |_| {
         player.pause();
         player.seek(at);
-        player.selection.set(vec![SelectedItem::Event(seq)]);
+        player.selection.set(vec![SelectedItem::Event(event_seq)]);
     };
     Some(view! {
         <button

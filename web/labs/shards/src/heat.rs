@@ -123,7 +123,7 @@ fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
     let interval = map.bucket_width.0 as f64;
     HeatMapData {
         title: "Load per shard, up to the current time",
-        names: map.rows.iter().map(|row| row.name.clone()).collect(),
+        row_names: map.rows.iter().map(|row| row.name.clone()).collect(),
         rows: map.rows.iter().map(row).collect(),
         bucket_micros: interval,
         end: interval * map.rows.first().map_or(0, |row| row.counts.len()) as f64,
@@ -150,7 +150,7 @@ fn StoreHeat(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> im
     let zoom = RwSignal::new(None::<HeatArea>);
     let map = player.watch(move |session| {
         view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), zoom.read().as_ref())
-            .filter(|map| map.columns() > 0)
+            .filter(|map| map.column_count() > 0)
     });
     let selection = HeatSelection::new(player, cluster, map, zoom);
     let label = |row: &HeatRow| view! { <li>{row.name.clone()}</li> };
@@ -173,7 +173,7 @@ fn StoreHeat(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> im
 fn heat_svg(map: &HeatMap, metric: HeatMetric) -> impl IntoView + use<> {
     let max = map.rows.iter().flat_map(|row| &row.counts).map(|cell| metric.value(*cell)).max();
     let max = max.unwrap_or(0);
-    let (width, height) = (map.columns() * CELL_WIDTH, map.rows.len() * CELL_HEIGHT);
+    let (width, height) = (map.column_count() * CELL_WIDTH, map.rows.len() * CELL_HEIGHT);
     let shades = (1..SHADES).map(|shade| {
         view! { <path class=format!("heat-{shade}") d=cells_path(map, metric, max, shade)></path> }
     });
@@ -202,8 +202,8 @@ fn shade(count: u64, max: u64) -> u32 {
 fn cells_path(map: &HeatMap, metric: HeatMetric, max: u64, target_shade: u32) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
-        for (x, count) in row.counts.iter().enumerate() {
-            if shade(metric.value(*count), max) == target_shade {
+        for (x, cell) in row.counts.iter().enumerate() {
+            if shade(metric.value(*cell), max) == target_shade {
                 let (left, top) = (x * CELL_WIDTH, y * CELL_HEIGHT);
                 path +=
                     &format!("M{left} {top}h{}v{}h-{}z", CELL_WIDTH, CELL_HEIGHT - 1, CELL_WIDTH);

@@ -46,20 +46,26 @@ fn Configuration(
         Some((store.name.clone(), configuration.clone()))
     });
     let heading = move || {
-        let (store, configuration) = entry.get()?;
+        let (store_name, configuration) = entry.get()?;
         let at = configuration.at.0;
         let seek = move |_| {
             player.pause();
             player.seek(at);
         };
         Some(view! {
-            <b>{labels::scoped_statement(&store, &epoch.to_string())}</b>" "{configuration.reason}" "
+            <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>" "{configuration.reason}" "
             <button type="button" class="link" on:click=seek>{unit::timestamp(at)}</button>
         })
     };
     let moves = move || {
-        let (store, configuration) = entry.get()?;
-        Some(configuration.moves.iter().map(|it| migration_row(player, &store, it)).collect_view())
+        let (store_name, configuration) = entry.get()?;
+        Some(
+            configuration
+                .moves
+                .iter()
+                .map(|it| migration_row(player, &store_name, it))
+                .collect_view(),
+        )
     };
     view! {
         <li data-role="configuration">
@@ -80,7 +86,11 @@ fn Configuration(
     }
 }
 
-fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl IntoView + use<> {
+fn migration_row(
+    player: Player,
+    store_name: &str,
+    migration: &MigrationView,
+) -> impl IntoView + use<> {
     let class = if labels::migration_commands(migration).is_empty() { "" } else { "waiting" };
     let revert = migration
         .can_revert
@@ -89,7 +99,7 @@ fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl
         .iter()
         .map(|(command, label)| (format!("{command} {}", migration.shard), *label));
     let commands = commands.chain(revert).map(|(command, label)| {
-        let command = labels::scoped_statement(store, &command);
+        let command = labels::with_store_prefix(store_name, &command);
         let on_click = move |_| {
             // Move focus first, because this button is about to be removed.
             focus("configurations");
@@ -108,7 +118,7 @@ fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl
                 {commands.collect_view()}
             </td>
             <td>{unit::time(migration.downtime.0 as f64)}</td>
-            <td>{labels::waits(migration)}</td>
+            <td>{labels::key_waits_summary(migration)}</td>
         </tr>
     }
 }

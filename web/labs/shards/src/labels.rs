@@ -187,8 +187,8 @@ pub fn progress(migration: &MigrationView) -> Option<String> {
 }
 
 #[must_use]
-pub fn scoped_statement(name: &str, statement: &str) -> String {
-    if name.is_empty() { statement.to_owned() } else { format!("{name}: {statement}") }
+pub fn with_store_prefix(store_name: &str, statement: &str) -> String {
+    if store_name.is_empty() { statement.to_owned() } else { format!("{store_name}: {statement}") }
 }
 
 #[must_use]
@@ -209,7 +209,7 @@ pub fn throttle(store: &ShardedStoreView) -> (String, &'static str) {
         None => ("100kB/s", "Limit migrations to 100 kB/s"),
         Some(_) => ("off", "Remove migration limit"),
     };
-    (scoped_statement(&store.name, &format!("throttle-moves {rate}")), label)
+    (with_store_prefix(&store.name, &format!("throttle-moves {rate}")), label)
 }
 
 /// The currently available commands, as (keyword, button label).
@@ -224,7 +224,7 @@ pub fn migration_commands(migration: &MigrationView) -> &'static [(&'static str,
 
 /// How many keys clients had to wait for, and how long.
 #[must_use]
-pub fn waits(migration: &MigrationView) -> String {
+pub fn key_waits_summary(migration: &MigrationView) -> String {
     match migration.waits {
         (0, _) => "none".to_owned(),
         (count, longest) => format!("{count}, up to {}", unit::time(longest.0 as f64)),

@@ -174,7 +174,7 @@ impl GroupAction {
             .filter(|shard| group.is_member && group.tiles.iter().all(|tile| tile.shard != *shard));
         let command = match &shard {
             Some(shard) => {
-                labels::scoped_statement(&store.name, &format!("move {shard} to {}", group.name))
+                labels::with_store_prefix(&store.name, &format!("move {shard} to {}", group.name))
             }
             None if labels::may_leave(store, group) => {
                 format!("leave {}", labels::qualified_group(store, &group.name))

@@ -25,7 +25,7 @@ pub(crate) fn Monitor(player: Player) -> impl IntoView {
 #[component]
 fn Gauges(player: Player, cluster: usize) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
-    let samples = player.watch(move |session| view_model::readings(session, cluster));
+    let samples = player.watch(move |session| view_model::gauge_samples(session, cluster));
     let fallback = || view! { <p class="quiet">"Gauges are sampled once per second."</p> };
     view! {
         <Show when=move || !samples.read().is_empty() fallback>
@@ -62,12 +62,12 @@ fn gauge_rows(samples: &[GaugeSample]) -> impl IntoView + use<> {
 
 fn alert_items(player: Player, samples: &[GaugeSample]) -> impl IntoView + use<> {
     let items = alerts(samples).into_iter().rev().take(MAX_ALERTS).map(|alert| {
-        let at = alert.at.0;
+        let at_micros = alert.at.0;
         let seek = move |_| {
             player.pause();
-            player.seek(at);
+            player.seek(at_micros);
         };
-        view! { <li><button type="button" class="link" on:click=seek>{unit::timestamp(at)}</button>" "{alert.text}</li> }
+        view! { <li><button type="button" class="link" on:click=seek>{unit::timestamp(at_micros)}</button>" "{alert.text}</li> }
     });
     items.collect_view()
 }

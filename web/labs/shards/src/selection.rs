@@ -50,7 +50,8 @@ impl HeatSelection {
         // Pause, or the map would change during selection.
         self.player.pause();
         let Some(map) = self.map.get_untracked() else { return };
-        let ([anchor, cursor], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
+        let ([anchor, cursor], size) =
+            (self.corners.get_value(), [map.column_count(), map.rows.len()]);
         let next =
             [0, 1].map(|axis| new_coordinate(axis, cursor[axis], size[axis]).min(size[axis] - 1));
         let anchor =
@@ -113,7 +114,8 @@ pub(crate) fn SelectionFrame(selection: HeatSelection, children: Children) -> im
         let [columns, rows] = map.cells(&area);
         let percent =
             |part: usize, total: usize| format!("{:.1}%", part as f64 * 100.0 / total as f64);
-        let [left, width] = [columns.start, columns.len()].map(|it| percent(it, map.columns()));
+        let [left, width] =
+            [columns.start, columns.len()].map(|it| percent(it, map.column_count()));
         let [top, height] = [rows.start, rows.len()].map(|it| percent(it, map.rows.len()));
         let is_visible = !columns.is_empty() && !rows.is_empty();
         is_visible.then(|| view! { <i style:left=left style:width=width style:top=top style:height=height></i> })

@@ -89,7 +89,7 @@ pub(crate) fn QueryForm(
     let warnings = RwSignal::new(Vec::<String>::new());
     let completions = RwSignal::new(Vec::<String>::new());
     let client = RwSignal::new(CLIENTS[0].to_owned());
-    let pending = RwSignal::new(None::<SqlSubmission>);
+    let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
     let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission| {
         // The player halts and asks for confirmation before an event that would block the page.
         // That is needless if the rest of the scenario is already simulated, because the new
@@ -108,14 +108,14 @@ pub(crate) fn QueryForm(
         }
     };
     let on_decision = move |confirmed: bool| {
-        let submission = pending.get_untracked();
-        pending.set(None);
+        let submission = awaiting_confirmation.get_untracked();
+        awaiting_confirmation.set(None);
         let _ = textarea.get_untracked().map(|textarea| textarea.focus());
         submission.filter(|_| confirmed).map(execute);
     };
     let validate_and_run = move |textarea: HtmlTextAreaElement| {
         let (mut text, client) = (textarea.value(), client.get_untracked());
-        pending.set(None);
+        awaiting_confirmation.set(None);
         warnings.set(Vec::new());
         completions.set(Vec::new());
         // Translate a foreign schema to our dialect.
@@ -132,7 +132,7 @@ pub(crate) fn QueryForm(
                 let submission = SqlSubmission { client, text, statement_count };
                 match is_slow(player, &submission) {
                     Ok(false) => execute(submission),
-                    Ok(true) => pending.set(Some(submission)),
+                    Ok(true) => awaiting_confirmation.set(Some(submission)),
                     Err(message) => {
                         warnings.set(Vec::new());
                         error.set(Some(message));
@@ -183,7 +183,7 @@ pub(crate) fn QueryForm(
         if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
             event.prevent_default();
             run();
-        } else if event.key() == "Escape" && pending.get_untracked().is_some() {
+        } else if event.key() == "Escape" && awaiting_confirmation.get_untracked().is_some() {
             on_decision(false);
         } else if let Some(first) = completions.get_untracked().first() {
             match &*event.key() {
@@ -226,7 +226,7 @@ pub(crate) fn QueryForm(
             </select>
             <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
             <p class="quiet" data-role="sql-example" aria-live="polite">{hint}</p>
-            {move || pending.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_decision))))}
+            {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_decision))))}
             <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-wrong">{error}</pre> })}</div>
             <div role="status">{move || {
                 let warnings = warnings.get();

@@ -126,8 +126,8 @@ fn plan_rows(
             let force = move |event: MouseEvent| {
                 // Move focus first, because this button is removed with its plan.
                 let button = event.target().map(JsCast::unchecked_into::<Element>);
-                if let Some(sheet) = button.and_then(|it| it.closest(".sheet").ok()?) {
-                    let _ = sheet.unchecked_into::<HtmlElement>().focus();
+                if let Some(sql_panel) = button.and_then(|it| it.closest(".sheet").ok()?) {
+                    let _ = sql_panel.unchecked_into::<HtmlElement>().focus();
                 }
                 editor::run(player, FORCED_PLAN_CLIENT, &text);
                 // Skip the completion of the `SET`, and pause at that of the query.

@@ -68,7 +68,7 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
         });
         rows.collect_view()
     };
-    let position = move || {
+    let row_range_label = move || {
         let [total, from, to] = [row_count(), first_row.get() + 1, first_row.get() + VISIBLE_ROWS]
             .map(|it| unit::with_commas(it as u64));
         let text = format!("Rows {from} to {to} of {total}");
@@ -85,6 +85,6 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
                 </table>
             </div>
         </div>
-        {position}
+        {row_range_label}
     }
 }

@@ -76,8 +76,8 @@ fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
     view! { <Show when=move || change.read().is_some()><CostTable title rows /></Show> }
 }
 
-fn status_class(outcome: CompletionStatus) -> &'static str {
-    match outcome {
+fn status_class(status: CompletionStatus) -> &'static str {
+    match status {
         CompletionStatus::Succeeded => "good",
         CompletionStatus::Failed | CompletionStatus::Partial => "waiting",
         CompletionStatus::TimedOut => "fault",

@@ -42,7 +42,7 @@ pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
             <text x="0" y=y + 18>{name}</text>
             <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height=LEVEL_HEIGHT - 6></rect>
             {[PageState::Cold, PageState::Cached, PageState::Dirty].map(|state| {
-                view! { <path class=class(state) d=bars(pages, state, y)></path> }
+                view! { <path class=css_class(state) d=bars(pages, state, y)></path> }
             }).collect_view()}
             <text class="said" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 18>{label}</text>
         });
@@ -57,7 +57,7 @@ pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
     }
 }
 
-fn class(state: PageState) -> &'static str {
+fn css_class(state: PageState) -> &'static str {
     match state {
         PageState::Cold => "table",
         PageState::Cached => "memory",
@@ -73,7 +73,8 @@ fn bars(pages: &[(u32, PageState)], state: PageState, top: u32) -> String {
     let mut path = String::new();
     for bar in 0..count {
         let bucket = &pages[bar * pages.len() / count..(bar + 1) * pages.len() / count];
-        let count_in_state = |state| bucket.iter().filter(|(_, page_state)| *page_state == state).count();
+        let count_in_state =
+            |state| bucket.iter().filter(|(_, page_state)| *page_state == state).count();
         let states = [PageState::Dirty, PageState::Cached, PageState::Cold];
         let dominant = states.into_iter().max_by_key(|state| count_in_state(*state));
         if bucket.is_empty() || dominant != Some(state) {

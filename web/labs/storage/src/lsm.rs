@@ -30,13 +30,7 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
     let wal_capacity = memtable_capacity * 2;
     let mut gauges = vec![
         bar(allocate_row(ROW_HEIGHT), "memtable", memtable, "memory", format_usage(memtable)),
-        bar(
-            allocate_row(ROW_HEIGHT),
-            "WAL",
-            (wal_bytes, wal_capacity),
-            "table",
-            bytes(wal_bytes),
-        ),
+        bar(allocate_row(ROW_HEIGHT), "WAL", (wal_bytes, wal_capacity), "table", bytes(wal_bytes)),
         bar(allocate_row(ROW_HEIGHT), "cache", lsm.cache, "memory", format_usage(lsm.cache)),
     ];
     // Idle rows stay visible to keep the layout stable.
@@ -44,9 +38,10 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
     let label =
         lsm.flush.map_or_else(String::new, |(_, total)| format!("writing {}", bytes(total)));
     gauges.push(bar(allocate_row(ROW_HEIGHT), "flush", flush, "merging", label));
-    let (from, compaction_progress) = lsm.compaction.unwrap_or((0, EMPTY_GAUGE));
-    let label =
-        lsm.compaction.map_or_else(String::new, |_| format!("level {from} into {}", from + 1));
+    let (source_level, compaction_progress) = lsm.compaction.unwrap_or((0, EMPTY_GAUGE));
+    let label = lsm
+        .compaction
+        .map_or_else(String::new, |_| format!("level {source_level} into {}", source_level + 1));
     gauges.push(bar(allocate_row(ROW_HEIGHT), "compact", compaction_progress, "merging", label));
     let mut levels = Vec::new();
     for (number, level_view) in lsm.levels.iter().enumerate() {
@@ -68,15 +63,15 @@ fn level(y: u32, number: usize, level: &LsmLevelView) -> impl IntoView + use<> {
     let (size, size_limit) = level.bytes;
     let largest_run_bytes =
         level.runs.iter().map(|run| run.iter().map(|(size, _)| *size).sum()).max();
-    let total = size_limit.unwrap_or(0).max(largest_run_bytes.unwrap_or(0)).max(1);
+    let full_width_bytes = size_limit.unwrap_or(0).max(largest_run_bytes.unwrap_or(0)).max(1);
     let height = if level.runs.len() == 1 { MIN_LEVEL_HEIGHT } else { RUN_HEIGHT - 2 };
     let mut tables = Vec::new();
     for (run, run_index) in level.runs.iter().zip(0..) {
         let mut offset_bytes = 0;
         for (size, is_compacting) in run {
             let (from, until) = (
-                scaled_width(offset_bytes, total, BAR_WIDTH),
-                scaled_width(offset_bytes + size, total, BAR_WIDTH),
+                scaled_width(offset_bytes, full_width_bytes, BAR_WIDTH),
+                scaled_width(offset_bytes + size, full_width_bytes, BAR_WIDTH),
             );
             offset_bytes += size;
             let class = if *is_compacting { "merging" } else { "table" };

@@ -20,15 +20,15 @@ pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
         CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
         CurveSpec { metric: "abort-rate", title: "abort rate", unit: "%", scale: 1.0 },
     ],
-    summarize: |input| Some(summarize_commits(input.primary, input.names)),
+    summarize: |input| Some(summarize_commits(input.primary, input.cluster_names)),
     ..REQUEST_COMPARISON
 };
 
 /// Names the highest throughput without lost updates, the highest abort rate, and any database that
 /// lost updates.
-fn summarize_commits(metrics: &[ComparedMetric], names: &[String]) -> String {
+fn summarize_commits(metrics: &[ComparedMetric], database_names: &[String]) -> String {
     let cells = |metric: &str| {
-        names.iter().zip(comparison::find_cells(metrics, metric)).collect::<Vec<_>>()
+        database_names.iter().zip(comparison::find_cells(metrics, metric)).collect::<Vec<_>>()
     };
     let lost_updates = cells("drift");
     let loses_updates = |name: &str| {
@@ -52,7 +52,7 @@ fn summarize_commits(metrics: &[ComparedMetric], names: &[String]) -> String {
             .push(format!("Highest abort rate: {name} with {} of all attempts.", cell.formatted));
     }
     let with_lost_updates: Vec<&str> =
-        names.iter().map(String::as_str).filter(|name| loses_updates(name)).collect();
+        database_names.iter().map(String::as_str).filter(|name| loses_updates(name)).collect();
     if !with_lost_updates.is_empty() {
         sentences.push(format!("Updates were lost by {}.", join_names(&with_lost_updates)));
     }

@@ -21,7 +21,11 @@ const ROWS: SliderSpec = SliderSpec {
     format: |rows| rows.to_string(),
     write_to_scenario: |player, rows| {
         // Replaces the number before the option, as in `database 100 rows`.
-        player.rewrite(&Edit::Option { keyword: "database", option: "rows", value: rows })
+        player.rewrite(&Edit::NumberBeforeOption {
+            keyword: "database",
+            option: "rows",
+            value: rows,
+        })
     },
 };
 
@@ -32,7 +36,7 @@ const ZIPF: SliderSpec = SliderSpec {
     format: format_exponent,
     write_to_scenario: |player, zipf| {
         // Replaces the value after the option, as in `zipf 1.2`.
-        player.rewrite(&Edit::Amount {
+        player.rewrite(&Edit::ValueAfterOption {
             keyword: "database",
             option: "zipf",
             value: &format_exponent(zipf),

@@ -66,7 +66,7 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
         let others: Vec<DependencyEdge> = dependency_edges
             .get()
             .into_iter()
-            .filter_map(|(dependency, highlighted)| (!highlighted).then_some(dependency))
+            .filter_map(|(dependency, in_anomaly)| (!in_anomaly).then_some(dependency))
             .collect();
         let list = explanation(database.as_ref().filter(|_| !others.is_empty())?, &others);
         Some(view! { <details class="finding"><summary>"Dependencies"</summary>{list}</details> })
@@ -108,8 +108,8 @@ fn dependency_graph(
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
     for (dependency, highlighted) in dependency_edges {
         let [from, to] = [dependency.from, dependency.to].map(|id| {
-            let span = &db.transactions[id as usize];
-            let node = (span.name.as_str(), span.session);
+            let transaction = &db.transactions[id as usize];
+            let node = (transaction.name.as_str(), transaction.session);
             nodes.iter().position(|it| *it == node).unwrap_or_else(|| {
                 nodes.push(node);
                 nodes.len() - 1

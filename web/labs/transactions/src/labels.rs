@@ -148,7 +148,7 @@ mod tests {
     use super::*;
     use shardlab_ui::player::session::Time;
 
-    fn step(step: SessionStep, result: StepResult, waited: &[&str]) -> SessionStepView {
+    fn step(step: SessionStep, result: StepResult, blocked_by: &[&str]) -> SessionStepView {
         SessionStepView {
             session: 0,
             transaction: Some(0),
@@ -156,7 +156,7 @@ mod tests {
             seq: 0,
             step,
             result,
-            blocked_by: waited.iter().map(|name| (*name).into()).collect(),
+            blocked_by: blocked_by.iter().map(|name| (*name).into()).collect(),
             completed_at: Some(0),
             reads: Vec::new(),
             writes: Vec::new(),
@@ -201,7 +201,7 @@ mod tests {
             rows: Vec::new(),
             findings: Vec::new(),
             is_serializable: true,
-            weakest_violated: Vec::new(),
+            weakest_violated_levels: Vec::new(),
             conflict: None,
             clients: None,
             replicas: Vec::new(),

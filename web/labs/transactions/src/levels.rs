@@ -48,8 +48,8 @@ impl Table {
         let (_, level, _) = *LEVELS.get(self.rows.len())?;
         let href = |text: &str| format!("#{}", encode_link(text));
         if let Some(pasted_sessions) = &self.pasted_sessions {
-            let (rows, steps) = columns::parse(pasted_sessions);
-            let text = hermitage::scenario(level, rows, &steps);
+            let (initial_rows, steps) = columns::parse(pasted_sessions);
+            let text = hermitage::scenario(level, initial_rows, &steps);
             let diagnostic =
                 Session::open(labs, &text).diagnostics().first().map(|it| it.message.clone());
             if diagnostic.is_some() || steps.is_empty() {
@@ -142,11 +142,11 @@ fn legend() -> impl IntoView {
 fn table(table: &Table) -> impl IntoView + use<> {
     let columns: &[&str] = if table.pasted_sessions.is_some() { &["Outcome"] } else { &ANOMALIES };
     let columns = columns.iter().map(|name| view! { <th scope="col">{*name}</th> });
-    let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, (level, _)))| {
+    let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, (level_keyword, _)))| {
         let cells = cells.iter().cloned().map(|Cell { class, label, note, href }| {
             view! { <td class=class><a class="link" href=href target="_blank">{label}</a>" "<small>{note}</small></td> }
         });
-        view! { <tr><th scope="row">{format!("{} {level}", product.keyword())}</th>{cells.collect_view()}</tr> }
+        view! { <tr><th scope="row">{format!("{} {level_keyword}", product.keyword())}</th>{cells.collect_view()}</tr> }
     });
     view! {
         <thead><tr><th scope="col">"Level"</th>{columns.collect_view()}</tr></thead>

@@ -13,7 +13,7 @@ use shardlab_ui::views::chart::Tables;
 use super::labels;
 
 /// A read shows which version it saw for at most this many table rows.
-const MAX_SOURCES: usize = 4;
+const MAX_READ_EXPLANATIONS: usize = 4;
 
 #[component]
 pub(crate) fn StepTable(player: Player) -> impl IntoView {
@@ -71,15 +71,15 @@ fn row(
     let cells = aligned_step.cells.iter().zip(databases).map(|(index, db)| {
         let Some(index) = *index else { return Either::Left(view! { <td></td> }) };
         let step = &db.steps[index];
-        let ((class, label), at, seq) = (labels::step_result(step), step.at.0, step.seq);
+        let ((class, label), time_micros, event_seq) = (labels::step_result(step), step.at.0, step.seq);
         let seek = move |_| {
             player.pause();
-            player.seek(at);
-            player.selection.set(vec![SelectedItem::Event(seq)]);
+            player.seek(time_micros);
+            player.selection.set(vec![SelectedItem::Event(event_seq)]);
         };
         let conflict = step.conflict.text.as_ref().map(|conflict| view! { <div><small>{conflict.to_string()}</small></div> });
         let source = |text: String| view! { <small class="source" data-role="source">{text}</small> };
-        let sources = explain_reads(db, index).into_iter().take(MAX_SOURCES).map(source).collect_view();
+        let sources = explain_reads(db, index).into_iter().take(MAX_READ_EXPLANATIONS).map(source).collect_view();
         Either::Right(view! { <td class=class><button type="button" class="link" on:click=seek>{label}</button>{sources}{conflict}</td> })
     });
     view! {

@@ -25,8 +25,8 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
         let keys = keys.get();
         layout.with(|layout| {
             let geometry = &layout.geometry;
-            let outer = geometry.radius - geometry.band_width / 2.0 - 3.0;
-            let length = (geometry.radius * 0.06).clamp(3.0, 9.0);
+            let outer_radius = geometry.radius - geometry.band_width / 2.0 - 3.0;
+            let tick_length = (geometry.radius * 0.06).clamp(3.0, 9.0);
             let tokenless = layout.tokens.iter().all(Vec::is_empty);
             // One SVG path per node color. Colors are numbered from 1, so index 0 is unused.
             let mut paths = vec![String::new(); ring::HUES + 1];
@@ -40,8 +40,8 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                     _ => ring_angle(position),
                 };
                 let (start, end) = (
-                    geometry.center.polar(key_angle, outer),
-                    geometry.center.polar(key_angle, outer - length),
+                    geometry.center.polar(key_angle, outer_radius),
+                    geometry.center.polar(key_angle, outer_radius - tick_length),
                 );
                 let stroke = format!(
                     "M{} {}L{} {}",

@@ -87,8 +87,10 @@ impl ClusterLayout {
                     .collect()
             });
             let partitions: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
-                let runs =
-                    state.slot_runs.iter().filter_map(|(owner, length)| Some((index_of(owner.0)?, *length)));
+                let runs = state
+                    .slot_runs
+                    .iter()
+                    .filter_map(|(owner, length)| Some((index_of(owner.0)?, *length)));
                 runs.collect()
             });
             let shares = with_role(Role::Storage).map(|node| node.share).collect();
@@ -143,7 +145,8 @@ impl ClusterLayout {
                 frame,
                 title_height,
                 topology.storage_ids.len(),
-                with_labels, has_clients,
+                with_labels,
+                has_clients,
             )
         } else {
             let even = || ring::even_angles(topology.storage_ids.len());

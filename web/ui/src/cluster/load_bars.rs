@@ -68,9 +68,9 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
         let id = layout.with_untracked(|layout| layout.storage_ids.get(index).copied())?;
         player.snapshot.with_untracked(|snapshot| Some(node(snapshot, id)?.name.clone()))
     };
-    let select = move |index: usize, extend: bool| {
+    let select = move |index: usize, extend_selection: bool| {
         if let Some(name) = name_at(index) {
-            player.select(SelectedItem::Node(name), extend);
+            player.select(SelectedItem::Node(name), extend_selection);
         }
     };
     let on_click = move |event: MouseEvent| {

@@ -99,9 +99,9 @@ fn MessageMark(
         display::describe_message(&message, &session.name(message.from), &session.name(message.to))
     });
     let title = label.clone();
-    let select = move |extend: bool| {
+    let select = move |extend_selection: bool| {
         player.pause();
-        player.select(SelectedItem::Message(seq), extend);
+        player.select(SelectedItem::Message(seq), extend_selection);
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();

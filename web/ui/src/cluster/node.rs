@@ -61,11 +61,12 @@ pub fn NodeMark(
     });
     let show_labels =
         Memo::new(move |_| !thumbnail && layout.with(|layout| layout.geometry.show_labels));
-    let hue = Memo::new(move |_| layout.with(|layout| layout.hue(id)));
+    let palette_index = Memo::new(move |_| layout.with(|layout| layout.hue(id)));
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
-    let select =
-        move |extend: bool| player.select(SelectedItem::Node(name.get_untracked()), extend);
+    let select = move |add_to_selection: bool| {
+        player.select(SelectedItem::Node(name.get_untracked()), add_to_selection)
+    };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         select(event.shift_key() || event.ctrl_key() || event.meta_key());
@@ -110,7 +111,7 @@ pub fn NodeMark(
             Point::new(position.label.x - position.center.x, position.label.y - position.center.y)
         })
     };
-    let annotations = move || {
+    let faults_and_badges = move || {
         state.with(|state| {
             state
                 .as_ref()
@@ -133,7 +134,7 @@ pub fn NodeMark(
             style:transform=move || {
                 position.get().map_or_else(String::new, |position| format!("translate({}px,{}px)", format_px(position.center.x), format_px(position.center.y)))
             }
-            style=("--hue", move || format!("var(--node-{})", hue.get().max(1)))
+            style=("--hue", move || format!("var(--node-{})", palette_index.get().max(1)))
             on:click=on_click
             on:keydown=on_keydown
         >
@@ -157,7 +158,7 @@ pub fn NodeMark(
                     <tspan class="node-doing" class:node-ails=is_degraded x=move || format_px(label_offset().x) dy="1.25em">
                         {move || {
                             let status = node_text(display::status_label);
-                            let annotation_text = annotations();
+                            let annotation_text = faults_and_badges();
                             let serving = state.with(|state| state.as_ref().is_some_and(display::is_serving));
                             if serving && !annotation_text.is_empty() {
                                 annotation_text

@@ -54,7 +54,7 @@ fn StreamMark(
     pair: (u32, u32),
     thumbnail: bool,
 ) -> impl IntoView {
-    let state = player.watch_snapshot(move |snapshot| {
+    let stream_and_max_rate = player.watch_snapshot(move |snapshot| {
         let max_rate = snapshot.streams.iter().map(|stream| stream.rate).max().unwrap_or(0);
         snapshot
             .streams
@@ -83,12 +83,12 @@ fn StreamMark(
         })
     };
     let width = move || {
-        state
+        stream_and_max_rate
             .get()
             .map_or(1.5, |(stream, max_rate)| stream_width(stream.rate as f64, max_rate as f64))
     };
     let description = move || {
-        state
+        stream_and_max_rate
             .get()
             .map(|(stream, _)| {
                 let (from, to) = names.get();

@@ -59,7 +59,13 @@ pub fn TrailCanvas(
                     |from: NodeId, to: NodeId, class: MessageClass, fraction: Option<f64>| {
                         let &(source, source_radius) = layout.marks.get(&from.0)?;
                         let &(target, target_radius) = layout.marks.get(&to.0)?;
-                        let chord = Chord::between(source, source_radius, target, target_radius, DIRECTION_OFFSET);
+                        let chord = Chord::between(
+                            source,
+                            source_radius,
+                            target,
+                            target_radius,
+                            DIRECTION_OFFSET,
+                        );
                         let point = fraction.map_or(chord.end, |fraction| chord.at(fraction));
                         Some(Trail {
                             start: (chord.start.x - left, chord.start.y - top),

@@ -84,15 +84,20 @@ impl SvgImage {
                 *width = (cell.chars().count() + 2).max(*width);
             }
         }
-        let (mut svg, mut y, mut right) =
+        let (mut svg, mut y, mut width_chars) =
             (String::new(), LINE_HEIGHT, captions.footer.len().max(captions.title.len()));
         push_text(&mut svg, (CHAR_WIDTH, y), BOLD_WEIGHT, captions.title);
         for (row, line) in query_all(root, ROW_SELECTOR).iter().zip(&lines) {
-            let (mut x, is_caption) = (1, line.len() == 1);
+            let (mut x_chars, is_caption) = (1, line.len() == 1);
             y += if is_caption { LINE_HEIGHT * 3 / 2 } else { LINE_HEIGHT };
             for (width, cell) in widths.iter().zip(line) {
-                push_text(&mut svg, (x * CHAR_WIDTH, y), if is_caption { BOLD_WEIGHT } else { NORMAL_WEIGHT }, cell);
-                x += cell.chars().count().max(*width);
+                push_text(
+                    &mut svg,
+                    (x_chars * CHAR_WIDTH, y),
+                    if is_caption { BOLD_WEIGHT } else { NORMAL_WEIGHT },
+                    cell,
+                );
+                x_chars += cell.chars().count().max(*width);
             }
             if let parts @ [_, ..] = &query_all(row, ".bar-room > *")[..] {
                 for part in parts {
@@ -106,7 +111,7 @@ impl SvgImage {
                         (percent.unwrap_or(0.0) / 100.0 * (BAR_WIDTH_CHARS * CHAR_WIDTH) as f64)
                             as usize
                     });
-                    let from = x * CHAR_WIDTH + left;
+                    let from = x_chars * CHAR_WIDTH + left;
                     let _ = match part.class_name().as_str() {
                         "bar-fill" => write!(
                             svg,
@@ -123,13 +128,13 @@ impl SvgImage {
                         ),
                     };
                 }
-                x += BAR_WIDTH_CHARS;
+                x_chars += BAR_WIDTH_CHARS;
             }
-            right = right.max(x);
+            width_chars = width_chars.max(x_chars);
         }
         let _ = write!(svg, r#"<a href="{}">"#, escape_xml(captions.link));
         push_text(&mut svg, (CHAR_WIDTH, y + 2 * LINE_HEIGHT), NORMAL_WEIGHT, captions.footer);
-        Self::with_background(&(svg + "</a>"), (right + 2) * CHAR_WIDTH, y + 3 * LINE_HEIGHT)
+        Self::with_background(&(svg + "</a>"), (width_chars + 2) * CHAR_WIDTH, y + 3 * LINE_HEIGHT)
     }
 
     /// Prints the URL below the image, for formats without hyperlinks.

@@ -25,7 +25,7 @@ pub struct TrailPainter {
     /// The colors of requests, responses, data and control messages, in that order.
     colors: [String; 4],
     colors_read_at_ms: f64,
-    blank: bool,
+    last_frame_was_empty: bool,
     last_paint_at_ms: f64,
     dot_count: usize,
 }
@@ -52,7 +52,7 @@ impl TrailPainter {
             side_px,
             colors: Default::default(),
             colors_read_at_ms: f64::NEG_INFINITY,
-            blank: true,
+            last_frame_was_empty: true,
             last_paint_at_ms: 0.0,
             dot_count: 0,
         })
@@ -60,7 +60,7 @@ impl TrailPainter {
 
     /// Fades or clears the previous frame, then draws `trails`.
     pub fn paint(&mut self, trails: &[Trail], thumbnail: bool, clear: bool) {
-        if trails.is_empty() && self.blank {
+        if trails.is_empty() && self.last_frame_was_empty {
             return;
         }
         let now = window().performance().map_or(0.0, |performance| performance.now());
@@ -78,7 +78,7 @@ impl TrailPainter {
             context.fill_rect(0.0, 0.0, self.side_px, self.side_px);
             let _ = context.set_global_composite_operation("source-over");
         }
-        self.blank = trails.is_empty();
+        self.last_frame_was_empty = trails.is_empty();
         let mut dot_count = 0;
         context.set_line_width(if thumbnail { 1.0 } else { 1.4 });
         for (index, color_class) in

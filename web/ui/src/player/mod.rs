@@ -139,7 +139,7 @@ impl Player {
             text,
             playing: RwSignal::new(false),
             throttled: RwSignal::new(false),
-            speed: RwSignal::new(speed::REAL_TIME),
+            speed: RwSignal::new(speed::REAL_TIME_INDEX),
             breakpoint: RwSignal::new(None),
             missed_breakpoint: RwSignal::new(None),
             selection: RwSignal::new(Vec::new()),
@@ -344,11 +344,12 @@ impl Player {
     }
 
     /// Verdicts decided at or after this time are not shown yet.
-    pub fn next_hidden_verdict(self) -> Memo<Option<Time>> {
+    pub fn verdicts_hidden_from(self) -> Memo<Option<Time>> {
         Memo::new(move |_| {
             let now = Time(self.verdicts_withheld().then(|| self.clock.get())?);
-            self.lanes
-                .with(|lanes| lanes.verdicts.iter().map(|(marker, _)| marker.at).filter(|at| *at > now).min())
+            self.lanes.with(|lanes| {
+                lanes.verdicts.iter().map(|(marker, _)| marker.at).filter(|at| *at > now).min()
+            })
         })
     }
 

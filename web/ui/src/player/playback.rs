@@ -199,15 +199,16 @@ impl Player {
     /// Simulates ahead for about `millis`; returns true once the whole run is computed. Usually
     /// leaves the current state, and so its views, untouched.
     fn look_ahead(self, millis: f64) -> bool {
-        let busy = self.read(Session::has_pending_work);
-        let end = wall_clock_ms() + if busy { LOOKAHEAD_BLOCKED_MS } else { millis };
+        let is_starting_or_seeking = self.read(Session::has_pending_work);
+        let end =
+            wall_clock_ms() + if is_starting_or_seeking { LOOKAHEAD_BLOCKED_MS } else { millis };
         let mut done = false;
         self.mutate_untracked(|session| {
             while !done && wall_clock_ms() < end {
                 done = session.compute(LOOKAHEAD_BATCH_EVENTS);
             }
         });
-        if busy || self.read(Session::halted) != self.halted.get_untracked() {
+        if is_starting_or_seeking || self.read(Session::halted) != self.halted.get_untracked() {
             // Render in a separate task: drawing a large cluster costs as much as computing it.
             let notify_views = move || {
                 if self.frame_state.try_get_value().is_some() {
@@ -331,12 +332,12 @@ impl Player {
             self.sync_signals();
         }
         let now = self.clock.get_untracked();
-        let busy = self.read(Session::has_pending_work);
-        if micros == now && !busy {
+        let is_starting_or_seeking = self.read(Session::has_pending_work);
+        if micros == now && !is_starting_or_seeking {
             return;
         }
         self.mutate(|session| {
-            if micros > now && !busy {
+            if micros > now && !is_starting_or_seeking {
                 session.advance(Duration(micros - now));
             } else {
                 session.seek(Time(micros));

@@ -7,7 +7,7 @@ pub const SPEEDS: [f64; 19] = [
 ];
 
 /// Index of 1× in `SPEEDS`.
-pub const REAL_TIME: usize = 9;
+pub const REAL_TIME_INDEX: usize = 9;
 
 /// Formats a speed: `1/50×`, `1×`, `200×`.
 #[must_use]
@@ -28,7 +28,7 @@ pub fn for_duration(micros: u64, seconds: f64) -> usize {
         .iter()
         .enumerate()
         .min_by(|a, b| ratio(*a.1, target).total_cmp(&ratio(*b.1, target)))
-        .map_or(REAL_TIME, |(index, _)| index)
+        .map_or(REAL_TIME_INDEX, |(index, _)| index)
 }
 
 /// The larger value divided by the smaller.
@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn formats_fractions_and_multiples() {
         assert_eq!(label(0), "1/1000×");
-        assert_eq!(label(REAL_TIME), "1×");
+        assert_eq!(label(REAL_TIME_INDEX), "1×");
         assert_eq!(label(99), "1000×");
     }
 

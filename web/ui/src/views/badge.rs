@@ -11,13 +11,13 @@ pub fn Badge(
     #[prop(into)]
     symbol: Signal<&'static str>,
 ) -> impl IntoView {
-    let size = move || (radius.get() * 0.45).clamp(5.5, 7.5);
-    let offset = move || (radius.get() * 0.76).max(size() + 4.0);
+    let badge_radius = move || (radius.get() * 0.45).clamp(5.5, 7.5);
+    let offset = move || (radius.get() * 0.76).max(badge_radius() + 4.0);
     view! {
         <Show when=move || !symbol.get().is_empty()>
             <g class="node-badge" style:transform=move || format!("translate({0}px,-{0}px)", format_px(offset()))>
-                <circle r=move || format_px(size())></circle>
-                <text text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(size() * 1.4))>
+                <circle r=move || format_px(badge_radius())></circle>
+                <text text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(badge_radius() * 1.4))>
                     {move || symbol.get()}
                 </text>
             </g>

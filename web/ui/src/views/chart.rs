@@ -54,7 +54,8 @@ fn ExportMenu(
     #[prop(into)] title: Signal<String>,
     drawing: NodeRef<html::Div>,
     /// Produces the rows of the CSV export.
-    #[prop(into)] table: Callback<(), Vec<Vec<String>>>,
+    #[prop(into)]
+    table: Callback<(), Vec<Vec<String>>>,
 ) -> impl IntoView {
     let link = move || {
         let base = crate::url::current();
@@ -148,7 +149,8 @@ fn ChartFrame(
     #[prop(into)]
     on_pick: Callback<f64>,
     /// Produces the rows of the CSV export.
-    #[prop(into)] table: Callback<(), Vec<Vec<String>>>,
+    #[prop(into)]
+    table: Callback<(), Vec<Vec<String>>>,
     children: Children,
 ) -> impl IntoView {
     let on_keydown = move |event: KeyboardEvent| {
@@ -316,7 +318,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
     });
     // Lines are labeled in the margin, scatter points in place.
     let ends = plot.endpoints(x_axis, y_axis);
-    let names = if is_scatter {
+    let label_positions = if is_scatter {
         let widths = plot
             .lines
             .iter()
@@ -331,7 +333,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
         let positions = spread_labels(&preferred, LABEL_GAP, MARGIN_TOP + 4.0, y_axis.start_px);
         positions.into_iter().map(|position| Some((right + 16.0, position))).collect()
     };
-    let names = plot.lines.iter().zip(ends).zip(names).filter_map(|((line, (_, y)), position)| {
+    let series_labels = plot.lines.iter().zip(ends).zip(label_positions).filter_map(|((line, (_, y)), position)| {
         let (x, position) = position?;
         let leader_line = format!("M{} {}L{} {}h5", format_px(right + 1.0), format_px(y), format_px(x - 8.0), format_px(position));
         Some(view! {
@@ -341,7 +343,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
     });
     let (shaded_ranges, bands, grid_lines) =
         (shaded_ranges.collect_view(), bands.collect_view(), grid_lines.collect_view());
-    let (lines, names) = (lines.collect_view(), names.collect_view());
+    let (lines, series_labels) = (lines.collect_view(), series_labels.collect_view());
     let x_title = plot.x_axis.title;
     let x_labels = x_tick_labels(x_axis, y_axis.start_px + MARGIN_BOTTOM, &|value| {
         plot.x_axis.format_value(value)
@@ -350,7 +352,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
         {shaded_ranges}{bands}{grid_lines}
         {x_labels}
         <text class="chart-axis" x=format_px(right) y=format_px(y_axis.start_px + MARGIN_BOTTOM - 3.0) text-anchor="end">{x_title}</text>
-        {lines}{names}
+        {lines}{series_labels}
     }
 }
 
@@ -367,7 +369,7 @@ pub struct HeatScale {
 pub struct HeatMapData {
     pub title: &'static str,
     pub scale: HeatScale,
-    pub names: Vec<String>,
+    pub row_names: Vec<String>,
     /// One value per time bucket.
     pub rows: Vec<Vec<u64>>,
     pub bucket_micros: f64,
@@ -414,7 +416,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
             let row = row.min(heat.rows.len().saturating_sub(1));
             let column = (at / heat.bucket_micros.max(1.0)) as usize;
             let amount = heat.rows.get(row).and_then(|row| row.get(column)).copied().unwrap_or(0);
-            let name = heat.names.get(row).map_or("", String::as_str);
+            let name = heat.row_names.get(row).map_or("", String::as_str);
             format!("{name} at {}: {}", unit::time(at), heat.format_value(amount))
         })
     };
@@ -434,7 +436,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         heat.with_untracked(|heat| {
             let mut lines = vec![vec!["time (us)".to_owned()]];
             let unit = heat.scale.unit.trim_end_matches("/s");
-            lines[0].extend(heat.names.iter().map(|name| format!("{name} ({unit})")));
+            lines[0].extend(heat.row_names.iter().map(|name| format!("{name} ({unit})")));
             let columns = heat.rows.iter().map(Vec::len).max().unwrap_or(0);
             lines.extend((0..columns).map(|column| {
                 let mut line = vec![format_px(column as f64 * heat.bucket_micros)];
@@ -457,7 +459,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
             let path = |(shade, path): (usize, String)| view! { <path class=format!("heat-{}", shade + 1) d=path></path> };
             // Skip labels when rows are shorter than the text.
             let stride = (12.0 / row_height).ceil() as usize;
-            let names = heat.names.iter().enumerate().step_by(stride.max(1)).map(|(index, name)| {
+            let names = heat.row_names.iter().enumerate().step_by(stride.max(1)).map(|(index, name)| {
                 let y = MARGIN_TOP + (index as f64 + 0.5) * row_height;
                 view! { <text class="chart-tick" x=format_px(x_axis.start_px - 6.0) y=format_px(y) text-anchor="end" dominant-baseline="middle">{shardlab_layout::history::truncate(name, 11)}</text> }
             });

@@ -27,9 +27,9 @@ pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
         player.seek(at);
         player.selection.set(vec![SelectedItem::Event(seq)]);
     };
-    let reached = move || player.clock.get() >= at;
+    let is_reached_by_playback = move || player.clock.get() >= at;
     view! {
-        <li class=format!("event {class}") class:ahead=move || !reached() data-event=seq>
+        <li class=format!("event {class}") class:ahead=move || !is_reached_by_playback() data-event=seq>
             <button type="button" on:click=on_click>
                 <span class="event-at">{unit::timestamp(at)}</span>
                 <span class="event-sign" aria-hidden="true">{symbol}</span>

@@ -25,7 +25,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
             node.queue?.checked_ilog2().map_or(0, |log| (log + 1).min(MAX_QUEUE_LINES));
         Some(Load { utilization_percent: node.utilization / PPM_PER_PERCENT, queue_lines })
     });
-    let bar = move |percent: u32| {
+    let bar_path = move |percent: u32| {
         let (radius, fraction) = (radius.get(), f64::from(percent) / 100.0);
         format!(
             "M{} {}h{}",
@@ -34,7 +34,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
             format_px(radius * fraction)
         )
     };
-    let stack = move || {
+    let queue_path = move || {
         let (radius, mut path) = (radius.get(), String::new());
         for line in 0..load.get().map_or(0, |load| load.queue_lines) {
             // The lines are 7 px long and stack upwards, 3.5 px apart, to the left of the node.
@@ -46,9 +46,9 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     view! {
         <Show when=move || load.with(Option::is_some)>
             <g class="node-gauge" data-role="gauge" data-busy=move || load.get().map(|load| load.utilization_percent.to_string())>
-                <path class="gauge-bed" d=move || bar(100)></path>
-                <path class="gauge-busy" d=move || bar(load.get().map_or(0, |load| load.utilization_percent))></path>
-                <path class="gauge-queue" d=stack></path>
+                <path class="gauge-bed" d=move || bar_path(100)></path>
+                <path class="gauge-busy" d=move || bar_path(load.get().map_or(0, |load| load.utilization_percent))></path>
+                <path class="gauge-queue" d=queue_path></path>
             </g>
         </Show>
     }

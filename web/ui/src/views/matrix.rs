@@ -36,9 +36,9 @@ pub fn matrices(titled_matrices: Memo<Vec<(String, TransferMatrix)>>) -> impl In
 fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
     let max = f64::from(matrix.max_count().max(1));
     let cell = |count: &u32| {
-        let share = format!("{:.2}", f64::from(*count) / max);
+        let fraction_of_max = format!("{:.2}", f64::from(*count) / max);
         let text = if *count == 0 { String::new() } else { unit::count(f64::from(*count)) };
-        view! { <td style=("--share", share)>{text}</td> }
+        view! { <td style=("--share", fraction_of_max)>{text}</td> }
     };
     let row = |(source, counts): (&String, &Vec<u32>)| {
         view! { <tr><th scope="row">{source.clone()}</th>{counts.iter().map(cell).collect_view()}</tr> }

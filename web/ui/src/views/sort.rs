@@ -14,8 +14,12 @@ impl Default for TableSort {
 
 impl TableSort {
     /// The row indexes in display order. `value` takes a column index and a row index.
-    pub fn sorted_indices(self, count: usize, value: &dyn Fn(usize, usize) -> f64) -> Vec<usize> {
-        let mut indices: Vec<usize> = (0..count).collect();
+    pub fn sorted_indices(
+        self,
+        row_count: usize,
+        value: &dyn Fn(usize, usize) -> f64,
+    ) -> Vec<usize> {
+        let mut indices: Vec<usize> = (0..row_count).collect();
         if let Some((column, descending)) = self.0.get() {
             let sign = if descending { -1.0 } else { 1.0 };
             indices

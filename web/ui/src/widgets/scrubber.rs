@@ -11,9 +11,9 @@ pub enum ScrubAction {
     SeekTo(f64),
     /// Moves by a signed fraction of the visible range.
     SeekBy(f64),
-    Start,
-    End,
-    Release,
+    SeekToStart,
+    SeekToEnd,
+    EndDrag,
 }
 
 #[component]
@@ -61,7 +61,7 @@ pub fn Scrubber(
     let release = move |_: PointerEvent| {
         if dragging.get_untracked() {
             dragging.set(false);
-            on_scrub.run(ScrubAction::Release);
+            on_scrub.run(ScrubAction::EndDrag);
         }
     };
     let on_keydown = move |event: KeyboardEvent| {
@@ -71,8 +71,8 @@ pub fn Scrubber(
             "ArrowRight" | "ArrowUp" => ScrubAction::SeekBy(step),
             "PageDown" => ScrubAction::SeekBy(-0.1),
             "PageUp" => ScrubAction::SeekBy(0.1),
-            "Home" => ScrubAction::Start,
-            "End" => ScrubAction::End,
+            "Home" => ScrubAction::SeekToStart,
+            "End" => ScrubAction::SeekToEnd,
             _ => return,
         };
         event.prevent_default();

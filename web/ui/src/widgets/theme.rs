@@ -9,20 +9,20 @@ use super::preferences::use_stored;
 #[component]
 pub fn ThemeSwitch() -> impl IntoView {
     let (stored, set_stored) = use_stored("theme");
-    let theme = Memo::new(move |_| {
-        THEMES.iter().position(|it| it.name == *stored.read()).unwrap_or(0)
-    });
+    let theme_index =
+        Memo::new(move |_| THEMES.iter().position(|it| it.name == *stored.read()).unwrap_or(0));
     Effect::new(move || {
         let Some(root) = document().document_element() else { return };
-        let _ = match THEMES[theme.get()].name {
+        let _ = match THEMES[theme_index.get()].name {
             "system" => root.remove_attribute("data-theme"),
             name => root.set_attribute("data-theme", name),
         };
     });
-    let label = Signal::derive(move || format!("Theme: {}", THEMES[theme.get()].name));
-    let icon = Signal::derive(move || THEMES[theme.get()].icon.to_owned());
-    let cycle =
-        move |()| set_stored.set(THEMES[(theme.get_untracked() + 1) % THEMES.len()].name.to_owned());
+    let label = Signal::derive(move || format!("Theme: {}", THEMES[theme_index.get()].name));
+    let icon = Signal::derive(move || THEMES[theme_index.get()].icon.to_owned());
+    let cycle = move |()| {
+        set_stored.set(THEMES[(theme_index.get_untracked() + 1) % THEMES.len()].name.to_owned())
+    };
     view! { <Button label=label icon=icon icon_only=true class="plain" data_role="theme" on_press=cycle /> }
 }
 

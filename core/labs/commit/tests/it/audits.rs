@@ -22,18 +22,18 @@ const NO_VIOLATIONS: [String; 0] = [];
 /// per shard.
 #[test]
 fn parallel_commits_save_one_consensus_round() {
-    for (n, replicas) in [(2, 3), (5, 3), (3, 5)] {
+    for (shards, replicas) in [(2, 3), (5, 3), (3, 5)] {
         // Columns: message delays and consensus rounds until the response, inter-group messages,
         // forced rounds, total rounds.
         for (protocol, delays, rounds, messages, forced_rounds, total_rounds) in [
-            ("two-phase", 4, 2, 4 * n, 2 * n + 1, Some(2 * n + 2)),
-            ("two-phase, client-coordinated", 2, 1, 4 * n, 2 * n + 1, Some(2 * n)),
-            ("parallel", 4, 1, 3 * n, n, Some(2 * n)),
-            ("calvin", 4, 1, 3 * n, 1, None),
+            ("two-phase", 4, 2, 4 * shards, 2 * shards + 1, Some(2 * shards + 2)),
+            ("two-phase, client-coordinated", 2, 1, 4 * shards, 2 * shards + 1, Some(2 * shards)),
+            ("parallel", 4, 1, 3 * shards, shards, Some(2 * shards)),
+            ("calvin", 4, 1, 3 * shards, 1, None),
         ] {
             let scenario = single_transfer(
                 &format!("{protocol}, {replicas} replicas"),
-                n as u32,
+                shards as u32,
                 "disk sync 0ms\nend 1s\n",
             );
             let scenario =

@@ -42,12 +42,12 @@ pub(crate) fn final_accounts(session: &Session) -> Vec<(u32, usize, i64)> {
 /// Computes the expected balances by replaying the committed transfers.
 pub(crate) fn balances_from_trace(
     session: &Session,
-    count: usize,
+    account_count: usize,
     initial_balance: i64,
 ) -> Vec<i64> {
     let events = events(session);
     let (mut requested, mut balances) =
-        (std::collections::BTreeMap::new(), vec![initial_balance; count]);
+        (std::collections::BTreeMap::new(), vec![initial_balance; account_count]);
     // Matches each `requests <transfer>: <legs>` event with `<transfer> is committed`. The legs name
     // the amount, the source account and the destination account.
     for event in &events {
@@ -106,14 +106,14 @@ fn concurrent_migration_and_transfer_both_commit() {
         ", client-coordinated",
         ", hybrid 1ms",
     ] {
-        for at in (88_000..112_000).step_by(500) {
+        for start_micros in (88_000..112_000).step_by(500) {
             let session = run_checked(&format!(
-                "{BANK}{options}\nat 100ms pay 30 from 1 to 2\nat {at}us relocate 2 to n1\nend 3s"
+                "{BANK}{options}\nat 100ms pay 30 from 1 to 2\nat {start_micros}us relocate 2 to n1\nend 3s"
             ));
             assert_eq!(
                 final_accounts(&session),
                 [(1, 1, 70), (2, 1, 130), (3, 3, 100)],
-                "{options} {at}"
+                "{options} {start_micros}"
             );
         }
     }

@@ -128,7 +128,7 @@ fn fault_scenario(seed: u64, bank: &str, extra: &str) -> String {
     // The seed is a mixed-radix number: 9 banks, then 4 fault mixes, then 3 networks.
     let mix = FAULT_MIXES[(seed / 9 % 4) as usize];
     let network = NETWORKS[(seed / 36 % 3) as usize];
-    let (coordinator_crashes, fault_scenario) = (
+    let (coordinator_crashes, filled_template) = (
         coordinator_crashes(seed, bank),
         SCENARIO_TEMPLATE.replace("MIX", mix).replace("NETWORK", network),
     );
@@ -140,7 +140,7 @@ fn fault_scenario(seed: u64, bank: &str, extra: &str) -> String {
     let serializability_expectation =
         if is_serializable { "expect serializable-transfers\n" } else { "" };
     format!(
-        "seed {seed}\n{bank}\n{extra}{fault_scenario}{serializability_expectation}{coordinator_crashes}"
+        "seed {seed}\n{bank}\n{extra}{filled_template}{serializability_expectation}{coordinator_crashes}"
     )
 }
 
@@ -204,8 +204,9 @@ fn has_recovered(session: &mut Session) -> bool {
     let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
     let sums: Vec<i64> = sums.collect();
     let is_idle = bank.shards.iter().all(|it| it.queued == 0);
-    let numbers = crate::migration::final_accounts(session).into_iter().map(|(number, ..)| number);
-    let has_all_accounts = bank.shared_account.is_some() || numbers.eq(1..=12);
+    let account_numbers =
+        crate::migration::final_accounts(session).into_iter().map(|(number, ..)| number);
+    let has_all_accounts = bank.shared_account.is_some() || account_numbers.eq(1..=12);
     is_idle
         && has_all_accounts
         && sums.iter().sum::<i64>() == bank.total
@@ -326,7 +327,7 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn planted_bugs_are_detected() {
-    for (bug_name, bank) in [
+    for (bug_name, bank_index) in [
         ("prepare-unlogged", 0),
         ("commit-unlogged", 0),
         ("forget-commit", 0),
@@ -339,11 +340,11 @@ fn planted_bugs_are_detected() {
         // A slow sync widens the window between sending and durability.
         let bug = format!("bug {bug_name}\ndisk sync 40ms\n");
         let fails =
-            |seed: &u64| !violations(&fault_scenario(*seed, BANKS[bank], &bug)).is_empty();
+            |seed: &u64| !violations(&fault_scenario(*seed, BANKS[bank_index], &bug)).is_empty();
         let failing_seed = (1..=60).find(fails);
         println!("{bug_name}: found with seed {failing_seed:?}");
         let seed = failing_seed.unwrap_or_else(|| panic!("{bug_name} was not found in 60 seeds"));
-        bugs::assert_shrinks_when_soaking(LABS, &fault_scenario(seed, BANKS[bank], &bug));
+        bugs::assert_shrinks_when_soaking(LABS, &fault_scenario(seed, BANKS[bank_index], &bug));
     }
 }
 

@@ -43,15 +43,15 @@ impl QuorumChecker {
         self.update_divergence(&record.key, at);
     }
 
-    /// Applies a destructive `change` to every key and counts the lost copies. `detected` is true
+    /// Applies a destructive `change` to every key and counts the lost copies. `loss_detected` is true
     /// for a wipe, which the node notices.
-    fn apply_loss(&mut self, seq: u32, detected: bool, change: impl Fn(&mut KeyState)) {
+    fn apply_loss(&mut self, seq: u32, loss_detected: bool, change: impl Fn(&mut KeyState)) {
         let (mut lost_keys, mut lost_copies) = (Vec::new(), 0);
         let pending_disks_before = self.pending_write_disks();
         self.keys.for_each_mut(|state| {
             let disks_per_write = |state: &KeyState| -> Vec<Vec<NodeId>> {
                 let disks_with_write = |acked: &AckedWrite| {
-                    state.disks(|cells| has_acked_write(cells, acked, &state.replaced))
+                    state.nodes_holding(|cells| has_acked_write(cells, acked, &state.replaced))
                 };
                 state.acked.iter().map(disks_with_write).collect()
             };
@@ -73,9 +73,9 @@ impl QuorumChecker {
             change(state);
             let counts_after = disk_counts(state);
             let last = state.last_write.iter_mut().map(|last| &mut last.quorum);
-            let copies = last.chain(state.deleted.iter_mut().map(|deleted| &mut deleted.quorum));
-            for ((copies, before), after) in copies.zip(counts_before).zip(counts_after) {
-                copies.record_loss(before, after, detected);
+            let quorums = last.chain(state.deleted.iter_mut().map(|deleted| &mut deleted.quorum));
+            for ((quorum, before), after) in quorums.zip(counts_before).zip(counts_after) {
+                quorum.record_loss(before, after, loss_detected);
             }
             let after = disks_per_write(state);
             for ((acked, before), after) in state.acked.iter_mut().zip(before).zip(after) {
@@ -105,7 +105,7 @@ impl QuorumChecker {
             let covers = |cells: &Cells| {
                 pending.attempts.iter().any(|attempt| cells.context().covers(attempt.dot))
             };
-            Some(state.disks(covers))
+            Some(state.nodes_holding(covers))
         };
         self.pending.values().map(|pending| disks_of(pending).unwrap_or_default()).collect()
     }
@@ -126,7 +126,7 @@ impl QuorumChecker {
         &mut self,
         node: NodeId,
         (records, hints): (&[Record], &[(u64, Record)]),
-        detected: bool,
+        loss_detected: bool,
         at: Time,
         seq: u32,
     ) {
@@ -134,7 +134,7 @@ impl QuorumChecker {
             .iter()
             .map(|record| ((record.key.position(), record.key.text()), &record.cells))
             .collect();
-        self.apply_loss(seq, detected, |state| {
+        self.apply_loss(seq, loss_detected, |state| {
             state.holders.retain(|(holder, _)| *holder != node);
             if let Some(cells) = recovered.get(&(state.key.position(), state.key.text())) {
                 state.holders.push((node, (*cells).clone()));

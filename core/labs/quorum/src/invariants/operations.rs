@@ -96,7 +96,7 @@ impl QuorumChecker {
                 state.acked.iter_mut().for_each(|acked| acked.lww = true);
             }
         }
-        is_late_write &= state.disks(|cells| cells.context().covers(*dot)).is_empty();
+        is_late_write &= state.nodes_holding(|cells| cells.context().covers(*dot)).is_empty();
         // A duplicate of an acknowledged write is not new and cannot excuse a stale read.
         is_late_write &= !state.acked_dots.covers(*dot);
         if is_late_write {
@@ -140,23 +140,25 @@ impl QuorumChecker {
             let surviving = required.saturating_sub(lost_locally(&replicas));
             (replicas, surviving)
         });
-        let copies = copies.max(min_copies).saturating_sub(lost_on.len() as u32);
-        let write_quorum = WriteQuorum::new(copies, local_quorum);
+        let surviving_copies = copies.max(min_copies).saturating_sub(lost_on.len() as u32);
+        let write_quorum = WriteQuorum::new(surviving_copies, local_quorum);
         let state = self.key_state(&pending.key);
         state.pending_writes = state.pending_writes.saturating_sub(1);
         state.acked_dots.observe(dot);
         // The claimed copies must exist, unless they have since been lost or purged with a
         // tombstone.
         let lww = state.lww;
-        let covers = |cells: &Cells| has_write(cells, (dot, version, lww), &state.replaced);
-        let replica_copies = state.holders.iter().filter(|(_, cells)| covers(cells)).count();
+        let contains_write = |cells: &Cells| has_write(cells, (dot, version, lww), &state.replaced);
+        let replica_copies =
+            state.holders.iter().filter(|(_, cells)| contains_write(cells)).count();
         let had_write = |node: &&NodeId| {
-            lost_on.contains(node) || state.cells_on(**node).is_some_and(|cells| covers(cells))
+            lost_on.contains(node)
+                || state.cells_on(**node).is_some_and(|cells| contains_write(cells))
         };
         let local_quorum_met = local_replicas.as_ref().is_none_or(|local_replicas| {
             required as usize <= local_replicas.iter().filter(had_write).count()
         });
-        let mut disks = state.disks(covers);
+        let mut disks = state.nodes_holding(contains_write);
         disks.extend(&lost_on);
         disks.sort();
         disks.dedup();
@@ -202,24 +204,29 @@ impl QuorumChecker {
                 None => acked.version < version,
             }
         };
-        let always_replaced =
+        let replaced_by_every_attempt =
             |acked: &AckedWrite| pending.attempts.iter().all(|attempt| supersedes(attempt, acked));
-        let replaced =
+        let replaced_by_any_attempt =
             |acked: &AckedWrite| pending.attempts.iter().any(|attempt| supersedes(attempt, acked));
         let uncontended = pending.uncontended && state.writes_started == pending.writes_at_start;
         if uncontended {
-            state.last_write = Some(LastWrite { version, dot, quorum: write_quorum.clone(), is_delete });
+            state.last_write =
+                Some(LastWrite { version, dot, quorum: write_quorum.clone(), is_delete });
             if is_delete {
-                let superseded = state.acked.iter().filter(|acked| always_replaced(acked));
+                let superseded =
+                    state.acked.iter().filter(|acked| replaced_by_every_attempt(acked));
                 let superseded: Vec<Version> = superseded.map(|acked| acked.version).collect();
-                let deleted =
-                    |version| DeletedVersion { version, deleted_by: dot, quorum: write_quorum.clone() };
+                let deleted = |version| DeletedVersion {
+                    version,
+                    deleted_by: dot,
+                    quorum: write_quorum.clone(),
+                };
                 state.deleted.extend(superseded.into_iter().map(deleted));
                 let excess = state.deleted.len().saturating_sub(MAX_TRACKED_WRITES);
                 state.deleted.drain(..excess);
             }
         }
-        state.acked.retain(|acked| !replaced(acked));
+        state.acked.retain(|acked| !replaced_by_any_attempt(acked));
         if !is_delete {
             if state.acked.len() == MAX_TRACKED_WRITES {
                 state.acked.remove(0);

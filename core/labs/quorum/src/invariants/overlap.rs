@@ -82,12 +82,12 @@ impl WriteQuorum {
     pub(super) fn intersects_read(
         &self,
         read_quorum: u32,
-        local: Option<&Rc<[NodeId]>>,
+        read_region_replicas: Option<&Rc<[NodeId]>>,
         replica_count: usize,
     ) -> bool {
         let read_quorum = read_quorum as usize;
         let intersects_locally = |(replicas, count): &(Rc<[NodeId]>, CopyCount)| {
-            local == Some(replicas)
+            read_region_replicas == Some(replicas)
                 && overlaps(read_quorum, count.guaranteed() as usize, replicas.len())
         };
         overlaps(read_quorum, self.overall.guaranteed() as usize, replica_count)

@@ -147,7 +147,7 @@ impl KeyState {
     }
 
     /// Distinct nodes with a record or hint that satisfies `predicate`.
-    pub(super) fn disks(&self, predicate: impl Fn(&Cells) -> bool) -> Vec<NodeId> {
+    pub(super) fn nodes_holding(&self, predicate: impl Fn(&Cells) -> bool) -> Vec<NodeId> {
         let stored =
             self.holders.iter().filter(|(_, cells)| predicate(cells)).map(|(node, _)| *node);
         let hinted =

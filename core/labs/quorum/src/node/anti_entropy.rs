@@ -38,9 +38,9 @@ impl Node {
         peer: NodeId,
         ctx: &ProcessContext<'_>,
     ) -> impl Iterator<Item = &'n Record> {
-        let (wall, grace) = (ctx.wall, self.config.spec.gc_grace);
+        let (wall_time, tombstone_grace) = (ctx.wall, self.config.spec.gc_grace);
         self.shared_records_with_expired(peer, ctx)
-            .filter(move |record| !record.is_expired_tombstone(grace, wall))
+            .filter(move |record| !record.is_expired_tombstone(tombstone_grace, wall_time))
     }
 
     pub(super) fn shared_records_with_expired<'n>(
@@ -92,8 +92,12 @@ impl Node {
     ) {
         let local = self.merkle_tree(from, ctx);
         let Some(diff) = local.difference(tree) else { return };
-        let (differing_leaves, hashes) = (diff.leaves.len() as u32, diff.compared);
-        ctx.trace(QuorumEvent::TreesCompared { peer: from, differing_leaves, hashes });
+        let (differing_leaves, hashes_compared) = (diff.leaves.len() as u32, diff.compared);
+        ctx.trace(QuorumEvent::TreesCompared {
+            peer: from,
+            differing_leaves,
+            hashes: hashes_compared,
+        });
         if differing_leaves > 0 {
             // Resume after the ring position at which the previous page for this peer ended.
             let after = self.diff_cursors.remove(&from).unwrap_or(0);

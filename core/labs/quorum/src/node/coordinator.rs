@@ -184,7 +184,7 @@ impl Node {
         if lww {
             resolve_lww(&mut cells);
         }
-        self.fence(&key, ctx);
+        self.fence_if_unsynced(&key, ctx);
         let count =
             cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
         if count > 1 {
@@ -256,10 +256,10 @@ impl Node {
     pub(super) fn coordinate_put(
         &mut self,
         client: NodeId,
-        coordinate_put: PutRequest,
+        request: PutRequest,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let PutRequest { op, key, cell, dot, context, level } = coordinate_put;
+        let PutRequest { op, key, cell, dot, context, level } = request;
         if self.puts.values().any(|pending| (pending.client, pending.op) == (client, op)) {
             return;
         }
@@ -294,7 +294,7 @@ impl Node {
         }
         let record = Record { key: key.clone(), cells };
         if !is_replica && !is_tombstone(&record.cells) {
-            self.hint_sent_at.insert(key.position(), ctx.now);
+            self.value_forwarded_at.insert(key.position(), ctx.now);
         }
         self.puts.insert(
             token,
@@ -330,7 +330,7 @@ impl Node {
         }
         if is_replica {
             match is_duplicate {
-                true => self.fence(&key, ctx),
+                true => self.fence_if_unsynced(&key, ctx),
                 false => self.store_record(record, ReplicationReason::Write, ctx),
             }
             // Set after the write, so the timer fires once it is durable.
@@ -394,7 +394,7 @@ impl Node {
         token: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let has_sloppy_strict_bug = self.has_bug(Bug::SloppyStrict);
+        let has_hints_as_replicas_bug = self.has_bug(Bug::HintsCountAsReplicas);
         let Some(put) = self.puts.get_mut(&token) else { return };
         if let Some(index) = put.waiting.iter().position(|replica| *replica == from) {
             put.waiting.remove(index);
@@ -407,7 +407,7 @@ impl Node {
         {
             let replica = *replica;
             put.fallback_acks.push(from);
-            match has_sloppy_strict_bug {
+            match has_hints_as_replicas_bug {
                 true => {
                     (put.replica_acks, put.eligible_acks) =
                         (put.replica_acks + 1, put.eligible_acks + 1)

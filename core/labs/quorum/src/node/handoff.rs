@@ -91,7 +91,7 @@ impl Node {
         let key_hints: Vec<Hint<Record>> = key_hints.cloned().collect();
         // A recently sent value may still be in flight.
         let grace = self.config.spec.gc_grace;
-        let last_sent_at = self.hint_sent_at.get(&tombstone.key.position());
+        let last_sent_at = self.value_forwarded_at.get(&tombstone.key.position());
         let none_in_flight = last_sent_at.is_none_or(|at| ctx.now.since(*at) > grace);
         let can_purge = key_hints.is_empty() && none_in_flight;
         for mut hint in key_hints {
@@ -151,7 +151,7 @@ impl Node {
                 };
                 self.handoffs.insert(token, hint_id);
                 if !is_tombstone(&record.cells) {
-                    self.hint_sent_at.insert(record.key.position(), ctx.now);
+                    self.value_forwarded_at.insert(record.key.position(), ctx.now);
                 }
                 let (reason, hint_target) = (ReplicationReason::Handoff, NO_HINT_TARGET);
                 let record = Box::new(record);

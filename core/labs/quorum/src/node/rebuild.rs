@@ -21,7 +21,7 @@ use shardlab_base::{Duration, NodeId};
 use shardlab_storage::Key;
 
 const RETRY_INTERVAL: Duration = Duration::millis(250);
-const PAGE_RECORDS: usize = 256;
+const RECORDS_PER_PAGE: usize = 256;
 
 /// For each peer with pages outstanding, the last ring position received.
 pub(super) type RebuildCursors = BTreeMap<NodeId, u64>;
@@ -78,11 +78,11 @@ impl Node {
         let records: Rc<[Record]> = self
             .shared_records_with_expired(from, ctx)
             .filter(is_after_cursor)
-            .take(PAGE_RECORDS)
+            .take(RECORDS_PER_PAGE)
             .cloned()
             .collect();
         let until = match records.last() {
-            Some(last) if records.len() == PAGE_RECORDS => last.key.position(),
+            Some(last) if records.len() == RECORDS_PER_PAGE => last.key.position(),
             Some(_) | None => u64::MAX,
         };
         ctx.send(

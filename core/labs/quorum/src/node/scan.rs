@@ -59,7 +59,9 @@ impl Node {
     /// Up to `count` local records starting at `from`; `None` while rebuilding.
     pub(super) fn read_range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
         let is_rebuilt = !self.is_rebuilding();
-        is_rebuilt.then(|| self.records.by_text(from.text()).take(count.into()).cloned().collect())
+        is_rebuilt.then(|| {
+            self.records.iter_in_text_order(from.text()).take(count.into()).cloned().collect()
+        })
     }
 
     pub(super) fn on_range_reply(

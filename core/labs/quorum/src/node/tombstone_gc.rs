@@ -49,7 +49,7 @@ impl Node {
         let positions: Vec<u64> = tombstones.map(|record| record.key.position()).collect();
         // Records iterate in ring order, so `positions` is sorted.
         self.tombstone_since.retain(|position, _| positions.binary_search(position).is_ok());
-        self.hint_sent_at.retain(|_, at| ctx.now.since(*at) <= grace);
+        self.value_forwarded_at.retain(|_, at| ctx.now.since(*at) <= grace);
         for position in positions {
             self.tombstone_since.entry(position).or_insert(ctx.now);
         }

@@ -84,7 +84,7 @@ fn drop_hints_bug_loses_write() {
 }
 
 /// Writes while two replicas are partitioned, then reads from only those two before handoff.
-fn sloppy_write(bugs: &[Bug]) -> TestCluster {
+fn read_after_sloppy_write(bugs: &[Bug]) -> TestCluster {
     let spec = Spec { sloppy: true, anti_entropy_interval: None, ..default_spec() };
     let mut cluster = TestCluster::new(11, 6, spec, bugs);
     let replicas = cluster.replicas("x");
@@ -103,13 +103,17 @@ fn sloppy_write(bugs: &[Bug]) -> TestCluster {
 
 #[test]
 fn counting_hints_as_replica_acks_causes_stale_read() {
-    let correct = sloppy_write(&[]);
+    let correct = read_after_sloppy_write(&[]);
     assert!(correct.checker.holds(QuorumInvariant::ReadsLatestWrite));
-    assert!(!sloppy_write(&[Bug::SloppyStrict]).checker.holds(QuorumInvariant::ReadsLatestWrite));
+    assert!(
+        !read_after_sloppy_write(&[Bug::HintsCountAsReplicas])
+            .checker
+            .holds(QuorumInvariant::ReadsLatestWrite)
+    );
 }
 
 #[test]
-fn coordinator_disk_counts_once() {
+fn replica_that_also_holds_hints_counts_once() {
     let mut cluster = TestCluster::new(16, 3, Spec { sloppy: true, ..default_spec() }, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[1]);

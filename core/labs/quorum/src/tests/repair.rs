@@ -80,7 +80,7 @@ fn repair_completes_across_multiple_pages() {
     let keys =
         keys.filter(|key| key.position() >> (u64::BITS - crate::node::MERKLE_DEPTH) == 0).take(600);
     // Client IDs follow those of the storage nodes.
-    let client = NodeId(cluster.nodes);
+    let client = NodeId(cluster.node_count);
     for (number, key) in keys.enumerate() {
         let value = Box::new(Value::Text("v".into()));
         cluster.with_world(|world, out| {

@@ -92,13 +92,13 @@ struct TestCluster {
 }
 
 impl TestCluster {
-    fn new(seed: u64, read: u32, write: u32, network: NetworkModel) -> Self {
+    fn new(seed: u64, read_quorum: u32, write_quorum: u32, network: NetworkModel) -> Self {
         let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..NODES)
             .map(|node| (NodeId(node), format!("n{node}").into(), NodeLocation::default()))
             .collect();
         let spec = Spec {
-            read: Some(read),
-            write: Some(write),
+            read: Some(read_quorum),
+            write: Some(write_quorum),
             lww: true,
             read_repair: false,
             hints: false,
@@ -228,13 +228,13 @@ impl TestCluster {
 /// Percentage of reads that observe a write when started `after_ms` after its acknowledgement.
 fn t_visibility(
     network: NetworkModel,
-    (read, write): (u32, u32),
+    (read_quorum, write_quorum): (u32, u32),
     after_ms: f64,
     trials: u64,
 ) -> f64 {
     let mut fresh_reads = 0_u64;
     for trial in 0..trials {
-        let mut cluster = TestCluster::new(trial, read, write, network);
+        let mut cluster = TestCluster::new(trial, read_quorum, write_quorum, network);
         let key = Key::new("k");
         let non_replicas = cluster.layout.preference_list(&key).fallbacks;
         cluster.put(non_replicas[0], &key, 1);

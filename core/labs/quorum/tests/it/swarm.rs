@@ -48,7 +48,7 @@ fn invariants_hold_under_random_faults() {
             (&mut totals.read_repairs, coverage.read_repairs),
             (&mut totals.hints, coverage.hints),
             (&mut totals.hints_delivered, coverage.hints_delivered),
-            (&mut totals.tree_diffs, coverage.tree_diffs),
+            (&mut totals.merkle_tree_diffs, coverage.merkle_tree_diffs),
             (&mut totals.tombstones_purged, coverage.tombstones_purged),
             (&mut totals.quorum_failures, coverage.quorum_failures),
             (&mut totals.disk_wipes, coverage.disk_wipes),
@@ -84,7 +84,7 @@ fn invariants_hold_under_random_faults() {
         let counts = [
             totals.hints,
             totals.hints_delivered,
-            totals.tree_diffs,
+            totals.merkle_tree_diffs,
             totals.tombstones_purged,
             totals.quorum_failures,
             totals.disk_wipes,
@@ -101,7 +101,7 @@ fn invariants_hold_under_random_faults() {
 #[test]
 #[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn every_planted_bug_is_found_by_some_seed() {
-    for bug in [Bug::NoTombstones, Bug::DropHints, Bug::BlindRepair, Bug::SloppyStrict] {
+    for bug in [Bug::NoTombstones, Bug::DropHints, Bug::BlindRepair, Bug::HintsCountAsReplicas] {
         let found = (0..400)
             .find_map(|seed| Some((seed, SwarmRun::simulate(seed, &[bug]).first_violation()?)));
         println!("{bug:?}: {found:?}");

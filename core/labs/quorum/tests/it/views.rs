@@ -252,7 +252,7 @@ fn empty_node_is_not_treated_as_wiped() {
 }
 
 #[test]
-fn hint_for_any_write_never_expires() {
+fn hint_for_write_at_level_any_never_expires() {
     let mut scenario = String::from(
         "seed 1\nend 12s\nnetwork latency 1ms\nquorum 6 nodes, 3 replicas, hints keep 1s\n",
     );
@@ -264,7 +264,7 @@ fn hint_for_any_write_never_expires() {
 }
 
 #[test]
-fn any_write_via_non_replica_does_not_resurrect() {
+fn write_at_level_any_via_non_replica_does_not_resurrect() {
     let mut scenario = String::from(
         "seed 1\nend 12s\nnetwork latency 1ms\nclock n6 drift -50%\n\
          quorum 6 nodes, 3 replicas, lww, tombstones keep 2s, hints keep 1990ms, timeout 100ms\n\

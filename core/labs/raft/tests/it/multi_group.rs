@@ -117,7 +117,7 @@ struct FaultRun<A: TestApp> {
     /// One invariant checker for each group, indexed by group ID.
     checkers: Vec<RaftChecker>,
     coverage: Coverage,
-    hosts: u32,
+    host_count: u32,
     /// A disk or replica was lost. A group of three tolerates only one such loss.
     has_lost_data: bool,
     next_command: u32,
@@ -126,7 +126,7 @@ struct FaultRun<A: TestApp> {
 impl<A: TestApp> FaultRun<A> {
     fn new(seed: u64) -> Self {
         let mut rng = Rng::derive(seed, 99);
-        let hosts = 3 + 2 * rng.below(2) as u32;
+        let host_count = 3 + 2 * rng.below(2) as u32;
         let groups = 2 + rng.below(12) as u32;
         let links = LinkProfile {
             loss_ppm: 3_000,
@@ -137,10 +137,10 @@ impl<A: TestApp> FaultRun<A> {
         let mut world = World::new(seed, links);
         // `linger` is how long a host batches writes and messages before flushing them.
         let linger = [Duration::ZERO, Duration::micros(500)][rng.below(2) as usize];
-        for host in 0..hosts {
+        for host in 0..host_count {
             let members = |group: u32| {
                 // With five hosts, groups get different replica sets.
-                Membership::from_voters((0..3).map(|offset| NodeId((group + offset) % hosts)))
+                Membership::from_voters((0..3).map(|offset| NodeId((group + offset) % host_count)))
             };
             let with_members = |group| (GroupId(group), Rc::new(members(group)));
             let is_local =
@@ -161,11 +161,11 @@ impl<A: TestApp> FaultRun<A> {
             rng,
             checkers,
             coverage: Coverage::default(),
-            hosts,
+            host_count,
             has_lost_data: false,
             next_command: 0,
         };
-        for host in 0..hosts {
+        for host in 0..host_count {
             run.with_world(|world, out| world.start(NodeId(host), out));
         }
         run
@@ -181,7 +181,7 @@ impl<A: TestApp> FaultRun<A> {
         result
     }
 
-    fn run(&mut self, duration: Duration) {
+    fn run_for(&mut self, duration: Duration) {
         let until = self.world.now() + duration;
         self.with_world(|world, out| {
             while world.next_due().is_some_and(|due| due <= until) {
@@ -228,7 +228,7 @@ impl<A: TestApp> FaultRun<A> {
     }
 
     fn random_host(&mut self) -> NodeId {
-        NodeId(self.rng.below(u64::from(self.hosts)) as u32)
+        NodeId(self.rng.below(u64::from(self.host_count)) as u32)
     }
 
     fn random_group(&mut self) -> GroupId {
@@ -236,15 +236,15 @@ impl<A: TestApp> FaultRun<A> {
     }
 
     fn replica_hosts(&self, group: GroupId) -> Vec<NodeId> {
-        (0..3).map(|offset| NodeId((group.0 + offset) % self.hosts)).collect()
+        (0..3).map(|offset| NodeId((group.0 + offset) % self.host_count)).collect()
     }
 
     fn leaders(&self, group: GroupId) -> Vec<NodeId> {
         let is_leader = |host: &NodeId| {
-            let member = self.world.machine(*host).and_then(|it| it.member(group));
+            let member = self.world.machine(*host).and_then(|it| it.replica(group));
             member.is_some_and(|member| member.node().role() == Role::Leader)
         };
-        (0..self.hosts).map(NodeId).filter(is_leader).collect()
+        (0..self.host_count).map(NodeId).filter(is_leader).collect()
     }
 
     fn send_request(&mut self, host: NodeId, group: GroupId, request: RaftRequest<A>) {
@@ -259,7 +259,7 @@ impl<A: TestApp> FaultRun<A> {
         }
     }
 
-    fn step(&mut self) {
+    fn perform_random_action(&mut self) {
         let host = self.random_host();
         let group = self.random_group();
         match self.rng.below(20) {
@@ -278,11 +278,11 @@ impl<A: TestApp> FaultRun<A> {
                     self.propose(group);
                 }
                 let delay_micros = self.rng.below(2_500);
-                self.run(Duration::micros(delay_micros));
+                self.run_for(Duration::micros(delay_micros));
                 self.with_world(|world, out| world.crash(host, out));
             }
             8..11 => {
-                let down = (0..self.hosts)
+                let down = (0..self.host_count)
                     .map(NodeId)
                     .find(|it| self.world.power(*it) == PowerState::Down);
                 if let Some(host) = down {
@@ -320,12 +320,12 @@ impl<A: TestApp> FaultRun<A> {
                     );
                 }
             }
-            18 => self.run(Duration::seconds(2)),
+            18 => self.run_for(Duration::seconds(2)),
             _ if !self.has_lost_data && self.rng.below(2) == 0 => self.lose_data(host, group),
             _ => {}
         }
         let idle_ms = self.rng.below(200);
-        self.run(Duration::millis(idle_ms));
+        self.run_for(Duration::millis(idle_ms));
     }
 
     /// Wipes a host's disk or destroys one of its replicas.
@@ -334,14 +334,14 @@ impl<A: TestApp> FaultRun<A> {
         // Restore three voters first: two tolerate no data loss.
         self.heal_all();
         self.restore_memberships();
-        self.run(Duration::seconds(3));
+        self.run_for(Duration::seconds(3));
         if self.rng.below(2) == 0 {
             self.with_world(|world, out| world.wipe(host, out));
             self.with_world(|world, out| world.start(host, out));
         } else {
             self.with_world(|world, out| world.request(host, Request::Destroy(group), out));
             let downtime_ms = self.rng.below(3_000);
-            self.run(Duration::millis(downtime_ms));
+            self.run_for(Duration::millis(downtime_ms));
             let voters = self.replica_hosts(group);
             if voters.contains(&host) {
                 self.with_world(|world, out| {
@@ -349,18 +349,18 @@ impl<A: TestApp> FaultRun<A> {
                 });
             }
         }
-        self.run(Duration::seconds(3));
+        self.run_for(Duration::seconds(3));
     }
 
     fn heal_all(&mut self) {
         self.with_world(World::heal);
-        for host in (0..self.hosts).map(NodeId) {
+        for host in (0..self.host_count).map(NodeId) {
             self.with_world(|world, out| world.resume(host, out));
             if self.world.power(host) == PowerState::Down {
                 self.with_world(|world, out| world.start(host, out));
             }
         }
-        self.run(Duration::seconds(4));
+        self.run_for(Duration::seconds(4));
     }
 
     fn restore_memberships(&mut self) {
@@ -379,12 +379,12 @@ impl<A: TestApp> FaultRun<A> {
     /// Injects random faults, heals them, and returns the coverage and any failures.
     fn run_and_check(mut self) -> (Coverage, Vec<String>) {
         for _ in 0..STEPS {
-            self.step();
+            self.perform_random_action();
         }
         let mut failures = Vec::new();
         self.heal_all();
         self.restore_memberships();
-        self.run(Duration::seconds(4));
+        self.run_for(Duration::seconds(4));
         let groups: Vec<GroupId> = (0..self.checkers.len() as u32).map(GroupId).collect();
         for group in &groups {
             let leaders = self.leaders(*group);
@@ -394,10 +394,10 @@ impl<A: TestApp> FaultRun<A> {
             }
             self.propose(*group);
         }
-        self.run(Duration::seconds(4));
+        self.run_for(Duration::seconds(4));
         for group in &groups {
-            let members = (0..self.hosts).filter_map(|host| self.world.machine(NodeId(host)));
-            let members: Vec<_> = members.filter_map(|host| host.member(*group)).collect();
+            let members = (0..self.host_count).filter_map(|host| self.world.machine(NodeId(host)));
+            let members: Vec<_> = members.filter_map(|host| host.replica(*group)).collect();
             let digest = |member: &GroupReplica<A>| A::state_digest(member.state());
             if members.len() != 3 || members.iter().any(|it| digest(it) != digest(members[0])) {
                 let states: Vec<_> = members.iter().map(|it| it.state()).collect();
@@ -415,7 +415,9 @@ impl<A: TestApp> FaultRun<A> {
                     let matched: Vec<_> = node
                         .progress()
                         .iter()
-                        .map(|(id, progress)| (*id, progress.matched, progress.round))
+                        .map(|(id, progress)| {
+                            (*id, progress.matched, progress.acked_heartbeat_round)
+                        })
                         .collect();
                     format!(
                         "{:?} {:?} {last} commit {:?} quiesced {} {members:?} {matched:?}",
@@ -437,7 +439,7 @@ impl<A: TestApp> FaultRun<A> {
                 ));
             }
             let counts = checker.coverage();
-            self.coverage.membership_changes += counts.memberships;
+            self.coverage.membership_changes += counts.membership_changes;
             self.coverage.compactions += counts.compactions;
         }
         (self.coverage, failures)

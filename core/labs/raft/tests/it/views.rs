@@ -39,8 +39,8 @@ fn entry_history_covers_proposal_to_apply() {
         .find(|entry| entry.text == "put x 1")
         .expect("the write should be in the log");
     let cluster = 0;
-    let steps =
-        session.explain(|history| entry_history::explain(history, cluster, entry.index, entry.term));
+    let steps = session
+        .explain(|history| entry_history::explain(history, cluster, entry.index, entry.term));
     let position = |prefix: &str| steps.iter().position(|step| step.text.starts_with(prefix));
     let proposed = position("proposes the entry").expect("missing proposal step");
     let committed = position("commits the entry").expect("missing commit step");
@@ -55,7 +55,12 @@ fn entry_history_covers_proposal_to_apply() {
     assert_eq!(applied, 5);
     assert!(
         session
-            .explain(|history| entry_history::explain(history, cluster, entry.index, entry.term + 1))
+            .explain(|history| entry_history::explain(
+                history,
+                cluster,
+                entry.index,
+                entry.term + 1
+            ))
             .is_empty()
     );
 }
@@ -136,14 +141,18 @@ fn timeline_marks_leadership_changes() {
 }
 
 #[test]
-fn client_history_stops_at_cursor() {
+fn client_history_stops_at_playback_position() {
     let mut session =
         run_to_end("seed 4\nend 3s\nraft 3 nodes\nat 1s c1: put x 1\nat 2s c1: get x\n");
     session.seek(Time(1_500_000));
     let client = clients(&session)[0].id;
     // The log lists the newest event first.
     let max_lines = 9;
-    assert_eq!(session.client_log(client, max_lines).len(), 2, "expected one request and its reply");
+    assert_eq!(
+        session.client_log(client, max_lines).len(),
+        2,
+        "expected one request and its reply"
+    );
     session.seek(Time(3_000_000));
     let log_lines = session.client_log(client, max_lines).into_iter().map(|event| event.text);
     let log_lines: Vec<String> = log_lines.collect();
@@ -157,11 +166,11 @@ fn client_history_stops_at_cursor() {
 fn series_extend_through_idle_time() {
     let session = run_to_end("seed 4\nend 3s\nraft 3 nodes\nat 1s c1: put x 1\n");
     // The two committed entries are the leader's no-op and the put.
-    for (name, last) in [("elections", 1.0), ("committed", 2.0), ("throughput", 0.0)] {
+    for (name, final_value) in [("elections", 1.0), ("committed", 2.0), ("throughput", 0.0)] {
         let series = session.series(name).unwrap_or_default();
         let until = series.bucket_width.0 * series.values.len() as u64;
         assert!(until + series.bucket_width.0 > 3_000_000, "{name} ends at {until}");
-        assert_eq!(series.values.last(), Some(&last), "{name}");
+        assert_eq!(series.values.last(), Some(&final_value), "{name}");
     }
 }
 
@@ -215,16 +224,16 @@ fn series_match_final_metrics() {
 #[test]
 fn completed_transfer_is_not_replayed() {
     let text = "end 4s\nraft 3 nodes\nat 500ms transfer leader to n1\nat 2s partition n1 | n2 n3\n";
-    let (mut leaders, mut transfers) = (0, 0);
+    let (mut elections_won, mut transfers) = (0, 0);
     for seed in ["1", "2", "3", "4", "5", "6", "7", "8"] {
         let session = run_to_end(&["seed ", seed, "\n", text].concat());
         let events = session.events(0, session.event_count());
         for event in events.iter().filter(|event| event.at > Time(2_000_000)) {
-            leaders += u32::from(event.text.starts_with("becomes leader"));
+            elections_won += u32::from(event.text.starts_with("becomes leader"));
             transfers += u32::from(event.text.starts_with("transfers leadership"));
         }
     }
-    assert_eq!((leaders, transfers), (8, 0));
+    assert_eq!((elections_won, transfers), (8, 0));
 }
 
 #[test]

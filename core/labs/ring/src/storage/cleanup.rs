@@ -53,7 +53,7 @@ impl CleanupState {
         *self = Self::default();
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(super) fn has_no_offers_in_flight(&self) -> bool {
         self.in_flight.is_empty()
     }
 }
@@ -99,7 +99,7 @@ impl Storage {
         let epoch = self.cluster_map.epoch;
         while self.cleanup.in_flight.len() < MAX_IN_FLIGHT_OFFERS {
             let Some((owners, keys)) = self.cleanup.queue.pop_front() else {
-                let complete = self.cleanup.is_empty() && !self.cleanup.incomplete;
+                let complete = self.cleanup.has_no_offers_in_flight() && !self.cleanup.incomplete;
                 if complete && self.serves(ctx.id) {
                     self.reconcile_from = None;
                 }

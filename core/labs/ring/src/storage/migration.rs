@@ -30,7 +30,7 @@ impl Storage {
     /// Nodes that must persist a write before it is acknowledged: the serving owners and, while
     /// streaming, the next owners. The latter thus have every acknowledged write at cutover, even
     /// if nodes crash meanwhile.
-    pub(super) fn write_set(&self, key: &Key) -> Owners {
+    pub(super) fn write_targets(&self, key: &Key) -> Owners {
         let mut owners = self.cluster_map.ownership.serving_owners(key);
         if self.cluster_map.phase == MigrationPhase::Streaming
             && !self.config.bugs.contains(&Bug::NoForward)
@@ -68,7 +68,7 @@ impl Storage {
                 (request_id, awaits_local_write) = (self.last_request_id, true);
                 local_request_ids.push(request_id);
             }
-            write.awaiting_acks = self.write_set(&write.item.key).as_slice().to_vec();
+            write.awaiting_acks = self.write_targets(&write.item.key).as_slice().to_vec();
             write.awaiting_acks.retain(|node| *node != me || awaits_local_write);
             for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
                 let (epoch, item) = (self.cluster_map.epoch, write.item.clone());
@@ -93,7 +93,7 @@ impl Storage {
     /// an earlier membership.
     pub(super) fn start_streams(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         self.streams.clear();
-        if !self.is_listed(me) {
+        if !self.is_incarnation_in_map(me) {
             return;
         }
         let cluster_map = self.cluster_map.clone();
@@ -174,7 +174,7 @@ impl Storage {
         let epoch = self.cluster_map.epoch;
         let complete = self.streams.values().all(Stream::is_complete);
         let message = match self.cluster_map.phase {
-            MigrationPhase::Streaming if complete && self.is_listed(me) => {
+            MigrationPhase::Streaming if complete && self.is_incarnation_in_map(me) => {
                 Message::Streamed { epoch }
             }
             MigrationPhase::Draining => Message::Drained { epoch },
@@ -205,7 +205,7 @@ impl Storage {
             }
         }
         let dropped = Rc::new(dropped);
-        self.persist(Write::Drop(dropped.clone()), ctx);
+        self.persist(Write::DeleteKeys(dropped.clone()), ctx);
         ctx.trace(RingEvent::Dropped(dropped));
     }
 }

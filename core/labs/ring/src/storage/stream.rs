@@ -11,7 +11,7 @@ use shardlab_storage::Item;
 #[derive(Clone, Debug)]
 pub(super) struct Stream {
     pub(super) items: Rc<Vec<Item>>,
-    pub(super) cursor: usize,
+    pub(super) next_item_index: usize,
     /// Unacknowledged batches by batch ID.
     pub(super) in_flight: BTreeMap<u32, InFlightBatch>,
     pub(super) acked_keys: u64,
@@ -30,7 +30,7 @@ impl Stream {
     pub(super) fn new(items: Vec<Item>, started_at: Time) -> Self {
         Self {
             items: Rc::new(items),
-            cursor: 0,
+            next_item_index: 0,
             in_flight: BTreeMap::new(),
             acked_keys: 0,
             acked_bytes: 0,
@@ -39,7 +39,7 @@ impl Stream {
     }
 
     pub(super) fn remaining(&self) -> usize {
-        self.items.len() - self.cursor
+        self.items.len() - self.next_item_index
     }
 
     /// Whether every item is durable on the target.
@@ -48,8 +48,8 @@ impl Stream {
     }
 
     pub(super) fn next_item(&mut self) -> Option<Item> {
-        let item = self.items.get(self.cursor)?;
-        self.cursor += 1;
+        let item = self.items.get(self.next_item_index)?;
+        self.next_item_index += 1;
         Some(item.clone())
     }
 }

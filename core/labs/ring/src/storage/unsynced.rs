@@ -45,8 +45,8 @@ impl UnsyncedWrites {
         match write {
             Write::Item(item) => track(item.key.position()),
             Write::Batch(batch) => batch.items.iter().for_each(|item| track(item.key.position())),
-            Write::Drop(keys) => keys.iter().for_each(|key| track(key.position())),
-            Write::Format(_) | Write::ClusterMap(_) => {}
+            Write::DeleteKeys(keys) => keys.iter().for_each(|key| track(key.position())),
+            Write::Format(_) | Write::ControllerState(_) => {}
         }
     }
 }

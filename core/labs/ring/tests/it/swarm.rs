@@ -4,7 +4,7 @@ mod faults;
 
 use std::fmt::Write as _;
 
-use faults::{FAULT_KINDS, Guarantee, RingFaultSchedule};
+use faults::{DiskLossMode, FAULT_KINDS, RingFaultSchedule};
 use shardlab_base::Rng;
 use shardlab_runtime::session::{Diagnostic, Session};
 use shardlab_testkit::{assert_holds, scale};
@@ -129,7 +129,9 @@ fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
         .map(|verdict| format!("{} ({})", verdict.text, verdict.measured))
         .collect();
     // All faults have healed, so every key must be available.
-    if metric(&session, "unavailable-now") > 0 && schedule.guarantee != Guarantee::Unconstrained {
+    if metric(&session, "unavailable-now") > 0
+        && schedule.disk_loss_mode != DiskLossMode::Unconstrained
+    {
         violations.push(String::from("keys are still unavailable after all faults healed"));
     }
     RunResult {
@@ -155,9 +157,11 @@ fn guarantees_hold_under_random_faults() {
         println!("{count:>6} of {runs} schedules include {kind}");
         uncovered.extend((count == 0).then_some(kind));
     }
-    for guarantee in [Guarantee::NoDiskLoss, Guarantee::BoundedDiskLoss, Guarantee::Unconstrained] {
+    for guarantee in
+        [DiskLossMode::NoDiskLoss, DiskLossMode::BoundedDiskLoss, DiskLossMode::Unconstrained]
+    {
         let matching =
-            results.iter().filter(|(schedule, _)| schedule.guarantee == guarantee).count();
+            results.iter().filter(|(schedule, _)| schedule.disk_loss_mode == guarantee).count();
         println!("{matching:>6} of {runs} schedules have guarantee {guarantee:?}");
     }
     let overlapping_crashes: u32 =
@@ -172,7 +176,7 @@ fn guarantees_hold_under_random_faults() {
         println!(
             "seed {} ({:?}): {}",
             schedule.seed,
-            schedule.guarantee,
+            schedule.disk_loss_mode,
             result.violations.join("; ")
         );
     }

@@ -119,7 +119,7 @@ mod tests {
             id: GroupId(id),
             capacity: 100,
             machines: Rc::default(),
-            home: None,
+            founding_node: None,
         };
         Configuration {
             epoch: 1,

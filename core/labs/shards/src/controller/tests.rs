@@ -15,20 +15,14 @@ fn bootstrapped(groups: u32, shards: usize) -> Controller {
         id: GroupId(id),
         capacity: 100,
         machines: Rc::new([NodeId(id), NodeId(id + 1)]),
-        home: None,
+        founding_node: None,
     };
     let groups: Rc<[ReplicaGroup]> = (1..=groups).map(group).collect();
-    let owners = rebalance(&vec![None; shards], &Configuration::members(&groups)).into();
+    let owners = rebalance(&vec![None; shards], &Configuration::group_capacities(&groups)).into();
     let mut controller = Controller::default();
     let (epoch, reason, regions) = (1, ConfigChange::Initial, None);
-    let initial_config = Configuration {
-        epoch,
-        reason,
-        owners,
-        groups,
-        regions,
-        topology: Topology::default(),
-    };
+    let initial_config =
+        Configuration { epoch, reason, owners, groups, regions, topology: Topology::default() };
     controller.bootstrap(&Rc::new(initial_config)).expect("bootstrap should succeed");
     controller
 }
@@ -93,12 +87,12 @@ fn concurrent_joins_move_no_shard_twice() {
             moves += latest.moves(&next).len();
             latest = next;
         }
-        let single_step_owners = initial_config.rebalanced(&latest.groups);
+        let single_step_owners = initial_config.rebalanced_owners(&latest.groups);
         assert_eq!(
             moves,
             single_step_owners.iter().zip(&*initial_config.owners).filter(|(a, b)| a != b).count()
         );
-        assert_eq!(latest.rebalanced(&latest.groups), latest.owners);
+        assert_eq!(latest.rebalanced_owners(&latest.groups), latest.owners);
     }
 }
 
@@ -127,17 +121,18 @@ fn removing_unready_group_rebalances() {
 #[test]
 fn new_group_uses_least_loaded_nodes() {
     let mut controller = bootstrapped(2, 10);
-    let next =
-        controller.execute(1, &join(GroupSelector::Home(NodeId(2)))).expect("join should succeed");
+    let next = controller
+        .execute(1, &join(GroupSelector::FoundedBy(NodeId(2))))
+        .expect("join should succeed");
     let group = next.group(GroupId(3)).expect("g3 should be a member");
     // Node 2 created the group; nodes 0 and 4 are the first that hold no replica yet.
     assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
     // A returning group keeps its ID and placement.
     controller
-        .execute(2, &ControllerCommand::Leave(GroupSelector::Home(NodeId(2))))
+        .execute(2, &ControllerCommand::Leave(GroupSelector::FoundedBy(NodeId(2))))
         .expect("leave should succeed");
     let rejoined = controller
-        .execute(3, &join(GroupSelector::Home(NodeId(2))))
+        .execute(3, &join(GroupSelector::FoundedBy(NodeId(2))))
         .expect("rejoin should succeed");
     assert_eq!(rejoined.group(GroupId(3)), Some(group));
 }

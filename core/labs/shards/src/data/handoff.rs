@@ -27,7 +27,8 @@ pub struct HandoffState {
 impl HandoffState {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.clients.bytes() + if self.window == ReadWindow::default() { 0 } else { READ_WINDOW_BYTES }
+        self.clients.bytes()
+            + if self.window == ReadWindow::default() { 0 } else { READ_WINDOW_BYTES }
     }
 }
 
@@ -89,7 +90,7 @@ impl ShardData {
     }
 
     pub fn apply_handoff(&mut self, handoff: &HandoffState) {
-        self.advance_window(handoff.window);
+        self.advance_read_window(handoff.window);
         self.version = handoff.version;
         self.import_clients(&handoff.clients);
     }

@@ -113,14 +113,14 @@ struct TxnRecord {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct ClientTxns {
     /// Latest prewritten transaction. Earlier ones cannot lock any more.
-    newest: u32,
+    latest_prewrite_op: u32,
     records: Vec<TxnRecord>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct LockTable {
     locks: Vec<Rc<TxnLock>>,
-    writers: BTreeMap<ClientId, ClientTxns>,
+    clients: BTreeMap<ClientId, ClientTxns>,
 }
 
 impl LockTable {
@@ -134,22 +134,29 @@ impl LockTable {
         const CLIENT_HEADER_BYTES: u64 = 12;
         const RECORD_BYTES: u64 = 28;
         let key_bytes = |it: &TxnLock| (it.key.text().len() + it.primary.text().len()) as u64;
-        let lock_sizes =
-            self.locks.iter().map(move |it| (it.txn_id.0, LOCK_HEADER_BYTES + key_bytes(it) + it.value.bytes()));
-        lock_sizes
-            .chain(self.writers.iter().map(|(id, it)| (*id, CLIENT_HEADER_BYTES + RECORD_BYTES * it.records.len() as u64)))
+        let lock_sizes = self
+            .locks
+            .iter()
+            .map(move |it| (it.txn_id.0, LOCK_HEADER_BYTES + key_bytes(it) + it.value.bytes()));
+        lock_sizes.chain(
+            self.clients.iter().map(|(id, it)| {
+                (*id, CLIENT_HEADER_BYTES + RECORD_BYTES * it.records.len() as u64)
+            }),
+        )
     }
 
     pub(super) fn retain(&mut self, keep: &dyn Fn(ClientId) -> bool) {
         self.locks.retain(|it| keep(it.txn_id.0));
-        self.writers.retain(|client, _| keep(*client));
+        self.clients.retain(|client, _| keep(*client));
     }
 
     /// Status of a key that the transaction has not locked; `None` if it may still do so.
     fn final_status(&self, (client, op): TxnId, key: &Key) -> Option<TxnStatus> {
-        let writer = self.writers.get(&client)?;
-        let record = writer.records.iter().find(|it| it.op == op && it.key == *key);
-        record.map(|it| it.status).or((op < writer.newest).then_some(TxnStatus::Forgotten))
+        let client_txns = self.clients.get(&client)?;
+        let record = client_txns.records.iter().find(|it| it.op == op && it.key == *key);
+        record
+            .map(|it| it.status)
+            .or((op < client_txns.latest_prewrite_op).then_some(TxnStatus::Forgotten))
     }
 }
 
@@ -184,10 +191,11 @@ impl ShardData {
         let Some(other) = other else { return };
         let table = self.locks_mut();
         table.locks.extend(other.locks.iter().filter(|it| in_range(&it.key)).cloned());
-        for (client, ClientTxns { newest, records }) in other.writers.iter() {
-            let writer = table.writers.entry(*client).or_default();
-            writer.newest = writer.newest.max(*newest);
-            writer.records.extend(records.iter().filter(|it| in_range(&it.key)).cloned());
+        for (client, ClientTxns { latest_prewrite_op, records }) in other.clients.iter() {
+            let client_txns = table.clients.entry(*client).or_default();
+            client_txns.latest_prewrite_op =
+                client_txns.latest_prewrite_op.max(*latest_prewrite_op);
+            client_txns.records.extend(records.iter().filter(|it| in_range(&it.key)).cloned());
         }
     }
 
@@ -236,7 +244,7 @@ impl ShardData {
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
         locks.locks.retain(|it| it.txn_id != txn_id || it.key != *key);
-        locks.writers.entry(request.client).or_default().records.push(TxnRecord {
+        locks.clients.entry(request.client).or_default().records.push(TxnRecord {
             op: request.op,
             key: key.clone(),
             status,
@@ -263,9 +271,9 @@ impl ShardData {
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
         locks.locks.push(lock.clone());
-        let writer = locks.writers.entry(request.client).or_default();
-        writer.newest = request.op;
-        writer.records.retain(|it| it.op >= request.op || unresolved.contains(&it.op));
+        let client_txns = locks.clients.entry(request.client).or_default();
+        client_txns.latest_prewrite_op = request.op;
+        client_txns.records.retain(|it| it.op >= request.op || unresolved.contains(&it.op));
         (TxnStatus::Locked(min_commit_ts), Some(lock))
     }
 }

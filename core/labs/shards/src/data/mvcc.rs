@@ -221,7 +221,7 @@ impl ShardData {
 
     /// Raises the window to at least `other` and collects garbage. Returns the number of versions
     /// dropped.
-    pub fn advance_window(&mut self, other: ReadWindow) -> u64 {
+    pub fn advance_read_window(&mut self, other: ReadWindow) -> u64 {
         let horizon = self.window.gc_horizon.max(other.gc_horizon);
         let window = ReadWindow {
             gc_horizon: horizon,
@@ -256,7 +256,7 @@ impl ShardData {
 
     pub fn scan_at(&mut self, from: &Key, count: u16, at: MvccTimestamp) -> Option<Vec<Item>> {
         self.record_read(at)?;
-        let newest_items = self.items.by_text(from.text());
+        let newest_items = self.items.iter_in_text_order(from.text());
         let found =
             newest_items.filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, at));
         Some(found.take(count.into()).cloned().collect())
@@ -321,7 +321,7 @@ mod tests {
         let found = [9, 10, 29, 30].map(|at| get(&mut data, "x", at));
         assert_eq!(found, ["nothing", "a", "b", "c"].map(|it| Some(it.into())));
         assert_eq!(
-            data.advance_window(ReadWindow {
+            data.advance_read_window(ReadWindow {
                 gc_horizon: MvccTimestamp(25),
                 ..ReadWindow::default()
             }),

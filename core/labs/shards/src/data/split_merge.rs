@@ -42,7 +42,7 @@ impl ShardData {
     pub fn absorb(&mut self, other: &Self) {
         self.copy_keys(other, |_| true);
         self.import_locks(other.locks.as_deref(), &|_| true);
-        self.advance_window(other.window);
+        self.advance_read_window(other.window);
         for (client, (op, outcome)) in other.dedup_table.to_map().iter() {
             if self.dedup_table.get(client).is_none_or(|(known_op, _)| known_op < op) {
                 self.dedup_table.insert(*client, (*op, outcome.clone()));

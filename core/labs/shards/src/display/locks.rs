@@ -11,9 +11,13 @@ use shardlab_base::description::TimelineLane;
 pub(super) fn request(request: &ClientRequest) -> String {
     let key = request.operation.key.text();
     match request.step.as_deref() {
-        None => super::op(&request.operation),
+        None => super::format_operation(&request.operation),
         Some(TxnStep::Prewrite { primary, .. }) => {
-            format!("prewrite {} (primary {})", super::op(&request.operation), primary.text())
+            format!(
+                "prewrite {} (primary {})",
+                super::format_operation(&request.operation),
+                primary.text()
+            )
         }
         Some(TxnStep::Commit(_)) => format!("commit {key}"),
         Some(TxnStep::CheckStatus) => format!("check the transaction status of {key}"),

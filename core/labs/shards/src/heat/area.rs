@@ -62,7 +62,7 @@ pub struct HeatArea {
 
 impl HeatMap {
     #[must_use]
-    pub fn columns(&self) -> usize {
+    pub fn column_count(&self) -> usize {
         self.rows.first().map_or(0, |row| row.counts.len())
     }
 
@@ -95,7 +95,7 @@ impl HeatMap {
     pub fn cells(&self, area: &HeatArea) -> [Range<usize>; 2] {
         let (from, until) = (area.from.since(self.from).0, area.until.since(self.from).0);
         let columns = (from / self.bucket_width.0) as usize
-            ..(until.div_ceil(self.bucket_width.0) as usize).min(self.columns());
+            ..(until.div_ceil(self.bucket_width.0) as usize).min(self.column_count());
         let first = self.rows.partition_point(|row| row.range.is_before(&area.range));
         [columns, first..self.rows.partition_point(|row| !area.range.is_before(&row.range))]
     }

@@ -38,8 +38,8 @@ fn boundaries(metrics: &ShardMetrics) -> Vec<(Rc<str>, Time, Option<Time>)> {
     let mut live_since: BTreeMap<Rc<str>, Time> = BTreeMap::new();
     let mut boundaries = Vec::new();
     let mut previous_table = None;
-    for (at, next) in &metrics.configurations {
-        let Some(table) = next.regions.as_ref() else { continue };
+    for (at, config) in &metrics.configurations {
+        let Some(table) = config.regions.as_ref() else { continue };
         if previous_table.replace(table) == Some(table) {
             continue;
         }
@@ -60,7 +60,7 @@ fn boundaries(metrics: &ShardMetrics) -> Vec<(Rc<str>, Time, Option<Time>)> {
 }
 
 impl HeatMap {
-    pub(super) fn fill_keys(
+    pub(super) fn fill_key_range_rows(
         &mut self,
         metrics: &ShardMetrics,
         (heat, buckets): (&HeatSeries<Rc<str>>, &Range<usize>),
@@ -98,11 +98,14 @@ impl HeatMap {
             let (Some((start_key, next)), Some(at)) = (range, migration.target_started_at) else {
                 continue;
             };
-            let (from, until) =
+            let (start_index, end_index) =
                 (position(start_key), next.map_or(keys.len(), |next| position(next)));
-            let rows =
-                self.rows.iter_mut().take(until.div_ceil(keys_per_row)).skip(from / keys_per_row);
-            rows.filter(|_| from < until).for_each(|row| row.moves.push(at));
+            let rows = self
+                .rows
+                .iter_mut()
+                .take(end_index.div_ceil(keys_per_row))
+                .skip(start_index / keys_per_row);
+            rows.filter(|_| start_index < end_index).for_each(|row| row.moves.push(at));
         }
         let to_boundary = |(key, from, until): (Rc<str>, Time, Option<Time>)| {
             in_range(&key).then(|| RegionBoundary {

@@ -73,11 +73,8 @@ impl SnapshotChecker {
     pub(super) fn check_read(&mut self, read: &Rc<SnapshotRead>, seq: u32) {
         let key = &read.operation.key;
         let mismatch = |writes: &KeyHistory, found: Option<&Item>| {
-            let (key, at, expected) = (
-                writes.key.text(),
-                read.read_ts.to_duration(),
-                writes.visible_at(read.read_ts),
-            );
+            let (key, at, expected) =
+                (writes.key.text(), read.read_ts.to_duration(), writes.visible_at(read.read_ts));
             (expected != found).then(|| {
                 format!(
                     "a read of {key} as of {at} returned {}, expected {}",
@@ -90,9 +87,11 @@ impl SnapshotChecker {
             Outcome::Found(item) => self.writes.get(key).and_then(|it| mismatch(it, Some(item))),
             Outcome::Absent => self.writes.get(key).and_then(|it| mismatch(it, None)),
             Outcome::Rows(rows) => {
-                // `by_text` iterates in key order, starting at the scan's first key.
-                let mut scanned =
-                    self.writes.by_text(key.text()).take_while(|it| read.covers(&it.key));
+                // `iter_in_text_order` iterates in key order, starting at the scan's first key.
+                let mut scanned = self
+                    .writes
+                    .iter_in_text_order(key.text())
+                    .take_while(|it| read.covers(&it.key));
                 scanned.find_map(|it| mismatch(it, rows.get(&it.key)))
             }
             _ => return,

@@ -78,7 +78,7 @@ impl ShardMetrics {
         }
         self.record_key_access(shard, outcome, at);
         if let Some(item) = written {
-            self.on_written(&item.key, at);
+            self.end_migration_wait(&item.key, at);
             // The ledger tracks who holds each key; a group appears there as one synthetic node.
             common.ledger.record_replica(ledger_id(group), item, at);
         }

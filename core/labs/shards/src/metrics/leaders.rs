@@ -77,7 +77,7 @@ impl ShardMetrics {
     /// True if the leader is running and reachable.
     pub(super) fn has_leader(&self, group: GroupId) -> bool {
         let is_running =
-            self.leaders.get(&group).is_some_and(|(_, node)| !self.paused.contains(node));
+            self.leaders.get(&group).is_some_and(|(_, node)| !self.paused_nodes.contains(node));
         is_running && !self.partitioned.contains(&group)
     }
 
@@ -85,9 +85,9 @@ impl ShardMetrics {
         let led_groups = self.leaders.iter().filter(|(_, (_, leader))| *leader == node);
         let led_groups: Vec<GroupId> = led_groups.map(|(group, _)| *group).collect();
         match fault {
-            Fault::Paused => self.paused.push(node),
+            Fault::Paused => self.paused_nodes.push(node),
             Fault::Resumed | Fault::Crashed | Fault::Halted => {
-                self.paused.retain(|other| *other != node);
+                self.paused_nodes.retain(|other| *other != node);
             }
             _ => return,
         }

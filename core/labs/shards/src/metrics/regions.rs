@@ -37,20 +37,20 @@ impl ShardMetrics {
     #[must_use]
     pub fn recent_ops(&self, now: Time) -> BTreeMap<ShardId, u64> {
         let mut ops_by_shard = BTreeMap::new();
-        for (shard, cell) in self.heat.since(Time(now.0.saturating_sub(RECENT_WINDOW.0))) {
-            *ops_by_shard.entry(*shard).or_default() += u64::from(cell.reads + cell.writes);
+        for (shard, accesses) in self.heat.since(Time(now.0.saturating_sub(RECENT_WINDOW.0))) {
+            *ops_by_shard.entry(*shard).or_default() += u64::from(accesses.reads + accesses.writes);
         }
         ops_by_shard
     }
 
     #[must_use]
-    pub fn by_range(&self) -> bool {
+    pub fn is_range_sharded(&self) -> bool {
         self.latest_config().is_some_and(|config| config.regions.is_some())
     }
 
     #[must_use]
     pub fn is_auto_balanced(&self) -> bool {
-        self.by_range() || self.has_planner
+        self.is_range_sharded() || self.has_planner
     }
 
     /// True if the group serves the region's parent because it has not adopted the split.
@@ -73,7 +73,7 @@ impl ShardMetrics {
         };
         let is_retained = |migration: &MigrationRecord| {
             let is_outgoing =
-                migration.source_stopped_at.is_some() && migration.deleted_at.is_none();
+                migration.source_stopped_at.is_some() && migration.source_deleted_at.is_none();
             is_outgoing
                 && migration.from == outgoing.from
                 && shard_at(migration.epoch) == Some(migration.shard)
@@ -103,7 +103,7 @@ impl ShardMetrics {
 
     /// Recent load of the busiest group relative to the mean, in millionths.
     #[must_use]
-    pub fn group_load(&self, now: Time) -> i64 {
+    pub fn group_load_imbalance(&self, now: Time) -> i64 {
         let recent_ops = self.recent_ops(now);
         let Some(config) = self.latest_config() else { return 0 };
         let load = |group: GroupId| {
@@ -128,7 +128,7 @@ mod tests {
     use shardlab_sim::Fault;
 
     /// A region moves from g1 to g2 and splits; its right half moves back.
-    fn returned_half() -> ShardMetrics {
+    fn metrics_after_right_half_returns() -> ShardMetrics {
         let (g1, g2) = (Some(GroupId(1)), Some(GroupId(2)));
         let whole = RegionTable::evenly_split(Vec::new(), 1);
         let split = whole.split("m", ShardId(1)).expect("key should not be a boundary yet").0;
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn detects_key_returned_in_another_region() {
-        let metrics = returned_half();
+        let metrics = metrics_after_right_half_returns();
         let (from, to, data) = (GroupId(1), GroupId(2), Rc::default());
         let outgoing = OutgoingShard { shard: ShardId(0), epoch: 2, from, to, data };
         let is_reacquired = |key| metrics.has_reacquired(&outgoing, &Key::new(key));
@@ -173,7 +173,7 @@ mod tests {
 
     #[test]
     fn outage_after_split_counts_only_own_keys() {
-        let mut metrics = returned_half();
+        let mut metrics = metrics_after_right_half_returns();
         metrics.outages.register_keys(["a", "x"].into_iter().map(Key::new));
         metrics.leaders.insert(GroupId(1), (Term(1), NodeId(5)));
         metrics.on_fault(NodeId(5), Fault::Crashed, Time(0));
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn region_is_served_before_split_is_adopted() {
-        let mut metrics = returned_half();
+        let mut metrics = metrics_after_right_half_returns();
         metrics.configurations.truncate(3);
         let group = metrics.group_mut(GroupId(2));
         (group.epoch, group.serving) = (2, BTreeMap::from_iter([(ShardId(0), ())]));

@@ -6,12 +6,12 @@ use shardlab_base::{Duration, Rng, Time};
 
 const SECOND: Duration = Duration::seconds(1);
 const HISTORY_SECONDS: usize = 4;
-const MIN_SAMPLE_AGE: Duration = Duration::seconds(2);
+const MIN_SAMPLING_TIME: Duration = Duration::seconds(2);
 
 #[derive(Clone, Debug)]
 pub struct LoadTracker {
     /// Start of the current second.
-    since: Time,
+    second_start: Time,
     count: u64,
     /// Counts of previous seconds, newest first.
     history: [Option<u64>; HISTORY_SECONDS],
@@ -22,16 +22,16 @@ pub struct LoadTracker {
 impl LoadTracker {
     #[must_use]
     pub fn new(now: Time) -> Self {
-        Self { since: now, count: 0, history: [None; HISTORY_SECONDS], sample: None }
+        Self { second_start: now, count: 0, history: [None; HISTORY_SECONDS], sample: None }
     }
 
     /// Closes elapsed seconds. Sampling runs while the rate is at least `threshold`.
     pub fn advance_to(&mut self, now: Time, threshold: u64) {
-        while now.since(self.since) >= SECOND {
+        while now.since(self.second_start) >= SECOND {
             self.history.rotate_right(1);
             self.history[0] = Some(core::mem::take(&mut self.count));
-            self.since += SECOND;
-            if now.since(self.since) > Duration(SECOND.0 * HISTORY_SECONDS as u64) {
+            self.second_start += SECOND;
+            if now.since(self.second_start) > Duration(SECOND.0 * HISTORY_SECONDS as u64) {
                 *self = Self { history: [Some(0); HISTORY_SECONDS], ..Self::new(now) };
             }
             match self.history[0] {
@@ -62,7 +62,7 @@ impl LoadTracker {
     #[must_use]
     pub fn split_decision(&self, now: Time) -> SplitDecision<Rc<str>> {
         match &self.sample {
-            Some((since, sample)) if now.since(*since) >= MIN_SAMPLE_AGE => sample.decision(),
+            Some((since, sample)) if now.since(*since) >= MIN_SAMPLING_TIME => sample.decision(),
             _ => SplitDecision::InsufficientData,
         }
     }

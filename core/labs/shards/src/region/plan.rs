@@ -188,12 +188,12 @@ fn plan_merge(
     // Under high load, keep regions small enough to be useful for balancing.
     let total_load: u64 = shards.iter().map(|it| it.stats.load).sum();
     let half_group_load = total_load / (config.groups.len() as u64).max(1) / 2;
-    let load = if total_load < limits.split_load {
+    let capped_split_load = if total_load < limits.split_load {
         limits.split_load
     } else {
         limits.split_load.min(half_group_load)
     };
-    let limits = &RegionLimits { split_load: load, ..*limits };
+    let limits = &RegionLimits { split_load: capped_split_load, ..*limits };
     let mut colocation = None;
     for pair in shards.windows(2) {
         let [left_summary, right_summary] = pair else { continue };
@@ -253,8 +253,11 @@ fn plan_balance(
     let ready = config.groups.iter().filter(|group| group.capacity > 0);
     let groups: Vec<GroupId> = ready.map(|group| group.id).collect();
     if policy.balance == BalanceMode::Size {
-        let steps =
-            balance::size_round(&regions, &groups, SIZE_GAP_REGIONS * policy.limits.split_bytes);
+        let steps = balance::size_balancing_round(
+            &regions,
+            &groups,
+            SIZE_GAP_REGIONS * policy.limits.split_bytes,
+        );
         plan.hold_reasons.extend(steps.is_empty().then_some(HoldReason::Balanced));
         return plan.commands.extend(steps.iter().map(|(step, sizes)| {
             ControllerCommand::BalanceSize { shard: step.region, to: step.to, group_bytes: *sizes }
@@ -298,7 +301,7 @@ mod tests {
             id: GroupId(id),
             capacity: 100,
             machines: Rc::default(),
-            home: None,
+            founding_node: None,
         };
         let keys = ["a", "b", "c"][..owners.len()].to_vec();
         Configuration {

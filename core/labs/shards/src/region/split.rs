@@ -67,24 +67,24 @@ pub enum SplitDecision<K> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SplitFinder<K> {
     candidates: Vec<Candidate<K>>,
-    count: u64,
+    request_count: u64,
 }
 
 impl<K> Default for SplitFinder<K> {
     fn default() -> Self {
-        Self { candidates: Vec::new(), count: 0 }
+        Self { candidates: Vec::new(), request_count: 0 }
     }
 }
 
 impl<K: Ord + Clone> SplitFinder<K> {
     /// Reservoir sampling: every request is equally likely to be a candidate.
     pub fn record(&mut self, key: &K, rng: &mut Rng) {
-        self.count += 1;
+        self.request_count += 1;
         let new = || Candidate { key: key.clone(), left: 0, equal: 0, right: 0 };
         if self.candidates.len() < SAMPLE_SIZE {
             return self.candidates.push(new());
         }
-        if let Some(old) = self.candidates.get_mut(rng.below(self.count) as usize) {
+        if let Some(old) = self.candidates.get_mut(rng.below(self.request_count) as usize) {
             *old = new();
             return;
         }
@@ -107,20 +107,20 @@ impl<K: Ord + Clone> SplitFinder<K> {
         match balanced.min_by_key(|it| it.imbalance()) {
             Some(best) => SplitDecision::SplitAt(best.key.clone()),
             None => SplitDecision::NoSplit(NoSplitReason {
-                hot_key: self.hot_key(),
-                sequential: self.sequential(),
+                hot_key: self.has_hot_key(),
+                sequential: self.is_sequential(),
             }),
         }
     }
 
-    fn hot_key(&self) -> bool {
+    fn has_hot_key(&self) -> bool {
         let occurrences =
             |it: &Candidate<K>| self.candidates.iter().filter(|other| other.key == it.key).count();
         let max_count = self.candidates.iter().map(occurrences).max().unwrap_or(0) as u64;
         max_count * 100 >= HOT_KEY_PERCENT * self.candidates.len() as u64
     }
 
-    fn sequential(&self) -> bool {
+    fn is_sequential(&self) -> bool {
         let left: u64 = self.candidates.iter().map(|it| it.left).sum();
         let right: u64 = self.candidates.iter().map(|it| it.right).sum();
         left.max(right) * 100 > SEQUENTIAL_PERCENT * (left + right)

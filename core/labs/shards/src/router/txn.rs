@@ -44,7 +44,7 @@ impl<T> AsRef<[T]> for OneOrTwo<T> {
 #[derive(Clone, Debug)]
 pub(super) struct UnresolvedTxn {
     /// Status request for the secondary.
-    check: Rc<ClientRequest>,
+    status_request: Rc<ClientRequest>,
     checked_at: Time,
 }
 
@@ -86,12 +86,13 @@ impl ShardRouter {
     fn check_unresolved(&mut self, ctx: &mut ProcessContext<'_>) {
         let mut unresolved = core::mem::take(&mut self.unresolved);
         for txn in unresolved.values_mut() {
-            let key = &txn.check.operation.key;
+            let key = &txn.status_request.operation.key;
             if let Some(group) =
                 self.group(key).filter(|_| ctx.now.since(txn.checked_at) >= self.timeout)
             {
                 txn.checked_at = ctx.now;
-                let check = ClientRequest { region: self.region(key), ..(*txn.check).clone() };
+                let check =
+                    ClientRequest { region: self.region(key), ..(*txn.status_request).clone() };
                 self.send_to_leader(group, Rc::new(check), ctx);
             }
         }
@@ -102,7 +103,8 @@ impl ShardRouter {
     pub(super) fn mark_resolved(&mut self, result: &TxnStepResult) {
         let ClientRequest { client, op, operation: client_op, .. } = &*result.request;
         let is_secondary = |txn: &UnresolvedTxn| {
-            (txn.check.client, &txn.check.operation.key) == (*client, &client_op.key)
+            (txn.status_request.client, &txn.status_request.operation.key)
+                == (*client, &client_op.key)
         };
         if !matches!(result.status, TxnStatus::Locked(_))
             && self.unresolved.get(op).is_some_and(is_secondary)
@@ -151,11 +153,13 @@ impl ShardRouter {
             }
             // The secondary is locked too.
             TxnStatus::Locked(timestamp) => {
-                let check =
+                let status_request =
                     step_request(Op { value: None, ..secondary.clone() }, TxnStep::CheckStatus);
                 let request = commit(primary, timestamp.max(pending.primary_lock_ts));
-                self.unresolved
-                    .insert(current_request.op, UnresolvedTxn { check, checked_at: ctx.now });
+                self.unresolved.insert(
+                    current_request.op,
+                    UnresolvedTxn { status_request, checked_at: ctx.now },
+                );
                 request
             }
             TxnStatus::RolledBack => {

@@ -30,7 +30,7 @@ impl Server {
             return;
         }
         if last_sent_at.is_some() {
-            self.rotate_leader(to);
+            self.guess_next_leader(to);
         }
         self.abort_sent_at.insert((shard, epoch), ctx.now);
         if let Some(target) = self.presumed_leader(to, ctx.id) {
@@ -50,7 +50,7 @@ impl Server {
             return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         };
         let store = replica.state().store.clone();
-        if store.has_aborted(shard, epoch) {
+        if store.has_aborted_incoming(shard, epoch) {
             return self.send_aborted((shard, epoch), ctx);
         }
         // A target that already serves finishes fetching, then migrates the shard back.
@@ -104,17 +104,17 @@ impl Server {
         bytes: u64,
         ctx: &mut ProcessContext<'_>,
     ) -> Option<u64> {
-        let Some(limit) = self.migration_control.rate_limit else { return Some(bytes) };
+        let Some(bytes_per_second) = self.migration_control.rate_limit else { return Some(bytes) };
         if ctx.now < self.throttled_until {
             ctx.set_timer(Timer::Throttle, self.throttled_until.since(ctx.now));
             return None;
         }
-        Some(bytes.min((limit * THROTTLE_SLICE_MS / 1_000).max(1)))
+        Some(bytes.min((bytes_per_second * THROTTLE_SLICE_MS / 1_000).max(1)))
     }
 
     pub(super) fn consume_budget(&mut self, bytes: u64, ctx: &mut ProcessContext<'_>) {
-        if let Some(limit) = self.migration_control.rate_limit {
-            let delay = Duration(bytes.saturating_mul(1_000_000) / limit.max(1));
+        if let Some(bytes_per_second) = self.migration_control.rate_limit {
+            let delay = Duration(bytes.saturating_mul(1_000_000) / bytes_per_second.max(1));
             self.throttled_until = ctx.now + delay;
             ctx.set_timer(Timer::Throttle, delay);
         }

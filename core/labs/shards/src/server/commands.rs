@@ -41,7 +41,7 @@ impl Server {
     }
 
     pub(super) fn relay_commands(&mut self, ctx: &mut ProcessContext<'_>) {
-        let Some(replica) = self.host.member(CONTROLLER) else { return };
+        let Some(replica) = self.host.replica(CONTROLLER) else { return };
         let controller = &replica.state().controller;
         self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
         let Some(leader) = self.remote_leader(CONTROLLER, ctx.id) else { return };
@@ -89,9 +89,9 @@ impl Server {
     fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
         let change = ConfigChange::NewDisk { node: self_id, disk_id };
         // Controllers do not poll; they read their own state.
-        let controller =
-            self.host.member(CONTROLLER).map(|it| it.state().controller.configs_after(0));
-        let own_log = controller.unwrap_or_default().iter().rev();
+        let own_configs =
+            self.host.replica(CONTROLLER).map(|it| it.state().controller.configs_after(0));
+        let own_log = own_configs.unwrap_or_default().iter().rev();
         let mut configs = self.configurations.iter().rev().chain(own_log);
         configs.find(|it| it.reason == change).map(|it| it.epoch)
     }
@@ -108,7 +108,7 @@ impl Server {
             },
         };
         for config in &self.configurations[self.replicas_created_epoch..] {
-            let (id, machines) = match config.reason {
+            let (id, initial_voters) = match config.reason {
                 // A no-op for a returning group, which still has its replicas.
                 ConfigChange::Join(id) => {
                     match config.group(id).filter(|it| it.machines.contains(&self_id)) {
@@ -121,13 +121,13 @@ impl Server {
                 _ => continue,
             };
             // History is replayed after a restart; do not recreate removed replicas.
-            if self.host.has_destroyed(id) && self.is_obsolete(id, self_id) {
+            if self.host.has_destroyed(id) && self.has_group_left_node(id, self_id) {
                 continue;
             }
             // `Bootstrap` declares the group new, so that a wiped node needs no readmission.
             self.tasks.push_back(Task::Host(match config.epoch > wipe_epoch {
-                true => Request::Bootstrap(id, machines),
-                false => Request::Create(id, machines),
+                true => Request::Bootstrap(id, initial_voters),
+                false => Request::Create(id, initial_voters),
             }));
         }
         self.replicas_created_epoch = self.configurations.len();

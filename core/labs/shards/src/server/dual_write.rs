@@ -95,8 +95,8 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
         // Epochs start at 1, so this is the configuration of `epoch` itself.
-        let next = self.configurations.get(epoch as usize - 1);
-        let Some(to) = next.and_then(|next| next.owner(shard)) else { return false };
+        let next_config = self.configurations.get(epoch as usize - 1);
+        let Some(to) = next_config.and_then(|next| next.owner(shard)) else { return false };
         let (start, end, items) =
             (CopyCursor::default(), CopyCursor::default(), [(**item).clone()].into());
         let chunk = Rc::new(MigrationChunk {
@@ -107,7 +107,7 @@ impl Server {
             start,
             end,
             items,
-            backdated: data.backdated(core::slice::from_ref(item)),
+            txn_commit_timestamps: data.backdated(core::slice::from_ref(item)),
             clients: None,
             handoff: None,
             is_final: false,
@@ -202,7 +202,7 @@ impl Server {
         overdue_groups.dedup();
         for group in overdue_groups {
             // The target's leader may have changed.
-            self.rotate_leader(group);
+            self.guess_next_leader(group);
             self.resend_dual_writes(group, ctx);
         }
     }

@@ -25,13 +25,13 @@ use shardlab_storage::Key;
 const MAX_SEARCH_HOPS: u32 = 3;
 
 impl Server {
-    pub(super) fn not_served(
+    pub(super) fn not_served_reply(
         &self,
         request: &ClientRequest,
         group: GroupId,
         shard: ShardId,
     ) -> Message {
-        let epoch = self.host.member(group).map_or(0, |it| it.state().store.epoch());
+        let epoch = self.host.replica(group).map_or(0, |it| it.state().store.epoch());
         let holder = self.likely_holder(group, shard, &request.operation.key);
         let hint = Rc::new(RoutingHint { group, shard, holder });
         Message::NotServed { op: request.op, epoch, hint }
@@ -45,18 +45,19 @@ impl Server {
         shard: ShardId,
         key: &Key,
     ) -> Option<(ReplicaGroup, u32)> {
-        let store = &self.host.member(group)?.state().store;
+        let store = &self.host.replica(group)?.state().store;
         let config = store.configuration()?;
         // The key's region ID may differ between epochs.
         let owner =
             |it: &Configuration| it.owner(if it.regions.is_some() { it.shard(key) } else { shard });
-        let was_owner = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
+        let owned_before_change = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
         let adopted = self.configurations.get(..config.epoch as usize).unwrap_or_default();
         let (id, handoff_epoch) = match store.shard(shard).map(|it| it.phase) {
             Some(ShardPhase::Awaited(from)) => (from, config.epoch),
             _ => {
                 // Each pair is two consecutive configurations. Only recent ones are searched.
-                let handoff = adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(was_owner);
+                let handoff =
+                    adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(owned_before_change);
                 let holder_config = handoff.map_or(config, |pair| &pair[1]);
                 (owner(holder_config).filter(|owner| *owner != group)?, holder_config.epoch + 1)
             }

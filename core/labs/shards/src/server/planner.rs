@@ -55,7 +55,7 @@ pub(super) struct Planner {
     /// The node that last failed to take over leadership, and when that was noticed.
     excluded: Option<(NodeId, Time)>,
     polled_at: Time,
-    epoch: u32,
+    observed_epoch: u32,
     changed_at: BTreeMap<ShardId, Time>,
     last_change: Time,
     /// The most recently traced reasons for taking no action.
@@ -77,7 +77,7 @@ impl Planner {
             pending_transfer: None,
             excluded: None,
             polled_at,
-            epoch: 0,
+            observed_epoch: 0,
             changed_at,
             last_change: now,
             hold_reasons,
@@ -102,7 +102,7 @@ impl Planner {
 
     /// Starts cooldowns for changed shards. A new leader treats all history as recent.
     fn observe_changes(&mut self, controller: &Controller, now: Time) {
-        let from = self.epoch.saturating_sub(1);
+        let from = self.observed_epoch.saturating_sub(1);
         let configs = controller.configs_after(from);
         for pair in configs.windows(2) {
             let moves = pair[0].moves(&pair[1]);
@@ -119,11 +119,11 @@ impl Planner {
                 self.last_change = now;
             }
         }
-        if self.epoch as usize != controller.configs_after(0).len() {
+        if self.observed_epoch as usize != controller.configs_after(0).len() {
             // The reasons may be outdated.
             self.hold_reasons = Rc::default();
         }
-        self.epoch = controller.latest_config().map_or(0, |config| config.epoch);
+        self.observed_epoch = controller.latest_config().map_or(0, |config| config.epoch);
     }
 
     fn plan_placement(
@@ -134,8 +134,8 @@ impl Planner {
         ctx: &mut ProcessContext<'_>,
     ) {
         let now = ctx.now;
-        let is_measured = now.since(self.last_change) >= REMEASURE_TIME;
-        if let Some((group, to)) = self.pending_transfer.take_if(|_| is_measured) {
+        let is_load_remeasured = now.since(self.last_change) >= REMEASURE_TIME;
+        if let Some((group, to)) = self.pending_transfer.take_if(|_| is_load_remeasured) {
             self.excluded =
                 (self.leaders.get(&group) != Some(&to)).then_some((to, now)).or(self.excluded);
         }
@@ -151,7 +151,7 @@ impl Planner {
             self.leaders
                 .get(&group)
                 .copied()
-                .filter(|_| now.since(*at) < REPORT_TTL && report.epoch == self.epoch)
+                .filter(|_| now.since(*at) < REPORT_TTL && report.epoch == self.observed_epoch)
         };
         let health = NodeHealth {
             leader: &leader,
@@ -172,11 +172,11 @@ impl Planner {
             Some(PlacementAction::Command(ControllerCommand::MoveReplica(
                 ..,
                 MoveCause::Load(_) | MoveCause::NodeDown,
-            ))) if !is_measured => {}
+            ))) if !is_load_remeasured => {}
             Some(PlacementAction::Command(command)) => plan.commands.push(command),
             // Draining waits only for the previous transfer, not for load measurements.
             Some(PlacementAction::TransferLeader(step, cause))
-                if is_measured
+                if is_load_remeasured
                     || cause == MoveCause::Drained
                         && self
                             .pending_transfer
@@ -241,7 +241,7 @@ impl Server {
             self.request_configurations(ctx);
         }
         let Some(policy) = self.config.policy else { return };
-        let led_groups = self.host.members().map(|(group, _)| group);
+        let led_groups = self.host.replicas().map(|(group, _)| group);
         let led_groups: Vec<GroupId> =
             led_groups.filter(|it| *it != CONTROLLER && self.local_leader(*it).is_some()).collect();
         // Start afresh if leadership returns.

@@ -43,7 +43,7 @@ impl Server {
     /// Proposes the commands that the group needs next. Does nothing unless this node leads it.
     pub(super) fn reconcile(&mut self, group: GroupId, ctx: &mut ProcessContext<'_>) {
         let Some(replica) = self.local_leader(group) else { return };
-        if group != CONTROLLER && self.is_quiescent(group, &replica.state().store) {
+        if group != CONTROLLER && self.is_reconciled(group, &replica.state().store) {
             return;
         }
         let state = replica.state().clone();
@@ -61,7 +61,7 @@ impl Server {
         self.propose_commands(&state.controller, ctx.now);
     }
 
-    fn is_quiescent(&self, group: GroupId, store: &GroupStore) -> bool {
+    fn is_reconciled(&self, group: GroupId, store: &GroupStore) -> bool {
         store.epoch() as usize >= self.configurations.len()
             && store.outgoing_shards().next().is_none()
             && store.locks().next().is_none()
@@ -84,7 +84,7 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         if store.configuration().is_none() {
-            let bootstrap = self.bootstrap(group);
+            let bootstrap = self.group_bootstrap(group);
             return self.propose(group, ShardCommand::Bootstrap(bootstrap), ctx.now);
         }
         // The next configuration must wait until all incoming shards have arrived.
@@ -111,7 +111,7 @@ impl Server {
     }
 
     /// A group that joins later starts empty and replays every epoch.
-    fn bootstrap(&self, group: GroupId) -> Rc<GroupBootstrap> {
+    fn group_bootstrap(&self, group: GroupId) -> Rc<GroupBootstrap> {
         let initial = self.config.bootstraps.iter().find(|it| it.group == group);
         initial.cloned().unwrap_or_else(|| {
             let (initial_config, bugs) = (self.config.initial_config.clone(), self.config.bugs);
@@ -178,7 +178,7 @@ impl Server {
     }
 
     pub(super) fn reconcile_all(&mut self, ctx: &mut ProcessContext<'_>) {
-        let groups: Vec<GroupId> = self.host.members().map(|(group, _)| group).collect();
+        let groups: Vec<GroupId> = self.host.replicas().map(|(group, _)| group).collect();
         for group in groups {
             self.reconcile(group, ctx);
         }
@@ -223,7 +223,7 @@ impl Server {
             self.local_leader(*group).is_some_and(|it| it.state().store.has_garbage(horizon))
         };
         let groups: Vec<GroupId> =
-            self.host.members().map(|(group, _)| group).filter(has_garbage).collect();
+            self.host.replicas().map(|(group, _)| group).filter(has_garbage).collect();
         for group in groups {
             self.propose(group, ShardCommand::CollectGarbage(horizon), ctx.now);
         }

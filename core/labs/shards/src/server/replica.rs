@@ -42,27 +42,29 @@ impl Server {
         }
     }
 
-    pub(super) fn is_obsolete(&self, group: GroupId, self_id: NodeId) -> bool {
-        let machines = self.machines(group);
-        self.group_per_shard() && !machines.is_empty() && !machines.contains(&self_id)
+    pub(super) fn has_group_left_node(&self, group: GroupId, self_id: NodeId) -> bool {
+        let configured_nodes = self.machines(group);
+        self.group_per_shard()
+            && !configured_nodes.is_empty()
+            && !configured_nodes.contains(&self_id)
     }
 
     /// A redirect target for a group that has left this node.
     pub(super) fn relocated_replica(
         &self,
         group: GroupId,
-        op: u32,
+        op_id: u32,
         self_id: NodeId,
     ) -> Option<NodeId> {
-        let machines = self.is_obsolete(group, self_id).then(|| self.machines(group))?;
-        Some(machines[op as usize % machines.len()])
+        let machines = self.has_group_left_node(group, self_id).then(|| self.machines(group))?;
+        Some(machines[op_id as usize % machines.len()])
     }
 
     pub(super) fn reconcile_membership(&mut self, ctx: &mut ProcessContext<'_>) {
         if !self.group_per_shard() {
             return;
         }
-        let groups: Vec<GroupId> = self.host.members().map(|(group, _)| group).collect();
+        let groups: Vec<GroupId> = self.host.replicas().map(|(group, _)| group).collect();
         for group in groups {
             if let Some(replica) = self.local_leader(group) {
                 let desired = pending_membership(group, replica)
@@ -73,7 +75,7 @@ impl Server {
                         RaftRequest::Members { voters, learners: Vec::new() },
                     );
                 }
-            } else if self.is_obsolete(group, ctx.id) {
+            } else if self.has_group_left_node(group, ctx.id) {
                 self.machines(group)
                     .iter()
                     .for_each(|it| ctx.send(*it, Message::CheckMembership(group)));
@@ -95,16 +97,18 @@ impl Server {
 
     pub(super) fn on_remove_replica(
         &mut self,
-        group: GroupId,
-        index: Index,
+        group_id: GroupId,
+        removal_commit_index: Index,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let has_no_newer_entries =
-            self.host.member(group).is_some_and(|it| it.node().log().last().index <= index);
-        if has_no_newer_entries && self.is_obsolete(group, ctx.id) {
-            ctx.trace(ShardEvent::ReplicaRemoved(group));
+        let has_no_newer_entries = self
+            .host
+            .replica(group_id)
+            .is_some_and(|it| it.node().log().last().index <= removal_commit_index);
+        if has_no_newer_entries && self.has_group_left_node(group_id, ctx.id) {
+            ctx.trace(ShardEvent::ReplicaRemoved(group_id));
             // Destroy in this step, before the replica can receive anything else.
-            let request = Request::Destroy(group);
+            let request = Request::Destroy(group_id);
             self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
         }
     }

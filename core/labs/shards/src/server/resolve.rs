@@ -45,7 +45,7 @@ impl Server {
     fn locks(&self) -> Vec<(GroupId, Rc<TxnLock>)> {
         let mut locks = Vec::new();
         for (group, replica) in
-            self.host.members().filter(|(group, _)| self.local_leader(*group).is_some())
+            self.host.replicas().filter(|(group, _)| self.local_leader(*group).is_some())
         {
             locks.extend(replica.state().store.locks().map(|lock| (group, lock.clone())));
         }

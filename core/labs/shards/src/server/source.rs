@@ -55,7 +55,7 @@ pub(super) struct Transfer {
     /// Send time of the latest probe, an empty chunk that asks for the target's cursor.
     probed_at: Option<Time>,
     /// First and latest time that the throttle deferred the next chunk.
-    queued: Option<(Time, Time)>,
+    throttled_period: Option<(Time, Time)>,
 }
 
 impl Default for Transfer {
@@ -73,7 +73,7 @@ impl Default for Transfer {
             base_timeout: RETRY_INTERVAL,
             timed_out: false,
             probed_at: None,
-            queued: None,
+            throttled_period: None,
         }
     }
 }
@@ -144,7 +144,7 @@ impl Server {
     ) -> bool {
         let Some(current) = store.configuration() else { return true };
         let moves = current.moves(next);
-        let (mut may_stop, mut may_pause) = (true, true);
+        let (mut may_stop_serving, mut may_pause_writes) = (true, true);
         for &(shard, from, to) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
             let (Some(to), Some(local)) = (to, store.shard(shard)) else { continue };
             if local.phase != ShardPhase::Serving {
@@ -157,7 +157,7 @@ impl Server {
             if self.migration_control.is_cancelled(shard, next.epoch)
                 || self.migration_control.is_paused(shard)
             {
-                (may_stop, may_pause) = (false, false);
+                (may_stop_serving, may_pause_writes) = (false, false);
                 self.suspend_transfer(group, key, ctx);
                 if self.migration_control.is_cancelled(shard, next.epoch) {
                     self.send_abort(key, to, ctx);
@@ -170,12 +170,12 @@ impl Server {
             let target_ready =
                 transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (strategy, cursor) = (self.config.strategy.protocol(), transfer.cursor.clone());
-            let truncates = self.drops_tail(&cursor) && target_ready;
-            if truncates || strategy.can_cut_over(&local.data, &cursor, target_ready) {
+            let bug_drops_tail = self.drops_tail(&cursor) && target_ready;
+            if bug_drops_tail || strategy.can_cut_over(&local.data, &cursor, target_ready) {
                 continue;
             }
-            may_pause &= strategy.should_pause_writes(&local.data, &cursor, target_ready);
-            may_stop = false;
+            may_pause_writes &= strategy.should_pause_writes(&local.data, &cursor, target_ready);
+            may_stop_serving = false;
             let (epoch, data) = (next.epoch, local.data.clone());
             let source_stopped = false;
             self.send_next_chunk(
@@ -184,13 +184,13 @@ impl Server {
                 ctx,
             );
         }
-        if !may_stop && may_pause {
+        if !may_stop_serving && may_pause_writes {
             // All shards of an epoch cut over together.
             for (shard, ..) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
                 self.pause_writes(group, *shard, ctx.now);
             }
         }
-        may_stop
+        may_stop_serving
     }
 
     fn send_next_chunk(
@@ -212,7 +212,7 @@ impl Server {
             // Rotate once for all transfers to that node, or three transfers over three replicas
             // would each retry the same node.
             if self.presumed_leader(outgoing.to, ctx.id) == transfer.to.map(|(_, node)| node) {
-                self.rotate_leader(outgoing.to);
+                self.guess_next_leader(outgoing.to);
             }
         }
         let is_backfill =
@@ -252,12 +252,12 @@ impl Server {
                 checksum: shard_checksum,
                 ..build_chunk(outgoing, &transfer.cursor, batch)
             }
-            .limit_clients(budget.max(MIN_CHUNK_BYTES));
+            .limit_client_state_bytes(budget.max(MIN_CHUNK_BYTES));
             let (is_probe, bytes) = (chunk.is_probe(), chunk.bytes());
             let in_flight_bytes = self.in_flight_bytes(ctx.now);
-            let is_recent =
+            let probed_recently =
                 transfer.probed_at.is_some_and(|at| ctx.now.since(at) < self.config.poll_interval);
-            if is_probe && is_recent
+            if is_probe && probed_recently
                 || in_flight_bytes > 0 && in_flight_bytes + bytes > MAX_IN_FLIGHT_BYTES
             {
                 self.transfers.insert(key, transfer);
@@ -285,12 +285,12 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) -> Option<u64> {
         let (now, recent_window) = (ctx.now, self.config.poll_interval.scaled(200));
-        let since = transfer.queued.map_or(now, |(first, _)| first);
-        let queue = || self.transfers.values().filter_map(|it| it.queued);
+        let since = transfer.throttled_period.map_or(now, |(first, _)| first);
+        let queue = || self.transfers.values().filter_map(|it| it.throttled_period);
         let must_yield = transfer.to.is_some()
             && queue().any(|(first, last)| first < since && now.since(last) <= recent_window);
         let budget = self.throttle_budget(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
-        transfer.queued = budget.is_none().then_some((since, now));
+        transfer.throttled_period = budget.is_none().then_some((since, now));
         budget
     }
 
@@ -299,7 +299,7 @@ impl Server {
         let (bugs, strategy) = (self.config.bugs, self.config.strategy);
         let is_enabled = match strategy {
             MigrationStrategy::DualWrite => bugs.contains(Bug::EarlyDualWriteAck),
-            MigrationStrategy::AtomicSlot => bugs.contains(Bug::TruncateStream),
+            MigrationStrategy::AtomicSlot => bugs.contains(Bug::EarlyCutover),
             MigrationStrategy::StopCopy
             | MigrationStrategy::CatchUp
             | MigrationStrategy::OnDemand => false,
@@ -336,7 +336,7 @@ impl Server {
     }
 
     /// Guesses that the group's next replica is its leader.
-    pub(super) fn rotate_leader(&mut self, group: GroupId) {
+    pub(super) fn guess_next_leader(&mut self, group: GroupId) {
         let machines = self.machines(group);
         let current = self.leaders.get(&group);
         let index = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
@@ -444,7 +444,7 @@ fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -
     let OutgoingShard { shard, epoch, from, to, ref data } = *outgoing;
     let CopyBatch { items, end, handoff, is_final } = batch;
     // Backdated versions are visible from an earlier timestamp than their version number encodes.
-    let backdated = data.backdated(&items);
+    let txn_commit_timestamps = data.backdated(&items);
     let (start, items, total_keys) = (start.clone(), items.into(), data.key_count());
     let (requested_key, is_dual_write, shard_checksum) = (None, false, None);
     MigrationChunk {
@@ -455,7 +455,7 @@ fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -
         start,
         end,
         items,
-        backdated,
+        txn_commit_timestamps,
         clients: None,
         handoff,
         is_final,

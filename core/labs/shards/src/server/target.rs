@@ -32,9 +32,9 @@ pub(super) struct BlockedRequest {
     client: NodeId,
     request: Rc<ClientRequest>,
     since: Time,
-    fetched_at: Time,
+    last_fetch_sent_at: Time,
     /// If set, the request waits for the whole shard at this epoch.
-    epoch: Option<u32>,
+    awaited_epoch: Option<u32>,
 }
 
 impl Server {
@@ -50,7 +50,7 @@ impl Server {
             return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         };
         let store = replica.state().store.clone();
-        let key = (chunk.shard, chunk.epoch);
+        let migration_id = (chunk.shard, chunk.epoch);
         // The reply to an on-demand fetch of one key is independent of the cursor.
         if chunk.requested_key.is_some() {
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
@@ -58,7 +58,8 @@ impl Server {
         if self.configurations.len() < chunk.epoch as usize {
             self.request_configurations(ctx);
         }
-        let is_finished = store.has_received(chunk.shard, chunk.epoch) || store.has_aborted(chunk.shard, chunk.epoch);
+        let is_finished = store.has_received(chunk.shard, chunk.epoch)
+            || store.has_aborted_incoming(chunk.shard, chunk.epoch);
         if chunk.is_dual_write && !is_finished {
             self.incoming_dual_writes.push((from, chunk.clone()));
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
@@ -67,7 +68,7 @@ impl Server {
         if is_finished || !is_next {
             return self.ack_chunk(from, chunk, &store, ctx);
         }
-        self.pending_chunks.insert(key, (from, chunk.clone()));
+        self.pending_chunks.insert(migration_id, (from, chunk.clone()));
         self.propose_chunks(group, &store, ctx.now);
     }
 
@@ -85,7 +86,7 @@ impl Server {
         }
     }
 
-    pub(super) fn acknowledge(
+    pub(super) fn on_migration_entry_applied(
         &mut self,
         group: GroupId,
         result: &ApplyResult,
@@ -118,10 +119,10 @@ impl Server {
             return self.ack_dual_write(chunk, ctx);
         }
         self.unblock_requests(chunk.to);
-        let key = (chunk.shard, chunk.epoch);
+        let migration_id = (chunk.shard, chunk.epoch);
         if chunk.requested_key.is_none()
-            && let Some((from, _)) = self.pending_chunks.remove(&key)
-            && let Some(replica) = self.host.member(chunk.to)
+            && let Some((from, _)) = self.pending_chunks.remove(&migration_id)
+            && let Some(replica) = self.host.replica(chunk.to)
         {
             let store = replica.state().store.clone();
             self.ack_chunk(from, chunk, &store, ctx);
@@ -129,13 +130,13 @@ impl Server {
     }
 
     fn ack_dual_write(&mut self, chunk: &Rc<MigrationChunk>, ctx: &mut ProcessContext<'_>) {
-        let Some(replica) = self.host.member(chunk.to) else { return };
+        let Some(replica) = self.host.replica(chunk.to) else { return };
         let cursor = replica.state().store.copy_cursor(chunk.shard, chunk.epoch);
         let version = chunk.items.first().map_or(0, |item| item.version.0);
-        let predicate =
+        let is_same_chunk =
             |(_, other): &(NodeId, Rc<MigrationChunk>)| Rc::ptr_eq(other, chunk) || other == chunk;
         let (committed, remaining): (Vec<_>, Vec<_>) =
-            core::mem::take(&mut self.incoming_dual_writes).into_iter().partition(predicate);
+            core::mem::take(&mut self.incoming_dual_writes).into_iter().partition(is_same_chunk);
         self.incoming_dual_writes = remaining;
         for (to, write) in committed {
             let (group, shard, epoch) = (write.from, write.shard, write.epoch);
@@ -156,7 +157,7 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         let MigrationChunk { shard, epoch, from: group, .. } = *chunk;
-        if store.has_aborted(shard, epoch) {
+        if store.has_aborted_incoming(shard, epoch) {
             return self.send_or_loopback(
                 to,
                 Message::MigrationAborted { group, shard, epoch },
@@ -205,15 +206,15 @@ impl Server {
         }
         let key = request.operation.key.clone();
         ctx.trace(ShardEvent::AwaitingKey { group, shard, key });
-        let (since, fetched_at) = (ctx.now, ctx.now);
+        let (since, last_fetch_sent_at) = (ctx.now, ctx.now);
         let blocked = BlockedRequest {
             group,
             shard,
             client,
             request: request.clone(),
             since,
-            fetched_at,
-            epoch: None,
+            last_fetch_sent_at,
+            awaited_epoch: None,
         };
         self.fetch_key(&blocked, ctx);
         self.blocked.push(blocked);
@@ -231,15 +232,15 @@ impl Server {
             self.request_configurations(ctx);
         }
         self.blocked.retain(|it| (it.client, it.request.op) != (client, request.op));
-        let (since, fetched_at, epoch) = (ctx.now, ctx.now, Some(epoch));
+        let (since, last_fetch_sent_at, awaited_epoch) = (ctx.now, ctx.now, Some(epoch));
         self.blocked.push(BlockedRequest {
             group,
             shard,
             client,
             request: request.clone(),
             since,
-            fetched_at,
-            epoch,
+            last_fetch_sent_at,
+            awaited_epoch,
         });
     }
 
@@ -247,12 +248,12 @@ impl Server {
         let Some(replica) = self.local_leader(blocked.group) else { return };
         let store = &replica.state().store;
         let key = blocked.request.operation.key.clone();
-        let Some(group) = store.fetch_source(blocked.shard, &key) else { return };
+        let Some(source_group) = store.pending_fetch_source(blocked.shard, &key) else { return };
         let epoch = store.epoch();
-        if let Some(to) = self.presumed_leader(group, ctx.id) {
+        if let Some(to) = self.presumed_leader(source_group, ctx.id) {
             self.send_or_loopback(
                 to,
-                Message::Fetch { group, shard: blocked.shard, epoch, key },
+                Message::Fetch { group: source_group, shard: blocked.shard, epoch, key },
                 ctx,
             );
         }
@@ -262,12 +263,12 @@ impl Server {
         if self.blocked.is_empty() {
             return;
         }
-        let Some(replica) = self.host.member(group) else { return };
+        let Some(replica) = self.host.replica(group) else { return };
         let store = &replica.state().store;
-        let is_still_blocked = |it: &BlockedRequest| match it.epoch {
+        let is_still_blocked = |it: &BlockedRequest| match it.awaited_epoch {
             _ if it.group != group => true,
             Some(epoch) => store.epoch() < epoch || store.awaits(it.shard),
-            None => store.fetch_source(it.shard, &it.request.operation.key).is_some(),
+            None => store.pending_fetch_source(it.shard, &it.request.operation.key).is_some(),
         };
         let (blocked, unblocked): (Vec<BlockedRequest>, Vec<BlockedRequest>) =
             core::mem::take(&mut self.blocked).into_iter().partition(is_still_blocked);
@@ -280,8 +281,8 @@ impl Server {
         let now = ctx.now;
         self.blocked.retain(|it| now.since(it.since) < MAX_BLOCK_TIME);
         for index in 0..self.blocked.len() {
-            if now.since(self.blocked[index].fetched_at) >= RETRY_INTERVAL {
-                self.blocked[index].fetched_at = now;
+            if now.since(self.blocked[index].last_fetch_sent_at) >= RETRY_INTERVAL {
+                self.blocked[index].last_fetch_sent_at = now;
                 let blocked = self.blocked[index].clone();
                 self.fetch_key(&blocked, ctx);
             }

@@ -9,19 +9,20 @@ use crate::configuration::ShardId;
 
 impl GroupStore {
     #[must_use]
-    pub fn has_aborted(&self, shard: ShardId, epoch: u32) -> bool {
+    pub fn has_aborted_incoming(&self, shard: ShardId, epoch: u32) -> bool {
         self.aborted_incoming.contains_key(&(shard, epoch))
     }
 
     #[must_use]
     pub fn is_cancelled(&self, shard: ShardId, epoch: u32) -> bool {
-        self.aborted_outgoing.contains_key(&(shard, epoch)) || self.has_aborted(shard, epoch)
+        self.aborted_outgoing.contains_key(&(shard, epoch))
+            || self.has_aborted_incoming(shard, epoch)
     }
 
     /// Returns false if the shard is already served or the migration already aborted.
     pub fn abort_incoming(&mut self, shard: ShardId, epoch: u32) -> bool {
         let is_awaited = self.epoch() < epoch || self.epoch() == epoch && self.awaits(shard);
-        if !is_awaited || self.has_aborted(shard, epoch) {
+        if !is_awaited || self.has_aborted_incoming(shard, epoch) {
             return false;
         }
         if self.epoch() == epoch {
@@ -62,7 +63,7 @@ mod tests {
 
     const SHARD: ShardId = ShardId(0);
 
-    fn config(epoch: u32, owner: u32) -> Rc<Configuration> {
+    fn config_with_owner(epoch: u32, owner: u32) -> Rc<Configuration> {
         let owners = Rc::from([Some(GroupId(owner))]);
         let (reason, groups) = (ConfigChange::Initial, Rc::default());
         Rc::new(Configuration {
@@ -81,7 +82,8 @@ mod tests {
             1 => Vec::from([(SHARD, Rc::new(ShardData::default()))]),
             _ => Vec::new(),
         };
-        let (initial_config, preload_node, bugs) = (config(1, 1), NodeId(0), BugSet::default());
+        let (initial_config, preload_node, bugs) =
+            (config_with_owner(1, 1), NodeId(0), BugSet::default());
         let mut store = GroupStore::default();
         store.init(&GroupBootstrap {
             group: GroupId(group),
@@ -102,7 +104,7 @@ mod tests {
             (source.abort_outgoing(SHARD, 2), source.abort_outgoing(SHARD, 2)),
             (Some(false), None)
         );
-        for next in [config(2, 2), config(3, 1)] {
+        for next in [config_with_owner(2, 2), config_with_owner(3, 1)] {
             assert!(source.adopt(&next).is_some() && target.adopt(&next).is_some());
             assert!(source.serves(SHARD) && !target.serves(SHARD));
         }
@@ -112,11 +114,14 @@ mod tests {
     #[test]
     fn abort_after_cutover_resumes_serving() {
         let (mut source, mut target) = (bootstrapped(1), bootstrapped(2));
-        assert!(source.adopt(&config(2, 2)).is_some() && target.adopt(&config(2, 2)).is_some());
+        assert!(
+            source.adopt(&config_with_owner(2, 2)).is_some()
+                && target.adopt(&config_with_owner(2, 2)).is_some()
+        );
         assert!(!source.serves(SHARD) && target.awaits(SHARD));
         assert!(target.abort_incoming(SHARD, 2) && target.is_settled());
         // The source may already have adopted the configuration that returns the shard.
-        assert!(source.adopt(&config(3, 1)).is_some() && source.awaits(SHARD));
+        assert!(source.adopt(&config_with_owner(3, 1)).is_some() && source.awaits(SHARD));
         assert_eq!(source.abort_outgoing(SHARD, 2), Some(true));
         assert!(
             source.serves(SHARD)

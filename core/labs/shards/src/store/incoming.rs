@@ -36,7 +36,7 @@ impl IncomingShard {
 
     /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the keys.
     pub(super) fn apply_dual_write(&mut self, chunk: &MigrationChunk, keep_versions: bool) {
-        self.data.ingest(&chunk.items, &chunk.backdated, keep_versions);
+        self.data.ingest(&chunk.items, &chunk.txn_commit_timestamps, keep_versions);
         self.has_dual_writes = true;
         for item in chunk.items.iter() {
             self.dual_write_versions.insert(item.version.0, ());

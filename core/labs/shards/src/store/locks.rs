@@ -58,26 +58,22 @@ impl SnapshotRead {
 
 impl GroupStore {
     pub fn locks(&self) -> impl Iterator<Item = &Rc<TxnLock>> {
-        let locked = self
-            .shards()
-            .filter(|(id, it)| self.had_lock && !it.data.locks().is_empty() && self.serves(*id));
+        let locked = self.shards().filter(|(id, it)| {
+            self.may_hold_locks && !it.data.locks().is_empty() && self.serves(*id)
+        });
         locked.flat_map(|(_, it)| it.data.locks())
     }
 
-    pub fn apply_txn_step(
-        &mut self,
-        request: &Rc<ClientRequest>,
-        apply_txn_step: &TxnStep,
-    ) -> ApplyResult {
+    pub fn apply_txn_step(&mut self, request: &Rc<ClientRequest>, step: &TxnStep) -> ApplyResult {
         let shard = self.shard_for(request);
         // A key with a fetch source has not yet migrated here from the shard's previous owner.
-        let is_available =
-            self.serves(shard) && self.fetch_source(shard, &request.operation.key).is_none();
+        let is_available = self.serves(shard)
+            && self.pending_fetch_source(shard, &request.operation.key).is_none();
         let Some(local) = self.shards.get_mut(&shard).filter(|_| is_available) else {
             return ApplyResult::NotServed(shard);
         };
-        self.had_lock = true;
-        match Rc::make_mut(&mut local.data).apply_txn_step(request, apply_txn_step) {
+        self.may_hold_locks = true;
+        match Rc::make_mut(&mut local.data).apply_txn_step(request, step) {
             Ok((status, lock)) => ApplyResult::TxnStep(Rc::new(TxnStepResult {
                 shard,
                 request: request.clone(),

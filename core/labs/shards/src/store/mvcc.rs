@@ -34,7 +34,7 @@ impl GroupStore {
         let (shard, key) = (self.shard_for(request), &request.operation.key);
         let end_key = self.end_key(shard);
         // During a migration, a served key may still have to be fetched from its previous group.
-        let is_available = self.serves(shard) && self.fetch_source(shard, key).is_none();
+        let is_available = self.serves(shard) && self.pending_fetch_source(shard, key).is_none();
         let local = self.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
         let data = Rc::make_mut(&mut local.data);
         let found = match request.operation.kind {
@@ -51,12 +51,10 @@ impl GroupStore {
 
     #[must_use]
     pub fn has_garbage(&self, horizon: MvccTimestamp) -> bool {
-        self.shards
-            .values()
-            .any(|it| {
-                let (old_versions, _bytes) = it.data.history_size();
-                old_versions > 0 && it.data.window().gc_horizon < horizon
-            })
+        self.shards.values().any(|it| {
+            let (old_versions, _bytes) = it.data.history_size();
+            old_versions > 0 && it.data.window().gc_horizon < horizon
+        })
     }
 
     /// Returns the number of versions dropped.
@@ -66,6 +64,6 @@ impl GroupStore {
             let (old_versions, _bytes) = it.data.history_size();
             old_versions > 0
         });
-        with_history.map(|it| Rc::make_mut(&mut it.data).advance_window(window)).sum()
+        with_history.map(|it| Rc::make_mut(&mut it.data).advance_read_window(window)).sum()
     }
 }

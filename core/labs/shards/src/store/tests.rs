@@ -12,7 +12,7 @@ const SHARD: ShardId = ShardId(0);
 /// The configuration epoch that moves `SHARD` from group 1 to group 2.
 const MIGRATION_EPOCH: u32 = 2;
 
-fn awaiting_target() -> GroupStore {
+fn target_awaiting_shard() -> GroupStore {
     let configuration = |epoch, owner| {
         let (owners, groups) = (Rc::from([Some(GroupId(owner))]), Rc::default());
         Rc::new(Configuration {
@@ -54,8 +54,10 @@ fn next_chunk(
     max_bytes: u64,
 ) -> MigrationChunk {
     let source_stopped = true;
-    let (start, source) =
-        (store.copy_cursor(SHARD, MIGRATION_EPOCH), CopySource { data, stream: None, first_dual_write: None });
+    let (start, source) = (
+        store.copy_cursor(SHARD, MIGRATION_EPOCH),
+        CopySource { data, stream: None, first_dual_write: None },
+    );
     let batch = strategy
         .protocol()
         .next_batch(source, &start, source_stopped, max_bytes)
@@ -68,7 +70,7 @@ fn next_chunk(
         start: start,
         end: batch.end,
         items: batch.items.into(),
-        backdated: Vec::new(),
+        txn_commit_timestamps: Vec::new(),
         clients: None,
         handoff: batch.handoff,
         is_final: batch.is_final,
@@ -77,7 +79,7 @@ fn next_chunk(
         is_dual_write: false,
         checksum: batch.is_final.then(|| checksum(data.items())),
     };
-    chunk.limit_clients(max_bytes)
+    chunk.limit_client_state_bytes(max_bytes)
 }
 
 #[test]
@@ -104,7 +106,8 @@ fn client_state_is_chunked_idempotently() {
         }
     }
     for (seed, (strategy, ..)) in (0..100).zip(STRATEGIES.iter().cycle()) {
-        let (mut store, mut sent, mut rng) = (awaiting_target(), Vec::new(), Rng::derive(seed, 1));
+        let (mut store, mut sent, mut rng) =
+            (target_awaiting_shard(), Vec::new(), Rng::derive(seed, 1));
         if *strategy == MigrationStrategy::DualWrite {
             // Deliver a dual write, then all keys without any client state.
             store.install(&Rc::new(MigrationChunk {
@@ -142,7 +145,7 @@ fn client_state_is_chunked_idempotently() {
 fn checksum_mismatch_restarts_copy() {
     let data = preloaded_shard();
     for strategy in [MigrationStrategy::StopCopy, MigrationStrategy::OnDemand] {
-        let (mut store, mut dropped_item, mut mismatches) = (awaiting_target(), false, 0);
+        let (mut store, mut dropped_item, mut mismatches) = (target_awaiting_shard(), false, 0);
         while !store.has_received(SHARD, MIGRATION_EPOCH) {
             let mut chunk = next_chunk(&store, &data, strategy, 100);
             if let Some((_, others)) = chunk.items.split_last().filter(|_| !dropped_item) {

@@ -106,7 +106,7 @@ fn run_verdicts(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
 }
 
 #[test]
-fn lock_resolves_while_primary_lags_two_migrations() {
+fn lock_resolves_while_primary_locks_shard_is_two_migrations_behind() {
     let verdicts = run_verdicts(
         "\
 network latency 2ms
@@ -131,7 +131,7 @@ expect failed = 0",
 }
 
 #[test]
-fn commit_counts_both_keys_and_rollback_is_untested() {
+fn commit_counts_both_keys_and_rollback_leaves_atomicity_vacuous() {
     let store =
         "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
     assert_eq!(run_verdicts(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));

@@ -402,14 +402,14 @@ fn snapshot_scan_is_consistent_across_groups() {
     let text = include_str!("../../../../../static/scenarios/shards/region-versions.lab");
     let session = run_checked(text);
     let found = events(&session).into_iter().filter(|it| it.text.contains(" as of 1.5"));
-    let groups: Vec<String> = found.map(|it| it.text).collect();
+    let read_events: Vec<String> = found.map(|it| it.text).collect();
     assert!(
         ["g1, s0 as of 1.5s: a = 10", "g2, s1 as of 1.5s: z = 90"]
             .iter()
-            .all(|it| groups.iter().any(|text| text.starts_with(it))),
-        "{groups:?}"
+            .all(|it| read_events.iter().any(|text| text.starts_with(it))),
+        "{read_events:?}"
     );
-    assert!(groups.iter().any(|it| it.contains("too old")), "{groups:?}");
+    assert!(read_events.iter().any(|it| it.contains("too old")), "{read_events:?}");
 }
 
 #[test]

@@ -28,7 +28,7 @@ expect   settled
 ";
 
 /// Cluster declarations with their group and shard counts.
-const STORES: [(&str, u64, u64); 5] = [
+const CLUSTERS: [(&str, u64, u64); 5] = [
     ("shards 5 machines, 3 groups, 10 shards, snapshot every 4kB", 3, 10),
     ("shards 4 machines, 4 groups, 16 shards, poll 20ms, timeout 100ms", 4, 16),
     ("shards 3 machines, 2 groups, 2 shards, snapshot every 1kB, timeout 60ms", 2, 2),
@@ -45,7 +45,8 @@ const FAULT_MIXES: [&str; 5] = [
     "lose duplicate reorder replay",
 ];
 
-const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
+const MIGRATION_STRATEGIES: [&str; 5] =
+    ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
 /// A scenario comment that, at the end of `extra`, enables `verify` despite a planted bug.
 const FORCE_VERIFY: &str = "# verified\n";
@@ -100,10 +101,11 @@ fn random_intervention(rng: &mut Rng, at_ms: u64, shard: u64) -> String {
 /// `extra` holds additional scenario lines. Any content, even a blank line, turns off the random
 /// `verify` and `forward` options, so that runs with and without a planted bug are comparable.
 fn scenario(seed: u64, extra: &str) -> String {
-    let (store, groups, shards) = STORES[(seed % STORES.len() as u64) as usize];
-    let mix = FAULT_MIXES[(seed / STORES.len() as u64 % FAULT_MIXES.len() as u64) as usize];
+    let (cluster, groups, shards) = CLUSTERS[(seed % CLUSTERS.len() as u64) as usize];
+    let mix = FAULT_MIXES[(seed / CLUSTERS.len() as u64 % FAULT_MIXES.len() as u64) as usize];
     // Vary the strategy independently of cluster and faults.
-    let strategy = STRATEGIES[((seed + seed / 5 + seed / 25) % STRATEGIES.len() as u64) as usize];
+    let strategy = MIGRATION_STRATEGIES
+        [((seed + seed / 5 + seed / 25) % MIGRATION_STRATEGIES.len() as u64) as usize];
     let scenario = TEMPLATE.replace("MIX", mix);
     // Verification would mask planted bugs.
     let verify = if extra.is_empty() && seed.is_multiple_of(2) || extra.ends_with(FORCE_VERIFY) {
@@ -113,7 +115,7 @@ fn scenario(seed: u64, extra: &str) -> String {
     };
     let forward = if extra.is_empty() && seed.is_multiple_of(3) { ", forward" } else { "" };
     format!(
-        "seed {seed}\n{store}, moves {strategy}{verify}{forward}\n{extra}{scenario}{}",
+        "seed {seed}\n{cluster}, moves {strategy}{verify}{forward}\n{extra}{scenario}{}",
         random_commands(seed, groups, shards)
     )
 }
@@ -206,24 +208,28 @@ fn heat_map_counts_match_listed_operations() {
                 .flat_map(|row| &row.counts)
                 .fold(HeatCell::default(), |total, it| total.combine(*it))
         };
-        let full_map = HeatMap::build(view, (max_columns, max_rows), None).expect("heat map should exist");
+        let full_map =
+            HeatMap::build(view, (max_columns, max_rows), None).expect("heat map should exist");
         let total = sum(&full_map);
         assert!(total.failed > 10 && total.completed > 100, "{sharding}: {total:?}");
-        let last_column = full_map.columns() - 1;
+        let last_column = full_map.column_count() - 1;
         let (mut zoomed, mut listed) = (HeatCell::default(), 0);
         for row in 0..full_map.rows.len() {
             let area =
                 full_map.area([0, row], [last_column, row]).expect("area should be within the map");
             assert_eq!(full_map.cells(&area), [0..last_column + 1, row..row + 1]);
-            zoomed = zoomed.combine(sum(
-                &HeatMap::build(view, (max_columns, max_rows), Some(&area)).expect("heat map should exist")
-            ));
+            zoomed =
+                zoomed.combine(sum(&HeatMap::build(view, (max_columns, max_rows), Some(&area))
+                    .expect("heat map should exist")));
             let slowest = session.explain(|history| {
                 let (count, slowest) = operations(history, view, &area, max_listed);
                 listed += count;
                 slowest
             });
-            assert!(slowest.len() == max_listed && slowest[0].text.contains(" after "), "{slowest:?}");
+            assert!(
+                slowest.len() == max_listed && slowest[0].text.contains(" after "),
+                "{slowest:?}"
+            );
         }
         assert_eq!(
             (zoomed, listed),

@@ -38,7 +38,8 @@ const FAULT_MIXES: [&str; 3] = [
     "lose duplicate reorder replay",
 ];
 
-const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
+const MIGRATION_STRATEGIES: [&str; 5] =
+    ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
 fn random_commands(seed: u64) -> String {
     let mut rng = Rng::derive(seed, 0x7267);
@@ -57,20 +58,21 @@ fn random_commands(seed: u64) -> String {
     text
 }
 
-pub(crate) fn scenario(seed: u64, extra: &str) -> String {
+pub(crate) fn scenario(seed: u64, extra_statements: &str) -> String {
     let store = STORES[(seed % STORES.len() as u64) as usize];
     let mix = FAULT_MIXES[(seed / STORES.len() as u64 % FAULT_MIXES.len() as u64) as usize];
-    let strategy = STRATEGIES[((seed + seed / 5) % STRATEGIES.len() as u64) as usize];
+    let strategy =
+        MIGRATION_STRATEGIES[((seed + seed / 5) % MIGRATION_STRATEGIES.len() as u64) as usize];
     format!(
-        "seed {seed}\n{store}, moves {strategy}\n{extra}{}{}",
+        "seed {seed}\n{store}, moves {strategy}\n{extra_statements}{}{}",
         TEMPLATE.replace("MIX", mix),
         random_commands(seed)
     )
 }
 
 /// Returns split, merge, move and operation counts, and the violations.
-fn run_seed(seed: u64, extra: &str) -> ([u64; 4], Vec<String>) {
-    run_scenario(&scenario(seed, extra))
+fn run_seed(seed: u64, extra_statements: &str) -> ([u64; 4], Vec<String>) {
+    run_scenario(&scenario(seed, extra_statements))
 }
 
 fn run_scenario(text: &str) -> ([u64; 4], Vec<String>) {
@@ -106,16 +108,17 @@ fn finds_each_region_bug() {
 
 /// Adds snapshot reads, scans and clock skew. Coprime moduli vary the options independently:
 /// `verify` checksums each migration, and `forward` makes its source forward requests.
-pub(crate) fn mvcc_scenario(seed: u64, extra: &str) -> String {
+pub(crate) fn mvcc_scenario(seed: u64, extra_statements: &str) -> String {
     let (staleness_ms, verify) =
-        ([0, 300, 900][(seed % 7 % 3) as usize], extra.is_empty() && seed % 11 < 5);
+        ([0, 300, 900][(seed % 7 % 3) as usize], extra_statements.is_empty() && seed % 11 < 5);
     let options = format!(
         ", versions 1s, reads snapshot {staleness_ms}ms ago{}{}, moves",
         if verify { ", verify" } else { "" },
         if seed % 13 < 6 { ", forward" } else { "" }
     );
-    let text =
-        scenario(seed, extra).replace(", moves", &options).replace("45% get", "30% get 15% scan");
+    let text = scenario(seed, extra_statements)
+        .replace(", moves", &options)
+        .replace("45% get", "30% get 15% scan");
     text.replace("linearizable", "stable-snapshots").replace("500B", "3kB")
         + "skew n1 -400ms\nskew c1 300ms\n"
 }
@@ -210,7 +213,7 @@ fn leader_and_replica_moves_lose_no_data() {
             .replace("until 12s", "until 22s");
         let (scenario, strategy) = (
             scenario.replace("at 14s", "at 24s").replace("40s", "50s"),
-            STRATEGIES[seed as usize % STRATEGIES.len()],
+            MIGRATION_STRATEGIES[seed as usize % MIGRATION_STRATEGIES.len()],
         );
         let drain =
             ["", "at 5s drain n1\n", "at 3s drain n2\nat 9s undrain n2\n", ""][seed as usize % 4];
@@ -237,9 +240,9 @@ fn leader_and_replica_moves_lose_no_data() {
             .expect("scenario should have a sharded store");
         for group in view.groups.iter().filter(|it| it.is_member) {
             let all_replicas = view.machines.iter().flat_map(|it| &it.replicas);
-            let actual = all_replicas.filter(|it| it.group == group.name).count();
+            let replica_count = all_replicas.filter(|it| it.group == group.name).count();
             assert_eq!(
-                (group.tiles.len(), actual),
+                (group.tiles.len(), replica_count),
                 (1, replication_factor),
                 "{} in\n{text}",
                 group.name

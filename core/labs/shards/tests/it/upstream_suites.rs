@@ -233,9 +233,9 @@ mod mit {
 
     #[test]
     fn shutdown_5a() {
-        let configs = [nodes_of(1), nodes_of(2), nodes_of(3)].join(" ");
+        let group_nodes = [nodes_of(1), nodes_of(2), nodes_of(3)].join(" ");
         let script = staggered("join", 2..=3, (1_000, 0))
-            + &format!("at 3s crash {configs}\nat 3500ms restart {configs}");
+            + &format!("at 3s crash {group_nodes}\nat 3500ms restart {group_nodes}");
         let mut session = run_store(RELIABLE, 3, 1, 6, &script);
         assert_eq!(
             [3_400, 7_000].map(|millis| metric_at(&mut session, millis, "unserved")),
@@ -309,10 +309,15 @@ mod mit {
             )
             .expect("writing to a String cannot fail");
         }
-        let (clients, quiet) =
+        let (clients, stop_traffic) =
             (clients.max(1), if clients == 0 { "at 900ms stop-traffic c\n" } else { "" });
-        let mut session =
-            run_store(network, 2, clients, 21, &format!("{script}{quiet}expect shard-moves = 36"));
+        let mut session = run_store(
+            network,
+            2,
+            clients,
+            21,
+            &format!("{script}{stop_traffic}expect shard-moves = 36"),
+        );
         assert_eq!(final_shard_counts(&mut session), [12]);
     }
 
@@ -321,7 +326,7 @@ mod mit {
     }
 
     /// After resuming, each controller has the command and may believe it leads.
-    fn pause_all(_: u32) -> [String; 2] {
+    fn pause_all_controllers(_: u32) -> [String; 2] {
         ["pause", "resume"].map(|command| format!("{command} {}", nodes_of(3)))
     }
 
@@ -334,12 +339,12 @@ mod mit {
 
     #[test]
     fn concurrent_reliable_5c() {
-        run_with_controller_faults(RELIABLE, 1, pause_all);
+        run_with_controller_faults(RELIABLE, 1, pause_all_controllers);
     }
 
     #[test]
     fn acquire_lock_concurrent_unreliable_5c() {
-        run_with_controller_faults(UNRELIABLE, 1, pause_all);
+        run_with_controller_faults(UNRELIABLE, 1, pause_all_controllers);
     }
 
     #[test]
@@ -431,10 +436,8 @@ mod dslabs {
             "{RELIABLE}shards 9 machines, 1 group, 10 shards\n{COMMANDS}end 5s\n"
         ));
         let configs: Vec<_> = configurations(&mut session).into_iter().map(|it| it.1).collect();
-        let cluster = session
-            .lab_clusters::<Process>()
-            .next()
-            .expect("scenario should have a sharded store");
+        let cluster =
+            session.lab_clusters::<Process>().next().expect("scenario should have a sharded store");
         let last = cluster.nodes().last().and_then(|node| cluster.machine(node));
         let Some(Process::Server(server)) = last else {
             panic!("the last node should be a controller")

@@ -13,7 +13,7 @@ use shardlab_sql::Dialect;
 use shardlab_testkit::scale;
 
 use crate::LABS;
-use crate::cluster::completed;
+use crate::cluster::completed_statements;
 
 const ACCOUNTS: &str = "create table a (id int primary key, v int) shard by range (id) at (2, 3, 4); \
     insert into a values (1, 100), (2, 100), (3, 100), (4, 100)";
@@ -63,7 +63,7 @@ impl Bank {
 
     /// The results of a client's statements, in order of completion.
     fn results(&self, client: &str) -> Vec<String> {
-        let statements = completed(&self.session);
+        let statements = completed_statements(&self.session);
         let client_statements = statements.iter().filter(|it| &*it.outcome.client == client);
         client_statements
             .map(|statement| match &statement.outcome.result {

@@ -25,7 +25,7 @@ use shardlab_testkit_sql::concurrent;
 
 use crate::LABS;
 
-pub(crate) fn completed(session: &Session) -> Vec<CompletedStatement> {
+pub(crate) fn completed_statements(session: &Session) -> Vec<CompletedStatement> {
     let view = session.views::<Process>().next().expect("a SQL cluster");
     view.lab_metrics().expect("SQL metrics").completed.clone()
 }
@@ -74,7 +74,7 @@ fn simulated_cluster_matches_in_process_cluster() {
         let session = run_to_end(LABS, &format!("{text}end 30s\nexpect correct-results\n"));
         let mut in_process = Cluster::new(Settings { shards, ..Settings::default() });
         in_process.run(TABLES).expect("setup should succeed");
-        let history = completed(&session);
+        let history = completed_statements(&session);
         let history = &history[history.len() - QUERIES.len()..];
         for (query, statement) in QUERIES.into_iter().zip(history) {
             assert_eq!(&*statement.outcome.text, query);
@@ -132,7 +132,7 @@ fn view_reports_shard_and_stage_costs() {
         at 2s ann: run \"select n, null from t where n > 100 order by n limit 60\"\n\
         at 3s ann: run \"select m from t\"\nat 4s ann: run \"select n from t where id = 5\"\nend 5s\n";
     let session = run_to_end(LABS, text);
-    let history = completed(&session);
+    let history = completed_statements(&session);
     let views: Vec<StatementView> = history.iter().skip(2).map(StatementView::new).collect();
     let [scatter_query, failed_query, point_query] = views.as_slice() else {
         panic!("expected three statements, found {views:?}")
@@ -180,7 +180,7 @@ fn multiline_sql_round_trips() {
     assert_eq!(command::validate(sql), Ok(1), "expected one statement");
     let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", command::to_scenario_line("you", sql));
     let session = run_to_end(LABS, &text);
-    let history = completed(&session);
+    let history = completed_statements(&session);
     assert_eq!(&*history[0].outcome.text, "select id -- the key\nfrom t\nwhere id = 'a''b'");
     // Double quotes would end the scenario literal, so backticks replace them.
     assert_eq!(command::validate("select \"Id\" from t"), Ok(1));
@@ -191,7 +191,7 @@ fn multiline_sql_round_trips() {
 fn summaries(session: &Session) -> Vec<String> {
     let describe =
         |outcome: &StatementOutcome| shardlab_lab_sql::display::describe_outcome(outcome);
-    completed(session).iter().map(|it| describe(&it.outcome)).collect()
+    completed_statements(session).iter().map(|it| describe(&it.outcome)).collect()
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn writes_are_atomic_across_crashes() {
                 session.verdicts().iter().all(|it| it.holds == Some(true)),
                 "{node} at {crash_time_us}: {lines:?}"
             );
-            let last = completed(&session).pop().expect("a completed statement");
+            let last = completed_statements(&session).pop().expect("a completed statement");
             let StatementResult::Done(reply) = &last.outcome.result else {
                 panic!("{node} at {crash_time_us}: {lines:?}")
             };
@@ -322,7 +322,7 @@ fn global_indexes_and_resharding_survive_faults() {
 }
 
 pub(crate) fn client_results(session: &Session, client: &str) -> Vec<String> {
-    let history = completed(session);
+    let history = completed_statements(session);
     let client_statements = history.iter().filter(|it| &*it.outcome.client == client);
     client_statements
         .map(|statement| match &statement.outcome.result {
@@ -540,34 +540,34 @@ fn random_sessions(seed: u64, uses_prepared_txns: bool) -> String {
         nemesis {fault_mix}, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s\n"
     );
     for client in ["ann", "bob", "cyd"] {
-        let (mut time_ms, mut is_open) = (500, false);
+        let (mut time_ms, mut in_transaction) = (500, false);
         while time_ms < 9_500 {
             let levels = ["read committed", "repeatable read", "serializable"];
             let line = match rng.below(12) {
-                4..7 if uses_prepared_txns && is_open => {
+                4..7 if uses_prepared_txns && in_transaction => {
                     format!("prepare transaction 'p{}'", rng.below(2))
                 }
-                4..8 if uses_prepared_txns && !is_open => format!(
+                4..8 if uses_prepared_txns && !in_transaction => format!(
                     "{} prepared 'p{}'",
                     ["commit", "rollback"][rng.below(2) as usize],
                     rng.below(2)
                 ),
-                8 if uses_prepared_txns && !is_open => {
+                8 if uses_prepared_txns && !in_transaction => {
                     "begin isolation level serializable read only deferrable".to_owned()
                 }
-                0..3 if !is_open => {
+                0..3 if !in_transaction => {
                     format!("begin isolation level {}", levels[rng.below(3) as usize])
                 }
                 0 => "commit".to_owned(),
                 1 => "rollback".to_owned(),
-                2 if is_open => format!("savepoint s{}", rng.below(2)),
-                3 if is_open => format!("rollback to s{}", rng.below(2)),
+                2 if in_transaction => format!("savepoint s{}", rng.below(2)),
+                3 if in_transaction => format!("rollback to s{}", rng.below(2)),
                 _ if has_foreign_keys => concurrent::foreign_key_statement(&mut rng),
                 _ => concurrent::statement(&mut rng),
             };
-            is_open = !matches!(&*line, "commit" | "rollback")
+            in_transaction = !matches!(&*line, "commit" | "rollback")
                 && !line.starts_with("prepare")
-                && (is_open || line.starts_with("begin"));
+                && (in_transaction || line.starts_with("begin"));
             let _ = writeln!(text, "at {time_ms}ms {client}: run \"{line}\"");
             time_ms += rng.between(10, 300);
         }
@@ -646,11 +646,11 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
         end 3s",
     );
     // The crash loses Bob's uncommitted writes.
-    let mut before = session.clone();
-    before.seek(shardlab_base::Time(1_900_000));
+    let mut before_crash = session.clone();
+    before_crash.seek(shardlab_base::Time(1_900_000));
     let try_statement = |client, text| {
         ROWS_PROCESSED.set(0);
-        let session = if client == "bob" { &before } else { &session };
+        let session = if client == "bob" { &before_crash } else { &session };
         let view = session.views::<Process>().next().expect("a SQL cluster");
         BUDGET.begin();
         let result = run_on_copy(view, (client, text), &BUDGET);

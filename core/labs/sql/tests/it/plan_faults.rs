@@ -7,7 +7,7 @@ use shardlab_testkit::{run_to_end, scale};
 use shardlab_testkit_sql::{cluster, rows};
 
 use crate::LABS;
-use crate::cluster::{client_results, completed};
+use crate::cluster::{client_results, completed_statements};
 
 /// `u` is sharded by its primary key, `o` by its column `u`, and `r` is copied to every shard.
 const TABLES: &str = "create table u (id int primary key, c int); create table r (c int) shard by reference; \
@@ -73,7 +73,7 @@ fn first_outcome(option: &str, sql: &str, partial_option: &str, fault: &str) -> 
         later_results.len() == 2 && !later_results.concat().contains("TimedOut"),
         "{text}{later_results:?}"
     );
-    let history = completed(&session);
+    let history = completed_statements(&session);
     StatementOutcome::clone(
         &history
             .iter()
@@ -96,7 +96,7 @@ fn every_plan_type_reports_the_unresponsive_shard() {
                 rows(&mut cluster(3, TABLES), &format!("{option}; explain {sql}")).join("\n");
             assert!(plan.contains(plan_fragment), "{sql}\n{plan}");
         }
-        let baseline = first_outcome(&option, sql, "", "").latency;
+        let fault_free_latency = first_outcome(&option, sql, "", "").latency;
         for (inject, heal) in [
             ("partition NODE | gateway", "heal"),
             ("crash NODE", "restart NODE"),
@@ -108,7 +108,8 @@ fn every_plan_type_reports_the_unresponsive_shard() {
             {
                 // Spread the fault times over the statement's fault-free duration, beginning just
                 // after its start at 2 s.
-                let fault_time_us = 2_000_100 + baseline.0 * injection_point / injection_points;
+                let fault_time_us =
+                    2_000_100 + fault_free_latency.0 * injection_point / injection_points;
                 let fault = format!("at {fault_time_us}us {inject}\nat 3s {heal}")
                     .replace("NODE", &format!("n{}", shard + 1));
                 runs += 1;
@@ -125,7 +126,7 @@ fn every_plan_type_reports_the_unresponsive_shard() {
                 // A query with a partial result runs its remaining rounds after the timeout.
                 let extra_latency_us = if matches!(outcome.result, StatementResult::Partial { .. })
                 {
-                    baseline.0
+                    fault_free_latency.0
                 } else {
                     0
                 };
@@ -134,7 +135,7 @@ fn every_plan_type_reports_the_unresponsive_shard() {
                     "{sql}\n{fault}\n{:?}",
                     outcome.latency
                 );
-                delayed += u32::from(outcome.latency > baseline);
+                delayed += u32::from(outcome.latency > fault_free_latency);
             }
             assert!(delayed > 0, "`{inject}` never delayed `{sql}`");
         }

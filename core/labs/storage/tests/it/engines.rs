@@ -154,10 +154,13 @@ fn ycsb_workloads_have_standard_mixes() {
         let scenario =
             format!("end 100ms\nengine lsm, 100 keys, ycsb {letter}\nexpect correct-reads\n");
         assert_eq!(violations(&scenario), [""; 0]);
-        let workload =
-            parse(LABS, &scenario).0.clusters[0].kind.get::<Process>().expect("an engine").workload;
+        let workload = parse(LABS, &scenario).0.clusters[0]
+            .lab_spec
+            .get::<Process>()
+            .expect("an engine")
+            .workload;
         let (keys, mut rng) =
-            (KeyGenerator::new("", workload.keys, workload.distribution), Rng::derive(1, 1));
+            (KeyGenerator::new("", workload.key_count, workload.distribution), Rng::derive(1, 1));
         let (mut counts, mut inserted) = ([0; 5], 0);
         // Skip the first 100 operations, which load the keys. `counts` is ordered like `mix`.
         for op_index in 100..100_100 {

@@ -59,11 +59,12 @@ fn leader_crash_aborts_open_transactions() {
 fn workloads_stay_serializable_and_durable_under_faults() {
     for seed in scale::seeds(4, 1..=12) {
         let txn_kind = ["transfer", "increment", "add", "transfer for update"][seed as usize % 4];
-        let total = if txn_kind.starts_with("transfer") { "total = 2000" } else { "total > 2000" };
+        let expected_total =
+            if txn_kind.starts_with("transfer") { "total = 2000" } else { "total > 2000" };
         let (session, _) = run(&format!(
             "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients {txn_kind}, backoff 1ms..20ms, 3 replicas\n\
              nemesis crash pause partition one-way lose duplicate reorder slow, every 300ms..1s, lasting 50ms..700ms, from 500ms, until 7s\n\
-             expect {total}\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 10s\n"
+             expect {expected_total}\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 10s\n"
         ));
         for verdict in session.verdicts() {
             // A mild fault schedule may cause no failover.
@@ -124,8 +125,8 @@ fn session_commits_survive_a_crash() {
         for commits in [16, 17, 40] {
             let mut text =
                 format!("end 30s\ndatabase a: read-committed, x = 0, {replicas} replicas\n");
-            for number in 0..commits {
-                let write_time_ms = 1_000 + number * 200;
+            for commit_index in 0..commits {
+                let write_time_ms = 1_000 + commit_index * 200;
                 text += &format!(
                     "at {write_time_ms}ms t1: write x = x + 1\nat {}ms t1: commit\n",
                     write_time_ms + 100

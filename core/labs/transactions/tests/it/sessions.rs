@@ -129,9 +129,10 @@ fn steps_align_across_databases() {
     let views = views(&session);
     let lines = align_steps(&views);
     assert_eq!(lines.len(), 6);
-    let result = |column: usize, line: usize| {
-        let index = lines[line].cells[column].expect("the step should run in both databases");
-        &views[column].steps[index].result
+    let result = |database_index: usize, line: usize| {
+        let index =
+            lines[line].cells[database_index].expect("the step should run in both databases");
+        &views[database_index].steps[index].result
     };
     assert_eq!(result(0, 5), &StepResult::Ended { committed: true });
     assert!(matches!(result(1, 5), StepResult::Failed(_)), "{:?}", result(1, 5));
@@ -303,7 +304,7 @@ fn parses_workload_options() {
         "database a: like mysql, x = 1, 9 rows = 10, 3 clients transfer for update, zipf 0.99, backoff 1ms..50ms\n",
     );
     assert_eq!(diagnostics, []);
-    let spec = scenario.clusters[0].kind.get::<Process>().expect("a database");
+    let spec = scenario.clusters[0].lab_spec.get::<Process>().expect("a database");
     assert_eq!(spec.rows.len(), 10);
     let workload = spec.workload.expect("clients");
     assert_eq!((workload.clients, workload.for_update), (3, true));
@@ -487,20 +488,25 @@ fn row_count_and_skew_edits_change_contention() {
         LABS,
         "end 300ms\nnetwork latency 1ms\ndatabase serializable, 9 rows, 8 clients transfer, zipf 1, backoff 1ms..9ms # zipf 7\nvary zipf 3 4\n",
     );
-    let commits =
-        [(1, "0", 0), (200, "1.5", 1_500), (200, "0", 0)].map(|(rows, exponent_text, exponent)| {
+    let commits = [(1, "0", 0), (200, "1.5", 1_500), (200, "0", 0)].map(
+        |(rows, exponent_text, exponent_thousandths)| {
             // The first edit sets the number before `rows`, the second the one after `zipf`.
-            session.rewrite(&Edit::Option { keyword: "database", option: "rows", value: rows });
-            session.rewrite(&Edit::Amount {
+            session.rewrite(&Edit::NumberBeforeOption {
+                keyword: "database",
+                option: "rows",
+                value: rows,
+            });
+            session.rewrite(&Edit::ValueAfterOption {
                 keyword: "database",
                 option: "zipf",
                 value: exponent_text,
             });
-            assert_eq!(zipf_exponent(&session), Some(exponent));
+            assert_eq!(zipf_exponent(&session), Some(exponent_thousandths));
             while !session.compute(1_000) {}
             assert_eq!(metric_value(&session, "drift"), 0, "{rows} rows");
             metric_value(&session, "commits")
-        });
+        },
+    );
     assert!(commits[0] < commits[1] && commits[1] < commits[2], "{commits:?}");
     assert!(session.text().ends_with("# zipf 7\nvary zipf 3 4\n"));
 }
@@ -511,7 +517,7 @@ fn anti_dependency_is_derived_from_wr_and_ww_edges() {
         .replace("t1: read", "t0: write value = 2\nt0: commit\nt1: read")
         .replace("8s", "10s");
     let db = run_database(&text).expect("a database view");
-    assert_eq!(db.weakest_violated, ["repeatable-read"]);
+    assert_eq!(db.weakest_violated_levels, ["repeatable-read"]);
     let edge = db.findings[0].edges.iter().find(|edge| edge.key == "y").expect("an edge");
     let steps = edge
         .premises()
@@ -528,7 +534,7 @@ fn reads_explain_version_visibility() {
     let explanations = |level: &str| {
         let db =
             &views(&run_strict(LABS, &format!("database {level}, x = 10, y = 20\n{steps}")))[0];
-        [1, 2, 4, 5].map(|step| explain::explain_reads(db, step).join(" | "))
+        [1, 2, 4, 5].map(|read_step| explain::explain_reads(db, read_step).join(" | "))
     };
     let snapshot = explanations("repeatable-read");
     assert_eq!(snapshot[0], "the initial version; t2's 11 is not committed");
@@ -541,7 +547,7 @@ fn reads_explain_version_visibility() {
 #[test]
 fn stale_read_violates_strict_serializability() {
     // Returns whether strict serializability holds, and the checker's explanation.
-    let holds = |steps: &str| {
+    let strict_verdict = |steps: &str| {
         let text = format!(
             "database serializable, x = 10\n{steps}t2: commit\nend 8s\nexpect serializable\nexpect strict-serializable\n"
         );
@@ -551,17 +557,17 @@ fn stale_read_violates_strict_serializability() {
     };
     // The transactions overlap, so the reader may serialize first.
     assert_eq!(
-        holds("t0: read x\nt0: commit\nt1: write x = 11\nt2: read x\nt1: commit\n").0,
+        strict_verdict("t0: read x\nt0: commit\nt1: write x = 11\nt2: read x\nt1: commit\n").0,
         Some(true)
     );
     assert_eq!(
-        holds("t2: read x\n").0,
+        strict_verdict("t2: read x\n").0,
         Some(false),
         "a single transaction should leave the invariant untested"
     );
-    assert_eq!(holds("t1: write x = 11\nt1: commit\nt2: read x\n").0, Some(true));
+    assert_eq!(strict_verdict("t1: write x = 11\nt1: commit\nt2: read x\n").0, Some(true));
     let historical_read = "t1: write x = 11\nt1: commit\nt1: write x = 12\nt1: commit\nt2: begin as of commit 1\nt2: read x\n";
-    let (verdict, measured) = holds(historical_read);
+    let (verdict, measured) = strict_verdict(historical_read);
     assert!(
         verdict == Some(false) && measured.contains("-realtime: t2 did not see t1's write to x"),
         "{measured}"

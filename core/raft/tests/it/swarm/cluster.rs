@@ -42,7 +42,7 @@ pub(crate) struct Outcome {
     pub(crate) recovery_crashes: u32,
     pub(crate) minority_outage_nodes: u32,
     pub(crate) events: u32,
-    pub(crate) hash: u64,
+    pub(crate) trace_hash: u64,
 }
 
 pub(crate) struct SwarmRun {
@@ -58,11 +58,11 @@ pub(crate) struct SwarmRun {
     reads: BTreeMap<RequestId, Index>,
     /// A node whose disk reports syncs before they are durable, and which therefore must not crash.
     lying_disk: Option<NodeId>,
-    lease: bool,
+    leases_enabled: bool,
     /// Faults may destroy more disks than Raft tolerates.
     unlimited_disk_loss: bool,
     full_disks: Vec<NodeId>,
-    max_pause_ms: u64,
+    max_request_gap_ms: u64,
     storm_reported: bool,
     outcome: Outcome,
 }
@@ -74,12 +74,12 @@ impl SwarmRun {
         // Spare nodes start outside the membership and may be added later.
         let spares = rng.below(3) as u32;
         let check_quorum = rng.bernoulli(700_000);
-        let lease = check_quorum && rng.bernoulli(500_000);
+        let leases_enabled = check_quorum && rng.bernoulli(500_000);
         let mut config = Config {
             members: Rc::new(Membership::from_voters((0..voters).map(NodeId))),
             pre_vote: rng.bernoulli(700_000),
             check_quorum,
-            lease: lease.then_some(Duration::millis(120)),
+            lease: leases_enabled.then_some(Duration::millis(120)),
             max_inflight_appends: rng.between(1, 8) as u32,
             max_inflight_bytes: rng.between(100, 2_000),
             max_append_bytes: rng.between(20, 400),
@@ -114,7 +114,7 @@ impl SwarmRun {
             );
         }
         let unlimited_disk_loss = rng.bernoulli(150_000);
-        let max_pause_ms = if rng.bernoulli(300_000) { 15 } else { 120 };
+        let max_request_gap_ms = if rng.bernoulli(300_000) { 15 } else { 120 };
         if rng.bernoulli(200_000) {
             // One disk is slow from the first election on.
             let slow = NodeId(rng.below(u64::from(voters)) as u32);
@@ -140,10 +140,10 @@ impl SwarmRun {
             committed: Index(0),
             reads: BTreeMap::new(),
             lying_disk,
-            lease,
+            leases_enabled,
             unlimited_disk_loss,
             full_disks: Vec::new(),
-            max_pause_ms,
+            max_request_gap_ms,
             storm_reported: false,
             outcome: Outcome::default(),
         }
@@ -319,8 +319,8 @@ impl SwarmRun {
                     let (node, lease) = (self.random_node(), self.rng.bernoulli(500_000));
                     self.submit(node, TestCommand::Raft(Request::Read { lease }));
                 }
-                let pause = self.rng.between(1, self.max_pause_ms);
-                self.run_for(Duration::millis(pause));
+                let gap_ms = self.rng.between(1, self.max_request_gap_ms);
+                self.run_for(Duration::millis(gap_ms));
             }
         }
         self.heal_all();
@@ -344,7 +344,7 @@ impl SwarmRun {
         }
         self.outcome.coverage = self.checker.coverage();
         self.outcome.events = self.world.seq();
-        self.outcome.hash = self.world.hash();
+        self.outcome.trace_hash = self.world.hash();
         self.outcome
     }
 

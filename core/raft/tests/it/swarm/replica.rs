@@ -45,7 +45,7 @@ pub(crate) enum TestCommand {
 }
 
 impl Replica {
-    fn apply(&mut self) {
+    fn apply_committed(&mut self) {
         if let Some(snapshot) = self.node.take_unapplied_snapshot() {
             self.checksum = snapshot.state;
         }
@@ -81,7 +81,7 @@ impl Machine for Replica {
     fn boot(config: &Rc<Config>, durable: &Self::Durable, ctx: &mut Context<'_, Self>) -> Self {
         let node = ctx.run_embedded(|inner| Node::start(config, durable, inner));
         let mut replica = Self { node, checksum: Checksum::default() };
-        replica.apply();
+        replica.apply_committed();
         replica
     }
 
@@ -124,7 +124,7 @@ impl Machine for Replica {
                 }
             }
         });
-        self.apply();
+        self.apply_committed();
         while let Some((read_id, index)) = self.node.next_read() {
             let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
             ctx.reply(shardlab_base::machine::RequestId(read_id as u32), reply);

@@ -120,7 +120,7 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> ParseResult<()> {
-        self.0.check(reader, others.iter().filter_map(|other| other.get::<L>()))
+        self.0.check_shared_limits(reader, others.iter().filter_map(|other| other.get::<L>()))
     }
 
     fn clock_drift_warning(

@@ -49,7 +49,7 @@ pub trait DynMessage: Any + Debug {
     /// Number of entries that the receiver processes one by one.
     fn entries(&self) -> u64;
     /// The smaller form that the trace keeps, if there is one.
-    fn abridged(&self, digest: u64) -> Option<Message>;
+    fn summarize_for_trace(&self, digest: u64) -> Option<Message>;
     /// Name of the message's type.
     fn kind(&self) -> &'static str;
     /// Glyph that the message is drawn with.
@@ -75,7 +75,7 @@ impl<L: Lab> DynMessage for Typed<L, L::Message> {
         L::message_entries(&self.0)
     }
 
-    fn abridged(&self, digest: u64) -> Option<Message> {
+    fn summarize_for_trace(&self, digest: u64) -> Option<Message> {
         L::summarize_for_trace(&self.0, digest).map(Message::new::<L>)
     }
 

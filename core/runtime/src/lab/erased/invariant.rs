@@ -135,23 +135,23 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
     }
 
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool {
-        observed::<L>(cluster).is_none_or(|cluster| self.0.holds(cluster))
+        downcast_input::<L>(cluster).is_none_or(|cluster| self.0.holds(cluster))
     }
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
-        self.0.vacuous_reason(observed::<L>(cluster)?)
+        self.0.vacuous_reason(downcast_input::<L>(cluster)?)
     }
 
     fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String {
-        self.0.describe(&Vec::from_iter(clusters.iter().filter_map(observed::<L>)), nodes)
+        self.0.describe(&Vec::from_iter(clusters.iter().filter_map(downcast_input::<L>)), nodes)
     }
 
     fn evidence(&self, clusters: &[ErasedCheckInput<'_>]) -> Vec<u32> {
-        self.0.evidence(&Vec::from_iter(clusters.iter().filter_map(observed::<L>)))
+        self.0.evidence(&Vec::from_iter(clusters.iter().filter_map(downcast_input::<L>)))
     }
 }
 
-fn observed<'a, L: Lab>(cluster: &ErasedCheckInput<'a>) -> Option<Observed<'a, L>> {
+fn downcast_input<'a, L: Lab>(cluster: &ErasedCheckInput<'a>) -> Option<Observed<'a, L>> {
     let (monitor, metrics) = (cluster.monitor.get::<L>()?, cluster.metrics.lab.get::<L>()?);
     Some(CheckInput { monitor, metrics, now: cluster.now })
 }

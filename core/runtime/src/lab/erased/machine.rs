@@ -82,7 +82,7 @@ impl Machine for Process {
     }
 
     fn summarize_for_trace(message: &Message, digest: u64) -> Option<Message> {
-        message.abridged(digest)
+        message.summarize_for_trace(digest)
     }
 
     fn write_bytes(write: &Write) -> u64 {
@@ -135,9 +135,9 @@ pub trait DynProcess: Any + Debug + DynClone {
     fn state_fields(&self, nodes: &NodeTable) -> Vec<Field>;
     /// Does part of an expensive request's work ahead of time, within `budget` and outside
     /// simulated time. Returns true when done.
-    fn prepare(&mut self, request: &Request, budget: &mut u64) -> bool;
+    fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool;
     /// Completed and total units of that work.
-    fn prepare_progress(&self) -> Option<(usize, usize)>;
+    fn precompute_progress(&self) -> Option<(usize, usize)>;
     fn leader_term(&self) -> Option<u32>;
     fn group_leader_term(&self, name: &str) -> Option<u32>;
     /// Number of operations in a client's queue.
@@ -159,16 +159,18 @@ impl<L: Lab> DynProcess for Typed<L, L> {
         (L::FORMAT.state)(&self.0, nodes)
     }
 
-    fn prepare(&mut self, request: &Request, budget: &mut u64) -> bool {
-        request.get::<L>().is_none_or(|request| L::Spec::prepare(&mut self.0, request, budget))
+    fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool {
+        request
+            .get::<L>()
+            .is_none_or(|request| L::Spec::precompute_request(&mut self.0, request, budget))
     }
 
-    fn prepare_progress(&self) -> Option<(usize, usize)> {
-        L::Spec::prepare_progress(&self.0)
+    fn precompute_progress(&self) -> Option<(usize, usize)> {
+        L::Spec::precompute_progress(&self.0)
     }
 
     fn leader_term(&self) -> Option<u32> {
-        L::Spec::leader_term(&self.0)
+        L::Spec::leader_rank(&self.0)
     }
 
     fn group_leader_term(&self, name: &str) -> Option<u32> {

@@ -13,7 +13,7 @@ pub(super) struct DurableLogs {
     /// Every disk holds the log up to this index.
     floor: u64,
     /// Number of live keys per latest acknowledged version, for versions above `floor`.
-    versions: BTreeMap<u64, u32>,
+    key_counts: BTreeMap<u64, u32>,
 }
 
 /// The version of keys loaded before the run. A node boots with these keys rather than reading them
@@ -27,7 +27,7 @@ impl DurableLogs {
         logs
     }
 
-    pub(super) fn adjust_count(
+    pub(super) fn adjust_key_count(
         &mut self,
         (version, is_tombstone): (Version, bool),
         increment: bool,
@@ -36,17 +36,17 @@ impl DurableLogs {
         if version <= self.floor || is_tombstone {
             return;
         }
-        let keys = self.versions.entry(version).or_default();
+        let keys = self.key_counts.entry(version).or_default();
         *keys = if increment { *keys + 1 } else { keys.saturating_sub(1) };
         if *keys == 0 {
-            self.versions.remove(&version);
+            self.key_counts.remove(&version);
         }
     }
 
     fn rebuild(&mut self, entries: &CowMap<LedgerEntry>) {
-        self.versions.clear();
+        self.key_counts.clear();
         for entry in entries.iter() {
-            self.adjust_count((entry.acknowledged, entry.is_tombstone), true);
+            self.adjust_key_count((entry.highest_acked_version, entry.is_tombstone), true);
         }
     }
 
@@ -66,12 +66,12 @@ impl DurableLogs {
             self.rebuild(entries);
         }
         self.floor = min_index;
-        self.versions.extract_if(..=min_index, |_, _| true).for_each(drop);
+        self.key_counts.extract_if(..=min_index, |_, _| true).for_each(drop);
         true
     }
 
     /// Number of live keys whose acknowledged version is above `index`.
     pub(super) fn keys_after(&self, index: u64) -> u64 {
-        self.versions.range(index.saturating_add(1)..).map(|(_, keys)| u64::from(*keys)).sum()
+        self.key_counts.range(index.saturating_add(1)..).map(|(_, keys)| u64::from(*keys)).sum()
     }
 }

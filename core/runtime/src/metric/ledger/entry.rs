@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 #[derive(Clone, Debug)]
 pub(super) struct LedgerEntry {
     pub(super) key: Key,
-    pub(super) acknowledged: Version,
+    pub(super) highest_acked_version: Version,
     pub(super) is_tombstone: bool,
     /// The latest start time among the key's acknowledged writes.
     pub(super) last_write_start: Time,
@@ -34,7 +34,7 @@ impl KeyReplica {
 impl LedgerEntry {
     /// Whether the key has an acknowledged version that is not a tombstone.
     pub(super) fn is_live(&self) -> bool {
-        self.acknowledged > Version(0) && !self.is_tombstone
+        self.highest_acked_version > Version(0) && !self.is_tombstone
     }
 }
 

@@ -12,13 +12,14 @@ impl ReplicaLedger {
     /// Whether any write was ever acknowledged, even if since deleted or lost.
     #[must_use]
     pub fn has_acknowledged(&self) -> bool {
-        self.entries.iter().any(|entry| entry.acknowledged > Version(0))
+        self.entries.iter().any(|entry| entry.highest_acked_version > Version(0))
     }
 
     #[must_use]
     pub fn latest_ack(&self, key: &Key) -> Option<LatestAck> {
         let entry = self.entries.get(key)?;
-        let LedgerEntry { acknowledged: version, is_tombstone, last_write_start, .. } = *entry;
+        let LedgerEntry { highest_acked_version: version, is_tombstone, last_write_start, .. } =
+            *entry;
         (version > Version(0)).then_some(LatestAck { version, is_tombstone, last_write_start })
     }
 
@@ -89,8 +90,11 @@ impl ReplicaLedger {
                 .map_or(self.keys, |replicated_index| logs.keys_after(replicated_index));
         }
         let is_under_replicated = |entry: &&LedgerEntry| {
-            let up_to_date =
-                entry.replicas.iter().filter(|copy| copy.version >= entry.acknowledged).count();
+            let up_to_date = entry
+                .replicas
+                .iter()
+                .filter(|copy| copy.version >= entry.highest_acked_version)
+                .count();
             Self::key_status(&self.node_usage, &self.hints, entry).is_live && up_to_date < replicas
         };
         self.entries.iter().filter(is_under_replicated).count() as u64

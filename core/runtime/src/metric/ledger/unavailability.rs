@@ -8,7 +8,7 @@ use shardlab_base::Time;
 /// Ongoing outages by the key's position on the hash ring.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnavailabilityTracker {
-    pub(super) since: Rc<BTreeMap<u64, Time>>,
+    pub(super) unavailable_since: Rc<BTreeMap<u64, Time>>,
     /// Number of ongoing outages per start time.
     start_counts: BTreeMap<Time, u32>,
     /// Longest finished outage, in microseconds.
@@ -17,13 +17,15 @@ pub(super) struct UnavailabilityTracker {
 
 impl UnavailabilityTracker {
     pub(super) fn begin(&mut self, position: u64, now: Time) {
-        if Rc::make_mut(&mut self.since).insert(position, now).is_none() {
+        if Rc::make_mut(&mut self.unavailable_since).insert(position, now).is_none() {
             *self.start_counts.entry(now).or_default() += 1;
         }
     }
 
     pub(super) fn end(&mut self, position: u64, now: Time) {
-        let Some(since) = Rc::make_mut(&mut self.since).remove(&position) else { return };
+        let Some(since) = Rc::make_mut(&mut self.unavailable_since).remove(&position) else {
+            return;
+        };
         self.longest = self.longest.max(now.since(since).0);
         if let Some(count) = self.start_counts.get_mut(&since) {
             *count -= 1;
@@ -35,13 +37,17 @@ impl UnavailabilityTracker {
 
     /// Replaces the set of unavailable keys.
     pub(super) fn set(&mut self, positions: &BTreeSet<u64>, now: Time) {
-        let recovered: Vec<u64> =
-            self.since.keys().copied().filter(|position| !positions.contains(position)).collect();
+        let recovered: Vec<u64> = self
+            .unavailable_since
+            .keys()
+            .copied()
+            .filter(|position| !positions.contains(position))
+            .collect();
         for position in recovered {
             self.end(position, now);
         }
         for position in positions.iter() {
-            if !self.since.contains_key(position) {
+            if !self.unavailable_since.contains_key(position) {
                 self.begin(*position, now);
             }
         }

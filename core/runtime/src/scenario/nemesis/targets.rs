@@ -35,24 +35,24 @@ impl NemesisTargets {
         let node_count =
             scenario.active_clusters().map(|cluster| cluster.common.nodes).max().unwrap_or(0);
         let is_supported = |fault: &&str| {
-            scenario.active_clusters().any(|it| it.kind.lab().faults.contains(fault))
+            scenario.active_clusters().any(|it| it.lab_spec.lab().faults.contains(fault))
         };
         let mut targets = Self {
             nodes: (1..=node_count).map(|number| format!("n{number}")).collect(),
             lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(is_supported).collect(),
-            supports_join: scenario.active_clusters().any(|it| it.kind.lab().supports_join),
+            supports_join: scenario.active_clusters().any(|it| it.lab_spec.lab().supports_join),
             tolerated_disk_losses: usize::MAX,
             repair_time: scenario
                 .active_clusters()
-                .map(|it| it.kind.capabilities().repair_time())
+                .map(|it| it.lab_spec.capabilities().repair_time())
                 .min()
                 .flatten(),
             skips_down_replicas: scenario
                 .active_clusters()
-                .any(|it| it.kind.lab().skips_down_replicas),
-            uses_wall_clock: scenario
-                .active_clusters()
-                .any(|it| it.kind.capabilities().uses_wall_clock(&it.common, activity(scenario))),
+                .any(|it| it.lab_spec.lab().skips_down_replicas),
+            uses_wall_clock: scenario.active_clusters().any(|it| {
+                it.lab_spec.capabilities().uses_wall_clock(&it.common, activity(scenario))
+            }),
             may_crash: may_crash(scenario),
             disk_sizes: alloc::vec![None; node_count as usize],
         };
@@ -69,7 +69,7 @@ impl NemesisTargets {
         }
         for cluster in scenario.active_clusters() {
             let Some(tolerated_disk_losses) =
-                cluster.kind.capabilities().tolerated_disk_losses(&cluster.common)
+                cluster.lab_spec.capabilities().tolerated_disk_losses(&cluster.common)
             else {
                 continue;
             };
@@ -112,10 +112,10 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
             | Command::Weight { .. }
             | Command::Split { .. }
             | Command::Merge { .. }
-            | Command::Move { .. } => activity.moves = true,
+            | Command::Move { .. } => activity.migrates_keys = true,
             Command::Nemesis(spec) => {
                 let moves_data = |fault: &&str| matches!(*fault, "join" | "leave" | MIX);
-                activity.moves |= spec.faults.iter().any(moves_data);
+                activity.migrates_keys |= spec.faults.iter().any(moves_data);
             }
             _ => {}
         }

@@ -46,16 +46,16 @@ pub(super) fn apply(
         }
         // `number` is the one-based position of an in-flight message on the link, by arrival time.
         Command::Intercept { from, to, number, action } => {
-            for from in resolver.node(run, from) {
-                for to in resolver.node(run, to) {
+            for from in resolver.nodes_named(run, from) {
+                for to in resolver.nodes_named(run, to) {
                     let index = number.saturating_sub(1) as usize;
                     run.world.inject_message_fault(from, to, index, *action, out);
                 }
             }
         }
         Command::Mutate { from, to, number, mutation } => {
-            for from in resolver.node(run, from) {
-                for to in resolver.node(run, to) {
+            for from in resolver.nodes_named(run, from) {
+                for to in resolver.nodes_named(run, to) {
                     let index = number.saturating_sub(1) as usize;
                     run.world.mutate_message(
                         from,

@@ -12,7 +12,7 @@ use shardlab_sim::{Event, SimEventKind, Trace};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
 /// Name of the synthetic client that writes preloaded keys.
-pub(super) const LOADER: &str = "loaded";
+pub(super) const PRELOAD_CLIENT_NAME: &str = "loaded";
 
 #[derive(Clone, Debug, Default)]
 struct HistoryBuilder {
@@ -171,7 +171,7 @@ impl HistoryBuilder {
         &mut self,
         step: (NodeId, u32),
         op: u32,
-        name: &str,
+        client_name: &str,
         key: Symbol,
         input: Input,
         seq: u32,
@@ -184,7 +184,7 @@ impl HistoryBuilder {
         let batch_index = match previous {
             Some(operation) => self.extend_batch(node, op, operation, (key, input)),
             None => {
-                let client = self.client(node, name);
+                let client = self.client_index(node, client_name);
                 self.push(client, key, input, seq);
                 0
             }
@@ -198,7 +198,7 @@ impl HistoryBuilder {
     fn record_initial_write(&mut self, key: Symbol) {
         if let Some((value, load_seq)) = self.loaded.remove(&key) {
             // The loader is not a real node, so it uses the simulator's own ID.
-            let client = self.client(NodeId::WORLD, LOADER);
+            let client = self.client_index(NodeId::WORLD, PRELOAD_CLIENT_NAME);
             self.push(client, key, Input::Put(value), load_seq);
             self.complete_last(Output::Done, load_seq);
         }
@@ -211,7 +211,13 @@ impl HistoryBuilder {
 
     /// Records a scan as one read per covered key, present or not. Unwritten keys found with their
     /// initial value fit any linearization and are omitted, except for the start key.
-    fn record_scan(&mut self, scan_id: (NodeId, u32), name: &str, rows: &ScanRows, seq: u32) {
+    fn record_scan(
+        &mut self,
+        scan_id: (NodeId, u32),
+        client_name: &str,
+        rows: &ScanRows,
+        seq: u32,
+    ) {
         let (node, _) = scan_id;
         let Some((limit, invoked_seq)) = self.pending_scans.remove(&scan_id) else { return };
         for item in &rows.items {
@@ -219,8 +225,10 @@ impl HistoryBuilder {
                 self.mark_written(&item.key);
             }
         }
-        let covered =
-            self.keys.by_text(rows.from.text()).take_while(|it| rows.covers(limit, &it.key));
+        let covered = self
+            .keys
+            .iter_in_text_order(rows.from.text())
+            .take_while(|it| rows.covers(limit, &it.key));
         let relevant = covered.filter(|item| {
             item.key != rows.from
                 && rows.get(&item.key).is_none_or(|found| found.value != item.value)
@@ -231,7 +239,7 @@ impl HistoryBuilder {
             let found = rows.get(&key).map_or(ABSENT, |item| self.intern_value(&item.value));
             let key = self.history.symbols.intern(key.text());
             self.record_initial_write(key);
-            let client = self.client(node, name);
+            let client = self.client_index(node, client_name);
             self.push(client, key, Input::Get, invoked_seq);
             self.complete_last(Output::Found(found), seq);
         }
@@ -333,11 +341,11 @@ impl HistoryBuilder {
         if is_compatible { output } else { Output::Unknown }
     }
 
-    fn client(&mut self, node: NodeId, name: &str) -> u32 {
+    fn client_index(&mut self, node: NodeId, client_name: &str) -> u32 {
         if let Some(client) = self.clients.get(&node) {
             return *client;
         }
-        let symbol = self.history.symbols.intern(name);
+        let symbol = self.history.symbols.intern(client_name);
         let client = self.history.clients.len() as u32;
         self.history.clients.push(symbol);
         self.clients.insert(node, client);

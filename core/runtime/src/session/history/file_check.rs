@@ -29,7 +29,8 @@ pub fn format_names() -> impl Iterator<Item = &'static str> {
 fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, (u32, String)> {
     // Looks for the operation's name in JSON or EDN syntax.
     let has_appends = bytes.windows(7).any(|window| matches!(window, b"\"append" | b":append"));
-    let history = reader::transactions(bytes, has_appends).map_err(|it| (it.line, it.message))?;
+    let history =
+        reader::parse_transactions(bytes, has_appends).map_err(|it| (it.line, it.message))?;
     Ok(isolation::check(&history))
 }
 
@@ -166,9 +167,9 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
             ("not linearizable", 4, 3)
         );
         assert!(full_view.reason.starts_with("Line 8: get 1 of client 2"), "{}", full_view.reason);
-        let numbers: alloc::vec::Vec<_> =
+        let linearization_indexes: alloc::vec::Vec<_> =
             full_view.bars.iter().map(|bar| bar.linearization_index).collect();
-        assert_eq!(numbers, [Some(1), Some(2), None, Some(3)]);
+        assert_eq!(linearization_indexes, [Some(1), Some(2), None, Some(3)]);
         assert_eq!((full_view.bars[1].state.as_str(), full_view.bars[2].culprit), ("2", true));
         let counterexample = check.to_view(None, true);
         assert!(

@@ -73,7 +73,7 @@ impl HistoryChecker {
         }
         while let Some((cluster, history, historical_reads)) = self.extractor.pop() {
             work = work.saturating_sub(history.operations.len() as u64 * CHECK_COST_PER_EVENT);
-            if scenario.clusters[cluster].kind.lab().has_clients
+            if scenario.clusters[cluster].lab_spec.lab().has_clients
                 && let Ok(checker) =
                     LinearizabilityChecker::new(history.into(), ModelKind::Store, BUDGET)
             {
@@ -118,7 +118,7 @@ impl CheckedHistory {
     }
 
     /// Whether any client got a response. Otherwise the history is vacuously linearizable.
-    fn is_tested(&self) -> bool {
+    fn has_responses(&self) -> bool {
         let has_returned = |it: &Operation| it.return_time != OPEN;
         self.history().operations.iter().any(|it| !is_initial_write(it) && has_returned(it))
     }
@@ -126,7 +126,7 @@ impl CheckedHistory {
     /// `None` if the budget ran out. A history without responses counts as not holding.
     fn holds(&self) -> Option<bool> {
         let holds = view_model::holds(self.checker.verdict());
-        holds.map(|holds| holds && self.is_tested())
+        holds.map(|holds| holds && self.has_responses())
     }
 
     #[must_use]
@@ -186,7 +186,7 @@ impl CheckedHistory {
         let count = format!("{} operations", self.operation_count());
         match self.holds() {
             _ if self.history().operations.is_empty() => String::from("no operations"),
-            Some(false) if !self.is_tested() => format!("{count}, none answered"),
+            Some(false) if !self.has_responses() => format!("{count}, none answered"),
             Some(true) => format!("{count}, linearizable"),
             Some(false) => format!("{count}, not linearizable"),
             None => format!("{count}, result unknown"),
@@ -208,7 +208,7 @@ pub fn verdict(
     trace: &Trace<Process>,
     run: &Run,
 ) -> Verdict {
-    let Assertion::Invariant(_, subject) = &expectation.assertion else {
+    let Assertion::Invariant(_, target_cluster) = &expectation.assertion else {
         return Verdict::default();
     };
     let mut verdict = Verdict {
@@ -224,16 +224,19 @@ pub fn verdict(
     let candidates: Vec<&CheckedHistory> = checked
         .iter()
         .filter(|checked| {
-            subject.as_deref().is_none_or(|subject| cluster_name(checked.cluster) == Some(subject))
+            target_cluster
+                .as_deref()
+                .is_none_or(|target_cluster| cluster_name(checked.cluster) == Some(target_cluster))
         })
-        .filter(|checked| subject.is_some() || !checked.history().operations.is_empty())
+        .filter(|checked| target_cluster.is_some() || !checked.history().operations.is_empty())
         .collect();
     verdict.at = run.ended;
     // Report the first violation, else the first unknown result, else the first untested history.
     let reported = candidates.iter().find(|it| it.checker.violation().is_some());
     let reported = reported.or_else(|| candidates.iter().find(|it| it.holds().is_none()));
-    let reported =
-        reported.or_else(|| candidates.iter().find(|it| !it.is_tested())).or(candidates.first());
+    let reported = reported
+        .or_else(|| candidates.iter().find(|it| !it.has_responses()))
+        .or(candidates.first());
     let Some(reported) = reported else {
         verdict.basis = VerdictBasis::Vacuous;
         if let Some(truncated) = run.truncated {
@@ -252,10 +255,10 @@ pub fn verdict(
     // An unknown result or a history without responses satisfies neither the expectation nor its
     // negation.
     let holds = reported.holds().is_some_and(|holds| holds != expectation.negated);
-    verdict.holds = Some(reported.is_tested() && holds);
+    verdict.holds = Some(reported.has_responses() && holds);
     verdict.reason = reported.reason(trace);
     verdict.basis = match reported.holds() {
-        _ if !reported.is_tested() => VerdictBasis::Vacuous,
+        _ if !reported.has_responses() => VerdictBasis::Vacuous,
         Some(_) => VerdictBasis::Measured,
         None => VerdictBasis::BudgetExhausted,
     };

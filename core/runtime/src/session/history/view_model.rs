@@ -84,14 +84,19 @@ pub fn history_view(
     let history = &**checker.history();
     let violation = checker.violation();
     let mut partitions: Vec<usize> = (0..checker.partitions().len()).collect();
-    let size = |index: usize| checker.partitions()[index].operations.len();
+    let operation_count = |index: usize| checker.partitions()[index].operations.len();
     let is_violated = |index: usize| {
         let in_partition = |it: &Violation| checker.partitions()[index].keys.contains(&it.keys[0]);
         violation.is_some_and(in_partition)
     };
     // The violated partition comes first, then the others by descending operation count.
-    partitions
-        .sort_by(|a, b| (!is_violated(*a), size(*b), *a).cmp(&(!is_violated(*b), size(*a), *b)));
+    partitions.sort_by(|a, b| {
+        (!is_violated(*a), operation_count(*b), *a).cmp(&(
+            !is_violated(*b),
+            operation_count(*a),
+            *b,
+        ))
+    });
     let key_label = |index: usize| history.format_keys(&checker.partitions()[index].keys);
     let mut view = OperationHistoryView {
         verdict: checker.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
@@ -102,7 +107,7 @@ pub fn history_view(
         busiest_keys: partitions
             .iter()
             .take(MAX_LISTED_KEYS)
-            .map(|index| (key_label(*index), size(*index) as u32))
+            .map(|index| (key_label(*index), operation_count(*index) as u32))
             .collect(),
         counterexample_len: violation.map_or(0, |it| it.counterexample.len() as u32),
         ..OperationHistoryView::default()
@@ -112,9 +117,10 @@ pub fn history_view(
     let partition = &checker.partitions()[chosen];
     view.key = key_label(chosen);
     view.group_key_count = partition.keys.len() as u32;
-    view.key_operations = size(chosen) as u32;
+    view.key_operations = operation_count(chosen) as u32;
     let violation = violation.filter(|_| is_violated(chosen));
-    let ordered = violation.map_or(partition.order.as_slice(), |it| it.order.as_slice());
+    let ordered =
+        violation.map_or(partition.order.as_slice(), |it| it.prefix_linearization.as_slice());
     let states = states(history, &partition.keys, ordered);
     let is_multi_key = partition.keys.len() > 1;
     let position_in_order = |index: u32| ordered.iter().position(|it| *it == index);
@@ -152,8 +158,9 @@ pub fn history_view(
 /// beginning.
 fn visible_window(operations: &[u32], culprit: Option<u32>) -> &[u32] {
     const BARS_AFTER_CULPRIT: usize = 20;
-    let last = culprit.and_then(|culprit| operations.iter().position(|index| *index == culprit));
-    let end = last
+    let culprit_position =
+        culprit.and_then(|culprit| operations.iter().position(|index| *index == culprit));
+    let end = culprit_position
         .map_or(MAX_HISTORY_BARS, |last| (last + BARS_AFTER_CULPRIT).max(MAX_HISTORY_BARS))
         .min(operations.len());
     &operations[end.saturating_sub(MAX_HISTORY_BARS)..end]

@@ -4,7 +4,7 @@
 //! counterexample is a small non-linearizable set of operations that includes it. Both are indexes
 //! into `History::operations`. An operation's `return_ref` is the trace event of its response.
 
-use super::extract::LOADER;
+use super::extract::PRELOAD_CLIENT_NAME;
 use crate::lab::Process;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -23,7 +23,7 @@ pub(super) fn describe_violation(
         return describe_multi_key(history, violation, trace);
     }
     let key = history.symbols.display(culprit.key);
-    let client_name = |index: u32| history.client_name(index).to_string();
+    let client_name = |op_index: u32| history.client_name(op_index).to_string();
     let time_of = |seq: u32| trace.get(seq).map_or(Time::ZERO, |event| event.at);
     let observation = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => format!(
@@ -86,7 +86,7 @@ pub(super) fn describe_violation(
     };
     let operation = &history.operations[*last as usize];
     let time = time_of(operation.return_ref);
-    if client_name(*last) == LOADER {
+    if client_name(*last) == PRELOAD_CLIENT_NAME {
         return format!(
             "{observation}, although the key was preloaded by {}.",
             history.format_call(*last)

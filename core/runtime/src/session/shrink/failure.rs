@@ -85,11 +85,12 @@ impl FailureSignature {
     pub(super) fn new(
         session: &Session,
         verdicts: &[Verdict],
-        number: usize,
+        expectation_index: usize,
         outage: OutageSeverity,
     ) -> Self {
-        let verdict = &verdicts[number];
-        let assertion = session.scenario().expectations.get(number).map(|it| &it.assertion);
+        let verdict = &verdicts[expectation_index];
+        let assertion =
+            session.scenario().expectations.get(expectation_index).map(|it| &it.assertion);
         let frontier = session.timeline.frontier();
         let source = session.metric_source(frontier);
         let is_zero = match assertion {
@@ -110,8 +111,8 @@ impl FailureSignature {
                     expectations::requires_operations(session.labs(), assertion)
                 }),
             is_zero,
-            holds_at_end: frontier.checker.holds_now(&source, number),
-            violated_conjuncts: frontier.checker.violated_conjuncts(&source, number),
+            holds_at_end: frontier.checker.holds_now(&source, expectation_index),
+            violated_conjuncts: frontier.checker.violated_conjuncts(&source, expectation_index),
             outage,
             statuses: verdicts.iter().map(ExpectationStatus::from_verdict).collect(),
             caused_by_faults: false,
@@ -123,24 +124,24 @@ impl FailureSignature {
         }
     }
 
-    pub(super) fn is_preserved_by(&self, other: &Self) -> bool {
-        self.basis == other.basis
-            && self.evidence_count <= other.evidence_count
-            && self.has_operations <= other.has_operations
-            && self.is_zero == other.is_zero
-            && self.holds_at_end == other.holds_at_end
-            && self.violated_conjuncts.is_empty() == other.violated_conjuncts.is_empty()
-            && other
+    pub(super) fn is_preserved_by(&self, candidate: &Self) -> bool {
+        self.basis == candidate.basis
+            && self.evidence_count <= candidate.evidence_count
+            && self.has_operations <= candidate.has_operations
+            && self.is_zero == candidate.is_zero
+            && self.holds_at_end == candidate.holds_at_end
+            && self.violated_conjuncts.is_empty() == candidate.violated_conjuncts.is_empty()
+            && candidate
                 .violated_conjuncts
                 .iter()
                 .all(|conjunct| self.violated_conjuncts.contains(conjunct))
-            && other.outage <= self.outage
+            && candidate.outage <= self.outage
             && self
                 .statuses
                 .iter()
-                .zip(&other.statuses)
+                .zip(&candidate.statuses)
                 .all(|(status, other)| status.may_become(*other))
-            && other.diagnostics.iter().all(|diagnostic| self.diagnostics.contains(diagnostic))
+            && candidate.diagnostics.iter().all(|diagnostic| self.diagnostics.contains(diagnostic))
     }
 }
 

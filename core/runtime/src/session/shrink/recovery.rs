@@ -46,23 +46,24 @@ const BREAKS: bool = false;
 
 /// Each recovery statement's line, with the lines of the faults it undoes.
 pub fn recoveries(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
-    let (mut timed, mut others): (Vec<(Time, usize)>, Vec<&Statement>) = (Vec::new(), Vec::new());
-    for (number, statement) in scenario.statements.iter().enumerate() {
+    let (mut timed, mut untimed): (Vec<(Time, usize)>, Vec<&Statement>) = (Vec::new(), Vec::new());
+    for (index, statement) in scenario.statements.iter().enumerate() {
         match statement.when {
             When::Start => {}
-            When::At(at) => timed.push((at, number)),
-            When::Every { .. } | When::On { .. } => others.push(statement),
+            When::At(at) => timed.push((at, index)),
+            When::Every { .. } | When::On { .. } => untimed.push(statement),
         }
     }
     timed.sort();
     let timed: Vec<&Statement> =
-        timed.into_iter().map(|(_, number)| &scenario.statements[number]).collect();
-    let mut offsets = BTreeMap::new();
+        timed.into_iter().map(|(_, index)| &scenario.statements[index]).collect();
+    let mut clock_offsets = BTreeMap::new();
     let mut with_effects = |statements: &[&Statement]| -> Vec<(u32, Vec<Effect>)> {
-        let effects = |it: &&Statement| (it.line, effects(scenario, &it.command, &mut offsets));
+        let effects =
+            |it: &&Statement| (it.line, effects(scenario, &it.command, &mut clock_offsets));
         statements.iter().map(effects).collect()
     };
-    let (timed, others) = (with_effects(&timed), with_effects(&others));
+    let (timed, untimed) = (with_effects(&timed), with_effects(&untimed));
     // Repeated and triggered statements may run before or after any other.
     let injected = |statements: &[(u32, Vec<Effect>)]| -> Vec<(FaultTarget, u32)> {
         let faults = statements.iter().flat_map(|(line, effects)| {
@@ -73,7 +74,7 @@ pub fn recoveries(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
         });
         faults.collect()
     };
-    let untimed_faults = injected(&others);
+    let untimed_faults = injected(&untimed);
     let mut active: Vec<(FaultTarget, u32)> = Vec::new();
     let mut found = Vec::new();
     for (line, effects) in &timed {
@@ -89,7 +90,7 @@ pub fn recoveries(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
     }
     let all: Vec<(FaultTarget, u32)> =
         untimed_faults.iter().cloned().chain(injected(&timed)).collect();
-    for (line, effects) in &others {
+    for (line, effects) in &untimed {
         let recovery = effects.iter().filter(|(_, recovers)| *recovers);
         let faults = recovery.flat_map(|(recovery, _)| recovered_lines(recovery, &all)).collect();
         found.push((*line, faults, effects));
@@ -140,11 +141,11 @@ fn may_alias(one: &str, other: &str) -> bool {
     is_short_form_of(one, other) || is_short_form_of(other, one)
 }
 
-/// The faults that a command injects or undoes. `offsets` accumulates clock skew per node.
+/// The faults that a command injects or undoes. `clock_offsets` accumulates clock skew per node.
 fn effects(
     scenario: &Scenario,
     command: &Command,
-    offsets: &mut BTreeMap<String, i64>,
+    clock_offsets: &mut BTreeMap<String, i64>,
 ) -> Vec<Effect> {
     let nodes = |names: &[String]| -> Vec<String> {
         let resolved = names.iter().flat_map(|name| scenario.resolve_nodes(name));
@@ -259,7 +260,7 @@ fn effects(
         }
         Command::Skew { nodes: names, offset_micros: skew } => {
             let skew_effects = nodes(names).into_iter().map(|name| {
-                let offset = offsets.entry(name.clone()).or_default();
+                let offset = clock_offsets.entry(name.clone()).or_default();
                 *offset = offset.saturating_add(*skew);
                 ((FaultKind::ClockSkew, Some(name)), *offset == 0)
             });
@@ -279,7 +280,7 @@ fn effects(
             let clusters = scenario.clusters.iter().filter(is_target);
             let restored: Vec<bool> = clusters
                 .filter_map(|spec| {
-                    spec.kind.restores_initial_state(
+                    spec.lab_spec.restores_initial_state(
                         lab_command,
                         &spec.common,
                         &resolve_short_names,
@@ -313,7 +314,7 @@ fn effects(
         | Command::Traffic(_)
         | Command::StopTraffic(_)
         | Command::Nemesis(_)
-        | Command::Say(_)
+        | Command::Caption(_)
         | Command::Stop => Vec::new(),
     }
 }

@@ -72,14 +72,14 @@ pub(super) fn sum(left: &[u32], right: &[u32]) -> Digits {
 
 /// Subtracts `right`, which must not exceed `minuend`.
 pub(super) fn difference(minuend: &[u32], right: &[u32]) -> Digits {
-    let mut remainder = minuend.to_vec();
+    let mut result = minuend.to_vec();
     let mut borrow = 0;
-    for (pos, digit) in remainder.iter_mut().enumerate() {
+    for (pos, digit) in result.iter_mut().enumerate() {
         let subtrahend = u64::from(right.get(pos).copied().unwrap_or(0)) + borrow;
         borrow = u64::from(u64::from(*digit) < subtrahend);
         *digit = (u64::from(*digit) + borrow * BASE - subtrahend) as u32;
     }
-    trimmed(remainder)
+    trimmed(result)
 }
 
 pub(super) fn product(left: &[u32], right: &[u32]) -> Digits {

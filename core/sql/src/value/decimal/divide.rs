@@ -20,9 +20,9 @@ impl Decimal {
             (leading_digits, length) =
                 (leading_digits * 1_000_000_000 + u64::from(*next), length + 9);
         }
-        let power = digits::digit_count(&digits) as i64 - 1 - self.scale() as i64;
-        let weight = power.div_euclid(4);
-        let group_len = (power - 4 * weight + 1) as u32;
+        let decimal_exponent = digits::digit_count(&digits) as i64 - 1 - self.scale() as i64;
+        let weight = decimal_exponent.div_euclid(4);
+        let group_len = (decimal_exponent - 4 * weight + 1) as u32;
         let first = if length > group_len {
             leading_digits / 10_u64.pow(length - group_len)
         } else {
@@ -33,9 +33,9 @@ impl Decimal {
 
     /// At least 16 significant digits and the scale of either operand, as in PostgreSQL.
     fn quotient_scale(&self, other: &Self) -> usize {
-        let ((dividend, weight), (divisor, divisor_weight)) =
+        let ((dividend_group, weight), (divisor_group, divisor_weight)) =
             (self.leading_group(), other.leading_group());
-        let weight = weight - divisor_weight - i64::from(dividend <= divisor);
+        let weight = weight - divisor_weight - i64::from(dividend_group <= divisor_group);
         let scale = usize::try_from(MIN_SIGNIFICANT_DIGITS - 4 * weight).unwrap_or(0);
         scale.max(self.scale()).max(other.scale()).min(limits::MAX_NUMERIC_DIGITS)
     }
@@ -66,10 +66,10 @@ impl Decimal {
 
     /// `other` must be nonzero.
     pub(super) fn remainder(&self, other: &Self) -> SqlResult<Self> {
-        if let Some((dividend, other, scale)) = self.align(other) {
+        if let Some((dividend, other, scale)) = self.mantissas_at_common_scale(other) {
             return Self::new(dividend % other, scale);
         }
-        let (dividend, divisor, scale) = self.align_digits(other);
+        let (dividend, divisor, scale) = self.digits_at_common_scale(other);
         let (_, remainder) = digits::div_rem(&dividend, &divisor);
         Self::from_digits(self.is_negative(), remainder, scale)
     }

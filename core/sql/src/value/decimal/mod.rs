@@ -153,7 +153,7 @@ impl Decimal {
     }
 
     /// Both mantissas at the larger scale, if they fit in 128 bits.
-    fn align(&self, other: &Self) -> Option<(i128, i128, usize)> {
+    fn mantissas_at_common_scale(&self, other: &Self) -> Option<(i128, i128, usize)> {
         let (
             Self::Short { mantissa: left, scale },
             Self::Short { mantissa: right, scale: right_scale },
@@ -172,19 +172,19 @@ impl Decimal {
         Some((rescale(left, *scale)?, rescale(right, *right_scale)?, max_scale))
     }
 
-    fn align_digits(&self, other: &Self) -> (Digits, Digits, usize) {
+    fn digits_at_common_scale(&self, other: &Self) -> (Digits, Digits, usize) {
         let max_scale = self.scale().max(other.scale());
         let rescale = |it: &Self| digits::mul_pow10(&it.digits(), max_scale - it.scale());
         (rescale(self), rescale(other), max_scale)
     }
 
     pub fn try_add(&self, other: &Self) -> SqlResult<Self> {
-        if let Some((left, right, scale)) = self.align(other)
+        if let Some((left, right, scale)) = self.mantissas_at_common_scale(other)
             && let Some(sum) = left.checked_add(right)
         {
             return Self::new(sum, scale);
         }
-        let (magnitude, other_magnitude, scale) = self.align_digits(other);
+        let (magnitude, other_magnitude, scale) = self.digits_at_common_scale(other);
         let (negative, other_negative) = (self.is_negative(), other.is_negative());
         if negative == other_negative {
             return Self::from_digits(negative, digits::sum(&magnitude, &other_magnitude), scale);
@@ -214,14 +214,14 @@ impl Decimal {
 impl Ord for Decimal {
     /// Compares numerically: 1.0 equals 1.00.
     fn cmp(&self, other: &Self) -> Ordering {
-        if let Some((left, right, _)) = self.align(other) {
+        if let Some((left, right, _)) = self.mantissas_at_common_scale(other) {
             return left.cmp(&right);
         }
         match (self.is_negative(), other.is_negative()) {
             (true, false) => Ordering::Less,
             (false, true) => Ordering::Greater,
             (negative, _) => {
-                let (left, right, _) = self.align_digits(other);
+                let (left, right, _) = self.digits_at_common_scale(other);
                 let order = digits::compare(&left, &right);
                 if negative { order.reverse() } else { order }
             }

@@ -39,7 +39,7 @@ impl Decimal {
         let length = digits::digit_count(&self.digits()) as i64;
         let divisor = digits::mul_pow10(&[1], dropped_digits.min(length + 1) as usize);
         let (mut quotient, remainder) = digits::div_rem(&self.digits(), &divisor);
-        let round_up = match mode {
+        let round_away_from_zero = match mode {
             RoundingMode::Nearest => {
                 digits::compare(&digits::sum(&remainder, &remainder), &divisor).is_ge()
             }
@@ -47,7 +47,7 @@ impl Decimal {
             RoundingMode::Ceiling => !remainder.is_empty() && !self.is_negative(),
             RoundingMode::Floor => !remainder.is_empty() && self.is_negative(),
         };
-        if round_up {
+        if round_away_from_zero {
             quotient = digits::sum(&quotient, &[1]);
         }
         let zeros = usize::try_from(-places).unwrap_or(0);

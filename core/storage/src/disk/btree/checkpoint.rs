@@ -21,7 +21,7 @@ pub enum CheckpointStep {
 
 #[derive(Clone, Debug)]
 pub struct Checkpoint {
-    pub pages: u32,
+    pub page_count: u32,
     pub total_steps: u32,
     steps: VecDeque<CheckpointStep>,
 }
@@ -50,7 +50,7 @@ impl Checkpoint {
         if superblock.journal.is_none() {
             steps.push_back(CheckpointStep::Superblock(superblock));
         }
-        Self { pages: count, total_steps: steps.len() as u32, steps }
+        Self { page_count: count, total_steps: steps.len() as u32, steps }
     }
 
     pub fn next_step(&mut self) -> Option<CheckpointStep> {

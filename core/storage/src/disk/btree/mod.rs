@@ -61,7 +61,7 @@ pub struct Btree {
     batch: BatchInfo,
     /// Writes that wait for a checkpoint to free space in the pool.
     stalled: VecDeque<Task>,
-    pending_deletes: Vec<FileChange>,
+    pending_file_removals: Vec<FileChange>,
 }
 
 fn page_addr(id: PageId) -> BlockAddr {
@@ -104,18 +104,18 @@ impl Btree {
         };
         let garbage =
             file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
-        let pending_deletes = garbage.collect();
-        let file =
+        let pending_file_removals = garbage.collect();
+        let new_wal_segment =
             file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
         let seq = entries.iter().map(|entry| entry.seq).fold(superblock.seq, u32::max);
         let mut tree = Self {
-            wal: Wal::new(wal_segments, file, seq, bugs.early_ack),
+            wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack),
             config,
             bugs,
             pool,
             root_page: superblock.root_page,
             next_page: superblock.next_page,
-            next_file: file + 1,
+            next_file: new_wal_segment + 1,
             superblock,
             checkpoint: None,
             checkpoint_io_in_flight: false,
@@ -124,7 +124,7 @@ impl Btree {
             in_flight: VecDeque::new(),
             batch: BatchInfo::default(),
             stalled: VecDeque::new(),
-            pending_deletes,
+            pending_file_removals,
         };
         for entry in entries {
             bytes_read += entry.bytes();
@@ -139,7 +139,7 @@ impl Btree {
     }
 
     /// Returns the key's leaf and its inclusive upper bound, or the page to read first.
-    fn find_leaf(&mut self, key: Key, accessed: &mut u32) -> Result<(Rc<Page>, Key), PageId> {
+    fn find_leaf(&mut self, key: Key, pages_accessed: &mut u32) -> Result<(Rc<Page>, Key), PageId> {
         let (mut id, mut key_range, mut parent_height) = (self.root_page, (0, Key::MAX), u32::MAX);
         loop {
             let Some(page) = self.pool.get(id) else {
@@ -154,7 +154,7 @@ impl Btree {
                 self.pool.put(Rc::new(Page::leaf(id, key_range, self.config.page_bytes)), true);
                 continue;
             }
-            *accessed += 1;
+            *pages_accessed += 1;
             parent_height = page.height;
             match page.child(key, key_range) {
                 Some((child, child_range)) => (id, key_range) = (child, child_range),
@@ -317,8 +317,8 @@ impl Btree {
         self.checkpoint_io_in_flight &= !batch.has_checkpoint_step;
         if let Some(superblock) = batch.superblock {
             let previous = core::mem::replace(&mut self.superblock, superblock);
-            self.pending_deletes.extend(previous.journal.map(FileChange::Remove));
-            self.wal.truncate_before(superblock.first_wal_segment, &mut self.pending_deletes);
+            self.pending_file_removals.extend(previous.journal.map(FileChange::Remove));
+            self.wal.truncate_before(superblock.first_wal_segment, &mut self.pending_file_removals);
         }
         self.advance(out);
     }
@@ -345,7 +345,7 @@ impl Btree {
                     out.changes.push(FileChange::Write(addr, Block::Superblock(superblock)));
                 }
                 None => {
-                    out.events.push(BackgroundEvent::Checkpointed { pages: checkpoint.pages });
+                    out.events.push(BackgroundEvent::Checkpointed { pages: checkpoint.page_count });
                     self.pool.end_checkpoint();
                     (self.checkpoint, self.checkpoint_io_in_flight) = (None, false);
                 }
@@ -358,7 +358,7 @@ impl Btree {
             }
         }
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
-        out.changes.append(&mut self.pending_deletes);
+        out.changes.append(&mut self.pending_file_removals);
         if !out.changes.is_empty() {
             self.in_flight.push_back(core::mem::take(&mut self.batch));
         }
@@ -371,7 +371,7 @@ impl Btree {
         // One file for the new WAL segment and one for the journal.
         self.next_file += 2;
         if self.bugs.early_wal_truncation {
-            self.wal.truncate_before(wal_segment, &mut self.pending_deletes);
+            self.wal.truncate_before(wal_segment, &mut self.pending_file_removals);
         }
         let pages = self.pool.begin_checkpoint();
         out.events.push(BackgroundEvent::CheckpointStarted { pages: pages.len() as u32 });

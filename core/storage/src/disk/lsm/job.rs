@@ -57,7 +57,7 @@ impl Job {
         next_file: &mut impl FnMut() -> u32,
     ) -> Self {
         let mut job = Self::new(None, Some(first_wal_segment));
-        job.build(entries, options, next_file);
+        job.build_tables(entries, options, next_file);
         job
     }
 
@@ -87,7 +87,7 @@ impl Job {
     }
 
     /// Splits entries into SSTables and queues their writes.
-    fn build(
+    fn build_tables(
         &mut self,
         mut entries: &[Entry],
         (config, bugs): (&LsmConfig, StorageBugs),
@@ -146,7 +146,7 @@ impl Job {
             };
             entries.retain(keep);
         }
-        self.build(&entries, options, next_file);
+        self.build_tables(&entries, options, next_file);
     }
 
     pub fn next_write(&mut self) -> Option<Vec<FileChange>> {

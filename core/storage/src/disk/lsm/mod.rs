@@ -49,7 +49,7 @@ struct BatchInfo {
     /// Highest WAL sequence number in the batch.
     wal_seq: Option<u32>,
     /// Whether each job has a write in the batch.
-    jobs: [bool; 2],
+    has_job_write: [bool; 2],
     /// Index of the job whose new manifest is in the batch.
     manifest_job: Option<usize>,
 }
@@ -75,7 +75,7 @@ pub struct Lsm {
     next_file: u32,
     cache: BlockCache<Rc<[Entry]>>,
     pending_reads: PendingReads,
-    in_flight: VecDeque<BatchInfo>,
+    in_flight_batches: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
     /// Writes blocked by a write stall, with their operation IDs.
@@ -128,10 +128,10 @@ impl Lsm {
         let garbage =
             file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
         let pending_deletes = garbage.collect();
-        let file =
+        let wal_segment =
             file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
         let lsm = Self {
-            wal: Wal::new(wal_segments, file, seq, bugs.early_ack),
+            wal: Wal::new(wal_segments, wal_segment, seq, bugs.early_ack),
             cache: BlockCache::new(config.cache_bytes),
             config,
             bugs,
@@ -143,9 +143,9 @@ impl Lsm {
             compaction_cursors: Vec::new(),
             manifest,
             next_levels: None,
-            next_file: file + 1,
+            next_file: wal_segment + 1,
             pending_reads: PendingReads::default(),
-            in_flight: VecDeque::new(),
+            in_flight_batches: VecDeque::new(),
             batch: BatchInfo::default(),
             stalled: VecDeque::new(),
             pending_deletes,
@@ -168,8 +168,9 @@ impl Lsm {
     }
 
     fn write(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
-        let len = if let StorageOp::Put { value_len: len, .. } = op { Some(len) } else { None };
-        let entry = self.wal.append(op.key(), len);
+        let value_len =
+            if let StorageOp::Put { value_len, .. } = op { Some(value_len) } else { None };
+        let entry = self.wal.append(op.key(), value_len);
         self.memtable.put(entry);
         self.wal.respond(
             op_id,
@@ -195,15 +196,15 @@ impl Lsm {
             next_file += 1;
             next_file - 1
         };
-        let file = allocate_file();
-        self.wal.rotate(file);
+        let wal_segment = allocate_file();
+        self.wal.rotate(wal_segment);
         if self.bugs.early_wal_truncation {
-            self.wal.truncate_before(file, &mut self.pending_deletes);
+            self.wal.truncate_before(wal_segment, &mut self.pending_deletes);
         }
         let full = core::mem::take(&mut self.memtable);
         let entries: Vec<Entry> = full.entries.values().copied().collect();
         let options = (&self.config, self.bugs);
-        self.jobs[FLUSH] = Some(Job::flush(&entries, file, options, &mut allocate_file));
+        self.jobs[FLUSH] = Some(Job::flush(&entries, wal_segment, options, &mut allocate_file));
         self.next_file = next_file;
         self.frozen = Some(Rc::new(full));
         true
@@ -249,11 +250,11 @@ impl Lsm {
     }
 
     pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
-        let Some(batch) = self.in_flight.pop_front() else { return };
+        let Some(batch) = self.in_flight_batches.pop_front() else { return };
         if let Some(seq) = batch.wal_seq {
             self.wal.on_durable(seq, out);
         }
-        for (job, in_batch) in self.jobs.iter_mut().zip(batch.jobs) {
+        for (job, in_batch) in self.jobs.iter_mut().zip(batch.has_job_write) {
             if let Some(job) = job.as_mut().filter(|_| in_batch) {
                 job.io_in_flight = false;
             }
@@ -305,7 +306,7 @@ impl Lsm {
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
         out.changes.append(&mut self.pending_deletes);
         if !out.changes.is_empty() {
-            self.in_flight.push_back(core::mem::take(&mut self.batch));
+            self.in_flight_batches.push_back(core::mem::take(&mut self.batch));
         }
     }
 
@@ -341,7 +342,7 @@ impl Lsm {
             }
         } else if let Some(chunk) = job.next_write() {
             job.io_in_flight = true;
-            self.batch.jobs[job_index] = true;
+            self.batch.has_job_write[job_index] = true;
             out.changes.extend(chunk);
         } else {
             let bytes = job.output.iter().map(|table| table.bytes).sum();
@@ -377,7 +378,7 @@ impl Lsm {
         let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.number % 2 };
         out.changes.push(FileChange::Write(addr, Block::Manifest(Rc::new(self.manifest.clone()))));
         self.next_levels = Some(levels);
-        self.batch.jobs[job_index] = true;
+        self.batch.has_job_write[job_index] = true;
         self.batch.manifest_job = Some(job_index);
     }
 

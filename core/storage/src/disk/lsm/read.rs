@@ -20,20 +20,20 @@ type PinnedBlocks = [(BlockAddr, Rc<[Entry]>)];
 impl Lsm {
     /// Runs a read until it completes or misses the cache.
     pub(super) fn read(&mut self, mut task: Task, out: &mut EngineOutput) {
-        let mut accessed = 0;
+        let mut blocks_accessed = 0;
         let uncached_block = match task.op {
             StorageOp::Scan { start: from, limit: count } => {
-                match self.scan(&mut task, count as usize, &mut accessed) {
+                match self.scan(&mut task, count as usize, &mut blocks_accessed) {
                     Ok(()) => {
                         let found = core::mem::take(&mut task.found);
                         let last = found.last().map_or(Key::MAX, |entry| entry.key);
-                        task.cost.blocks_accessed = task.cost.blocks_accessed.max(accessed);
-                        let depends_on = self.wal.last_unsynced(from, last);
+                        task.cost.blocks_accessed = task.cost.blocks_accessed.max(blocks_accessed);
+                        let unsynced_seq = self.wal.last_unsynced(from, last);
                         self.wal.respond(
                             task.op_id,
                             StorageResponse::Scanned(found),
                             task.cost,
-                            depends_on,
+                            unsynced_seq,
                             out,
                         );
                         return;
@@ -43,13 +43,13 @@ impl Lsm {
             }
             // Writes never take this path; they are listed only to make the match exhaustive.
             StorageOp::Get(key) | StorageOp::Put { key, .. } | StorageOp::Delete(key) => {
-                match self.find(key, &task.pinned, &mut accessed) {
+                match self.find(key, &task.pinned, &mut blocks_accessed) {
                     Ok(found) => {
-                        task.cost.blocks_accessed = accessed;
+                        task.cost.blocks_accessed = blocks_accessed;
                         let response =
                             StorageResponse::Found(found.filter(|entry| entry.value_len.is_some()));
-                        let depends_on = self.wal.last_unsynced(key, key);
-                        self.wal.respond(task.op_id, response, task.cost, depends_on, out);
+                        let unsynced_seq = self.wal.last_unsynced(key, key);
+                        self.wal.respond(task.op_id, response, task.cost, unsynced_seq, out);
                         return;
                     }
                     Err(addr) => addr,
@@ -64,7 +64,11 @@ impl Lsm {
         );
     }
 
-    fn block(&mut self, addr: BlockAddr, pinned: &PinnedBlocks) -> Result<Rc<[Entry]>, BlockAddr> {
+    fn block_in_memory(
+        &mut self,
+        addr: BlockAddr,
+        pinned: &PinnedBlocks,
+    ) -> Result<Rc<[Entry]>, BlockAddr> {
         if let Some((_, block)) = pinned.iter().find(|(candidate, _)| *candidate == addr) {
             return Ok(block.clone());
         }
@@ -76,7 +80,7 @@ impl Lsm {
         &mut self,
         key: Key,
         pinned: &PinnedBlocks,
-        accessed: &mut u32,
+        blocks_accessed: &mut u32,
     ) -> Result<Option<Entry>, BlockAddr> {
         let tables = [Some(&self.memtable), self.frozen.as_deref()];
         let in_memory = |table: &Memtable| table.entries.get(&key).copied();
@@ -89,8 +93,8 @@ impl Lsm {
         let addrs = self.levels.tables().filter(may_contain).map(|table| table.block(key));
         let addrs: Vec<BlockAddr> = addrs.collect();
         for addr in addrs {
-            let block = self.block(addr, pinned)?;
-            *accessed += 1;
+            let block = self.block_in_memory(addr, pinned)?;
+            *blocks_accessed += 1;
             if let Ok(index) = block.binary_search_by_key(&key, |entry| entry.key) {
                 return Ok(Some(block[index]));
             }
@@ -100,7 +104,12 @@ impl Lsm {
 
     /// Each round merges one block per run. The result is complete up to the smallest upper bound
     /// of those blocks.
-    fn scan(&mut self, task: &mut Task, count: usize, accessed: &mut u32) -> Result<(), BlockAddr> {
+    fn scan(
+        &mut self,
+        task: &mut Task,
+        count: usize,
+        blocks_accessed: &mut u32,
+    ) -> Result<(), BlockAddr> {
         loop {
             let from = task.resume_key;
             let mut complete_through = Key::MAX;
@@ -125,14 +134,14 @@ impl Lsm {
                 addrs.push(addr);
             }
             for addr in addrs {
-                let block = self.block(addr, &task.pinned)?;
-                *accessed += 1;
+                let block = self.block_in_memory(addr, &task.pinned)?;
+                *blocks_accessed += 1;
                 batch.extend(block.iter().filter(|entry| entry.key >= from));
             }
             batch.retain(|entry| entry.key <= complete_through);
             sort_and_keep_newest(&mut batch);
             task.found.extend(batch.iter().filter(|entry| entry.value_len.is_some()));
-            task.cost.blocks_accessed += core::mem::take(accessed);
+            task.cost.blocks_accessed += core::mem::take(blocks_accessed);
             if task.found.len() >= count || complete_through == Key::MAX {
                 task.found.truncate(count);
                 return Ok(());

@@ -47,7 +47,7 @@ impl AllowedValues {
 
 fn crash_image(driver: &Driver, outcome: impl Fn(usize) -> WriteOutcome) -> Files {
     let mut files = driver.durable.clone();
-    for (index, change) in driver.in_flight.iter().flatten().enumerate() {
+    for (index, change) in driver.in_flight_writes.iter().flatten().enumerate() {
         match outcome(index) {
             WriteOutcome::Applied => files.apply(change.clone()),
             WriteOutcome::Torn => files.apply(FileChange::torn(change.clone())),
@@ -94,18 +94,18 @@ fn run_crash_test(
 ) -> (u32, Option<String>) {
     let mut rng = Rng::derive(seed, 3);
     let mut driver = Driver::open(config, bugs, Files::default());
-    let mut count = 0;
+    let mut crash_count = 0;
     for step in 0..steps {
         match rng.below(4) {
-            0 if driver.pending.len() < MAX_PENDING_OPS => {
+            0 if driver.pending_ops.len() < MAX_PENDING_OPS => {
                 driver.submit(random_op(&mut rng, KEYS.into()));
             }
             1 | 2 => drop(driver.complete_write()),
             _ => drop(driver.complete_read(&mut rng)),
         }
-        let pending = driver.pending.values().copied().collect();
+        let pending = driver.pending_ops.values().copied().collect();
         let allowed = AllowedValues { acked: driver.acked.clone(), pending };
-        let changes = driver.in_flight.iter().flatten().count();
+        let changes = driver.in_flight_writes.iter().flatten().count();
         let bits = rng.next_u64();
         let mut images: Vec<Files> = Vec::from([crash_image(&driver, |_| WriteOutcome::Lost)]);
         for target in 0..changes {
@@ -129,42 +129,45 @@ fn run_crash_test(
                 [(bits >> (index % 31 * 2) & 3) as usize % 3]
         }));
         for (image_index, files) in images.into_iter().enumerate() {
-            count += 1;
+            crash_count += 1;
             let recovered = match recover_and_check(config, bugs, files, &allowed) {
                 Ok(driver) => driver,
                 Err(error) => {
-                    return (count, Some(format!("step {step}, image {image_index}: {error}")));
+                    return (
+                        crash_count,
+                        Some(format!("step {step}, image {image_index}: {error}")),
+                    );
                 }
             };
             // For every fifth image, continue after recovery and crash again.
             if image_index % 5 == step as usize % 5 {
                 let mut driver = recovered;
-                let mut rng = Rng::derive(seed, u64::from(count));
+                let mut rng = Rng::derive(seed, u64::from(crash_count));
                 for _ in 0..12 {
                     match rng.below(3) {
-                        0 if driver.pending.len() < MAX_PENDING_OPS => {
+                        0 if driver.pending_ops.len() < MAX_PENDING_OPS => {
                             driver.submit(random_op(&mut rng, KEYS.into()));
                         }
                         _ => drop(driver.complete_read(&mut rng) || driver.complete_write()),
                     }
                 }
-                let pending = driver.pending.values().copied().collect();
+                let pending = driver.pending_ops.values().copied().collect();
                 let allowed = AllowedValues { acked: driver.acked.clone(), pending };
                 let alternating = crash_image(&driver, |index| {
                     if index % 2 == 0 { WriteOutcome::Applied } else { WriteOutcome::Lost }
                 });
                 for files in [crash_image(&driver, |_| WriteOutcome::Lost), alternating] {
-                    count += 1;
+                    crash_count += 1;
                     if let Err(error) = recover_and_check(config, bugs, files, &allowed) {
                         let error =
                             format!("step {step}, image {image_index}, second crash: {error}");
-                        return (count, Some(error));
+                        return (crash_count, Some(error));
                     }
                 }
             }
         }
     }
-    (count, None)
+    (crash_count, None)
 }
 
 #[test]
@@ -187,7 +190,7 @@ fn terminates_on_corrupt_disk() {
             let mut older = Files::default();
             for step in 0..900 {
                 match rng.below(3) {
-                    0 if driver.pending.len() < MAX_PENDING_OPS => {
+                    0 if driver.pending_ops.len() < MAX_PENDING_OPS => {
                         driver.submit(random_op(&mut rng, KEYS.into()));
                     }
                     _ => drop(driver.complete_read(&mut rng) || driver.complete_write()),
@@ -217,7 +220,7 @@ fn terminates_on_corrupt_disk() {
                 driver.acked.clear();
             }
             driver.run_until_idle(&mut rng);
-            assert!(driver.pending.is_empty(), "{name} {seed}");
+            assert!(driver.pending_ops.is_empty(), "{name} {seed}");
         }
     }
 }

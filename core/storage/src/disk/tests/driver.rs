@@ -16,9 +16,9 @@ pub(super) struct Driver {
     pub(super) durable: Files,
     /// Includes in-flight writes; serves reads.
     visible: Files,
-    pub(super) in_flight: VecDeque<Vec<FileChange>>,
-    reads: Vec<BlockRead>,
-    pub(super) pending: BTreeMap<u32, StorageOp>,
+    pub(super) in_flight_writes: VecDeque<Vec<FileChange>>,
+    in_flight_reads: Vec<BlockRead>,
+    pub(super) pending_ops: BTreeMap<u32, StorageOp>,
     /// The last acknowledged write of each key.
     pub(super) acked: BTreeMap<Key, Entry>,
     next_op_id: u32,
@@ -33,9 +33,9 @@ impl Driver {
             engine,
             visible: files.clone(),
             durable: files,
-            in_flight: VecDeque::new(),
-            reads: Vec::new(),
-            pending: BTreeMap::new(),
+            in_flight_writes: VecDeque::new(),
+            in_flight_reads: Vec::new(),
+            pending_ops: BTreeMap::new(),
             acked: BTreeMap::new(),
             next_op_id: 0,
             responses: Vec::new(),
@@ -46,12 +46,12 @@ impl Driver {
     fn handle_output(&mut self, out: EngineOutput) {
         if !out.changes.is_empty() {
             out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
-            self.in_flight.push_back(out.changes);
+            self.in_flight_writes.push_back(out.changes);
         }
-        self.reads.extend(out.reads);
+        self.in_flight_reads.extend(out.reads);
         self.events.extend(out.events);
         for (op_id, response, _) in out.responses {
-            assert!(self.pending.remove(&op_id).is_some(), "duplicate or unsolicited response");
+            assert!(self.pending_ops.remove(&op_id).is_some(), "duplicate or unsolicited response");
             if let StorageResponse::Written(entry) = response {
                 let previous = self.acked.insert(entry.key, entry);
                 assert!(previous.is_none_or(|previous| previous.seq < entry.seq));
@@ -63,7 +63,7 @@ impl Driver {
     pub(super) fn submit(&mut self, op: StorageOp) -> u32 {
         let (op_id, mut out) = (self.next_op_id, EngineOutput::default());
         self.next_op_id += 1;
-        self.pending.insert(op_id, op);
+        self.pending_ops.insert(op_id, op);
         self.engine.submit(op_id, op, &mut out);
         self.handle_output(out);
         op_id
@@ -72,7 +72,7 @@ impl Driver {
     /// Completes the oldest in-flight write; returns false if there is none.
 
     pub(super) fn complete_write(&mut self) -> bool {
-        let Some(changes) = self.in_flight.pop_front() else { return false };
+        let Some(changes) = self.in_flight_writes.pop_front() else { return false };
         changes.into_iter().for_each(|change| self.durable.apply(change));
         let mut out = EngineOutput::default();
         self.engine.on_write_complete(&mut out);
@@ -83,10 +83,11 @@ impl Driver {
     /// Completes a random in-flight read; returns false if there is none.
 
     pub(super) fn complete_read(&mut self, rng: &mut Rng) -> bool {
-        if self.reads.is_empty() {
+        if self.in_flight_reads.is_empty() {
             return false;
         }
-        let read = self.reads.swap_remove(rng.below(self.reads.len() as u64) as usize);
+        let read =
+            self.in_flight_reads.swap_remove(rng.below(self.in_flight_reads.len() as u64) as usize);
         let (blocks, mut out) = (self.visible.read(&read), EngineOutput::default());
         self.engine.on_read_complete(read.id, &blocks, &mut out);
         self.handle_output(out);
@@ -99,7 +100,7 @@ impl Driver {
             steps_left -= 1;
         }
         assert!(steps_left > 0, "the engine did not become idle");
-        assert!(self.pending.is_empty(), "operations never completed: {:?}", self.pending);
+        assert!(self.pending_ops.is_empty(), "operations never completed: {:?}", self.pending_ops);
     }
 
     pub(super) fn execute(&mut self, op: StorageOp, rng: &mut Rng) -> StorageResponse {

@@ -105,7 +105,7 @@ fn concurrent_reads_are_never_stale() {
             for _ in 0..6_000 {
                 // Interleave up to 12 concurrent operations with completions of disk I/O.
                 match rng.below(4) {
-                    0 if driver.pending.len() < 12 => {
+                    0 if driver.pending_ops.len() < 12 => {
                         let op = random_op(&mut rng, 80);
                         let acked_at_start = driver.acked.get(&op.key()).copied();
                         let op_id = driver.submit(op);

@@ -103,7 +103,7 @@ impl StatementGenerator {
     }
 
     pub(super) fn condition(&mut self, scope: &Scope, depth: u32) -> String {
-        let (ty, not) = (self.random_type(), self.choose(&["", "NOT "]));
+        let (ty, negation) = (self.random_type(), self.choose(&["", "NOT "]));
         // Only base tables have the key column `k`, so stripping it leaves a qualifier like `t.`.
         // A qualifier replaces `@` in templates, where `a`, `b` and `s` are base table columns.
         let qualifiers: Vec<&str> =
@@ -120,15 +120,15 @@ impl StatementGenerator {
                     .replace('@', self.choose(&qualifiers))
             }
             9 => format!(
-                "{} {not}IN ({})",
+                "{} {negation}IN ({})",
                 self.column(ty, scope),
                 self.select(&[ty], scope, depth - 1)
             ),
-            10 => format!("{not}EXISTS ({})", self.select(&[ty], scope, depth - 1)),
+            10 => format!("{negation}EXISTS ({})", self.select(&[ty], scope, depth - 1)),
             11 | 12 => {
                 let (source, source_columns) = self.table_source(&[], depth - 1);
                 format!(
-                    "{not}EXISTS (SELECT 1 FROM {source} WHERE {})",
+                    "{negation}EXISTS (SELECT 1 FROM {source} WHERE {})",
                     self.join_condition(scope, &source_columns)
                 )
             }

@@ -85,7 +85,7 @@ impl StatementGenerator {
         self.choose(&COLUMNS).1
     }
 
-    fn alias(&mut self) -> String {
+    fn fresh_alias(&mut self) -> String {
         self.alias_count += 1;
         format!("x{}", self.alias_count)
     }

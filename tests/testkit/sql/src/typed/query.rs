@@ -47,7 +47,7 @@ impl StatementGenerator {
         lateral_scope: &Scope,
         depth: u32,
     ) -> (String, Vec<(String, ExprType)>) {
-        let alias = self.alias();
+        let alias = self.fresh_alias();
         if depth == 0 || self.percent_chance(75) {
             return (format!("{} AS {alias}", self.choose(&TABLES)), columns(&alias));
         }

@@ -20,14 +20,15 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         snapshot.nodes.iter().find(|node| node.name == node_name).cloned()
     });
     let metric_rows = Memo::new(move |_| {
-        node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(rows).unwrap_or_default())
+        node_snapshot
+            .with(|node_snapshot| node_snapshot.as_ref().map(node_metric_rows).unwrap_or_default())
     });
     let state_rows = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {
             node_snapshot.as_ref().map(|node| node.state.clone()).unwrap_or_default()
         })
     });
-    let details = Memo::new(move |_| {
+    let lab_details = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {
             player
                 .labs
@@ -39,7 +40,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     let actions = Memo::new(move |_| {
         let Some(node) = node_snapshot.get() else { return Vec::new() };
         let mut actions = node_actions(&node);
-        actions.extend(details.get().into_iter().flat_map(|details| details.actions));
+        actions.extend(lab_details.get().into_iter().flat_map(|details| details.actions));
         let stores_data = matches!(node.role, Role::Storage | Role::Replica);
         if stores_data && player.snapshot.with(|snapshot| !snapshot.partitions.is_empty()) {
             let icon = "restart";
@@ -48,8 +49,8 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         actions
     });
     // The CSS class and the label of the node's status.
-    let state = Memo::new(move |_| {
-        let lab_state = details.with(|details| details.as_ref().map(|details| details.state));
+    let status_badge = Memo::new(move |_| {
+        let lab_state = lab_details.with(|details| details.as_ref().map(|details| details.state));
         lab_state
             .or_else(|| {
                 node_snapshot.with(|node_snapshot| {
@@ -85,7 +86,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         <article class="panel-part" data-role="node-panel" data-node=name.clone()>
             <header class="panel-part-head">
                 <h3>{name.clone()}</h3>
-                <span class=move || format!("state {}", state.get().0)>{move || state.get().1}</span>
+                <span class=move || format!("state {}", status_badge.get().0)>{move || status_badge.get().1}</span>
             </header>
             <Actions player=player actions=actions />
             <Rows rows=metric_rows />
@@ -114,7 +115,7 @@ fn event_to_explain(events: &[EventView]) -> Option<u32> {
         .map(|event| event.seq)
 }
 
-fn rows(node: &NodeSnapshot) -> Vec<(String, String)> {
+fn node_metric_rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
     // `share` and `utilization` are in millionths, and `weight` is in hundredths.

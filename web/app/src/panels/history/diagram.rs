@@ -103,18 +103,18 @@ fn operation_bar(
     let (x, y, width) = (LABEL_WIDTH + geometry.x, geometry.y, geometry.width);
     let mut class = String::from("operation");
     for (enabled, name) in [
-        (bar.culprit, " culprit"),
+        (bar.is_unlinearizable, " culprit"),
         (bar.in_counterexample, " proves"),
-        (bar.to.is_none(), " open"),
+        (bar.returned_at.is_none(), " open"),
         (bar.is_read, " reads"),
     ] {
         if enabled {
             class += name;
         }
     }
-    let symbol = if bar.culprit { "✗ " } else { "" };
+    let symbol = if bar.is_unlinearizable { "✗ " } else { "" };
     let label = truncate(&format!("{symbol}{}", bar.label), geometry.max_chars);
-    let description = match (bar.culprit, bar.order, bar.to) {
+    let description = match (bar.is_unlinearizable, bar.linearization_position, bar.returned_at) {
         (true, ..) => format!("{}: {}, cannot be linearized", bar.client, bar.label),
         (_, Some(position), _) => {
             format!("{}: {}, position {position} in the linearization", bar.client, bar.label)
@@ -124,7 +124,7 @@ fn operation_bar(
     };
     // An operation that never returned has no right edge.
     let (end, bottom) = (x + width, y + BAR_HEIGHT);
-    let path = match bar.to {
+    let path = match bar.returned_at {
         Some(_) => {
             format!(
                 "M{} {}H{}V{}H{}Z",
@@ -156,7 +156,7 @@ fn operation_bar(
             <path class="operation-bar" d=path></path>
             <text class="operation-words" x=format_px(if geometry.align_end { end } else { x }) y=format_px(y - 5.0)
                 text-anchor=geometry.align_end.then_some("end")>{label}</text>
-            {bar.culprit.then(|| view! {
+            {bar.is_unlinearizable.then(|| view! {
                 <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=format!("translate({},{})", format_px(x + width / 2.0), format_px(y + BAR_HEIGHT / 2.0))></path>
             })}
         </g>
@@ -166,7 +166,7 @@ fn operation_bar(
 /// The operation's position in the linearization. Hidden from screen readers, since the bar's label
 /// includes it.
 fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl IntoView + use<>> {
-    let (point, position) = geometry.point.zip(bar.order)?;
+    let (point, position) = geometry.point.zip(bar.linearization_position)?;
     let middle = format!(
         "translate({},{})",
         format_px(LABEL_WIDTH + point),

@@ -32,7 +32,7 @@ struct HistoryState {
     counterexample_only: RwSignal<bool>,
     focused: RwSignal<Option<OperationBar>>,
     /// The view was opened to import a history, so the run's own is hidden.
-    importing: RwSignal<bool>,
+    is_awaiting_import: RwSignal<bool>,
 }
 
 impl HistoryState {
@@ -55,7 +55,7 @@ impl HistoryState {
 
     fn close_import(self) {
         self.import.close();
-        self.importing.set(false);
+        self.is_awaiting_import.set(false);
         self.reset_selection();
     }
 }
@@ -73,7 +73,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
         key: RwSignal::new(None),
         counterexample_only: RwSignal::new(true),
         focused: RwSignal::new(None),
-        importing: RwSignal::new(open_import),
+        is_awaiting_import: RwSignal::new(open_import),
     };
     let clusters = player.watch_run(|session| {
         let scenario = session.scenario();
@@ -84,7 +84,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     });
     Effect::new(move || {
         // Fall back to the first cluster that has a history.
-        let first = clusters.with(|clusters| {
+        let selected = clusters.with(|clusters| {
             let current = state.cluster.get_untracked();
             clusters
                 .iter()
@@ -92,13 +92,13 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 .then_some(current)
                 .or(clusters.first().map(|(index, _)| *index))
         });
-        state.cluster.set(first.unwrap_or(0));
+        state.cluster.set(selected.unwrap_or(0));
     });
     let report = Memo::new(move |_| {
         if state.is_imported() {
             return state.import.report.get();
         }
-        if state.importing.get() {
+        if state.is_awaiting_import.get() {
             return None;
         }
         player.run_revision.track();
@@ -148,7 +148,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 </div>
             </Show>
             <Show when=move || report.with(Option::is_some)>{untrack(|| history_diagram(state, report))}</Show>
-            <Show when=move || report.with(Option::is_none) && !state.is_imported() && !state.importing.get()>
+            <Show when=move || report.with(Option::is_none) && !state.is_imported() && !state.is_awaiting_import.get()>
                 <p class="quiet history-empty" data-role="history-empty">{move || if is_checked.get() {
                     "This run has no client operations. Add a statement such as “traffic” or \
                      “c1: put \"x\" 1”, or import a history."
@@ -158,8 +158,8 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             </Show>
             <div class="history-detail" aria-live="polite" data-role="history-detail">
                 {move || {
-                    let is_multi_key = report.with(|history| history.as_ref().is_some_and(|history| history.joined_keys > 1));
-                    state.focused.get().map(|bar| detail(state, &bar, is_multi_key))
+                    let is_multi_key = report.with(|history| history.as_ref().is_some_and(|history| history.displayed_key_count > 1));
+                    state.focused.get().map(|bar| operation_details(state, &bar, is_multi_key))
                 }}
             </div>
             <ImportForm state=state />
@@ -200,7 +200,7 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
         ),
         () => format!("All {bar_count} operations on {}", history.key),
     };
-    let multi_key_note = if history.joined_keys > 1 {
+    let multi_key_note = if history.displayed_key_count > 1 {
         "These keys are checked together because batches span them. "
     } else {
         ""
@@ -231,7 +231,7 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
 
 fn totals_label(history: &HistoryReport) -> String {
     match history.keys {
-        keys if keys <= history.joined_keys.max(1) => "No other keys".to_owned(),
+        keys if keys <= history.displayed_key_count.max(1) => "No other keys".to_owned(),
         keys => format!(
             "{} operations on {} keys in total",
             unit::with_commas(history.operations.into()),
@@ -241,18 +241,22 @@ fn totals_label(history: &HistoryReport) -> String {
 }
 
 /// An operation's invocation, response and resulting state.
-fn detail(state: HistoryState, bar: &OperationBar, is_multi_key: bool) -> impl IntoView + use<> {
+fn operation_details(
+    state: HistoryState,
+    bar: &OperationBar,
+    is_multi_key: bool,
+) -> impl IntoView + use<> {
     let is_imported = state.is_imported();
     // `call_id` and `return_id` are line numbers in an imported history, and trace events otherwise.
     let format_time = |time: u64, line: u32| {
         if is_imported { format!("line {line}") } else { unit::time(time as f64) }
     };
-    let position = match bar.order {
+    let position = match bar.linearization_position {
         Some(number) if is_multi_key => {
             format!("position {number}; resulting state: {}", bar.state)
         }
         Some(number) => format!("position {number}; resulting value: {}", bar.state),
-        None if bar.culprit => "cannot be linearized".to_owned(),
+        None if bar.is_unlinearizable => "cannot be linearized".to_owned(),
         None => "not part of the linearization".to_owned(),
     };
     let (seq, extend_selection) = (bar.return_id, false);
@@ -260,7 +264,7 @@ fn detail(state: HistoryState, bar: &OperationBar, is_multi_key: bool) -> impl I
         <h2>{format!("{}: {}", bar.client, bar.label)}</h2>
         <dl class="rows">
             <div><dt>"Called"</dt><dd>{format_time(bar.from, bar.call_id)}</dd></div>
-            <div><dt>"Returned"</dt><dd>{bar.to.map_or_else(|| "never (may still take effect)".to_owned(), |to| format_time(to, bar.return_id))}</dd></div>
+            <div><dt>"Returned"</dt><dd>{bar.returned_at.map_or_else(|| "never (may still take effect)".to_owned(), |to| format_time(to, bar.return_id))}</dd></div>
             <div><dt>"Response"</dt><dd>{bar.response.clone()}</dd></div>
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
@@ -279,8 +283,8 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
         state.import.open_text(&field.value());
     };
     view! {
-        <details class="history-intake" data-role="history-intake" open=state.importing.get_untracked()>
-            <summary on:click=move |_| state.importing.set(false)>"Check your own history"</summary>
+        <details class="history-intake" data-role="history-intake" open=state.is_awaiting_import.get_untracked()>
+            <summary on:click=move |_| state.is_awaiting_import.set(false)>"Check your own history"</summary>
             <p class="quiet">"Accepts Jepsen logs, Porcupine or Knossos EDN, and Jepsen or Elle \
              JSON. Transactions are checked for isolation anomalies. Nothing is uploaded."</p>
             <div class="button-row">

@@ -146,9 +146,8 @@ pub fn Editor(
             }
             "ArrowUp" if !items.is_empty() => {
                 event.prevent_default();
-                completions.update(|(_, index)| {
-                    *index = (selected + items.len() - 1) % items.len()
-                });
+                completions
+                    .update(|(_, index)| *index = (selected + items.len() - 1) % items.len());
             }
             "Enter" | "Tab" if !items.is_empty() => {
                 event.prevent_default();

@@ -38,7 +38,7 @@ pub(super) struct Coverage {
     pub(super) read_repairs: u64,
     pub(super) hints: u64,
     pub(super) hints_delivered: u64,
-    pub(super) tree_diffs: u64,
+    pub(super) merkle_tree_diffs: u64,
     pub(super) tombstones_purged: u64,
     pub(super) quorum_failures: u64,
     pub(super) disk_wipes: u64,
@@ -151,7 +151,7 @@ impl SwarmRun {
                 QuorumEvent::HintStored { .. } => self.coverage.hints += 1,
                 QuorumEvent::HintDelivered { .. } => self.coverage.hints_delivered += 1,
                 QuorumEvent::TreesCompared { differing_leaves: 1.., .. } => {
-                    self.coverage.tree_diffs += 1;
+                    self.coverage.merkle_tree_diffs += 1;
                 }
                 QuorumEvent::TombstonePurged(_) => self.coverage.tombstones_purged += 1,
                 QuorumEvent::QuorumFailed { .. } => self.coverage.quorum_failures += 1,
@@ -236,8 +236,8 @@ impl SwarmRun {
             }
             _ => self.submit_random_op(),
         }
-        let delay_ms = [20, 200, 500][self.rng.below(3) as usize];
-        let delay_ms = 1 + self.rng.below(delay_ms);
+        let max_delay_ms = [20, 200, 500][self.rng.below(3) as usize];
+        let delay_ms = 1 + self.rng.below(max_delay_ms);
         self.run_for(Duration::millis(delay_ms));
     }
 

@@ -11,7 +11,7 @@ use super::cluster::{CLIENTS, SwarmRun};
 enum ExtraFault {
     TornWrite,
     FullDisk,
-    FalseSync,
+    LyingFsync,
     Corruption,
     UnreliableLinks,
     SlowLinks,
@@ -27,7 +27,7 @@ enum ExtraFault {
 const EXTRA_FAULTS: &[ExtraFault] = &[
     ExtraFault::TornWrite,
     ExtraFault::FullDisk,
-    ExtraFault::FalseSync,
+    ExtraFault::LyingFsync,
     ExtraFault::Corruption,
     ExtraFault::UnreliableLinks,
     ExtraFault::SlowLinks,
@@ -84,7 +84,7 @@ impl SwarmRun {
                 self.set_disk(node, healthy);
                 self.start(node);
             }
-            ExtraFault::FalseSync => {
+            ExtraFault::LyingFsync => {
                 // A disk that lies about syncing loses data only on a crash.
                 self.set_disk(
                     node,

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use shardlab_base::Rng;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Guarantee {
+pub(crate) enum DiskLossMode {
     /// Any fault except disk loss; no data may be lost.
     NoDiskLoss,
     /// Fewer disks than replicas are lost at once; no data may be lost.
@@ -70,7 +70,7 @@ const HEAL_AT_MS: u64 = 20_000;
 #[derive(Debug, Clone)]
 pub(crate) struct RingFaultSchedule {
     pub(crate) seed: u64,
-    pub(crate) guarantee: Guarantee,
+    pub(crate) disk_loss_mode: DiskLossMode,
     pub(crate) replicas: u64,
     pub(crate) kinds: Vec<&'static str>,
     /// Crashes of intact replicas that coincide with a disk loss.
@@ -84,29 +84,29 @@ impl RingFaultSchedule {
     #[must_use]
     pub(crate) fn from_seed(seed: u64) -> Self {
         let mut rng = Rng::derive(seed, 0x0077_6561);
-        let guarantee = match rng.below(10) {
-            0..6 => Guarantee::NoDiskLoss,
-            6..9 => Guarantee::BoundedDiskLoss,
-            _ => Guarantee::Unconstrained,
+        let disk_loss_mode = match rng.below(10) {
+            0..6 => DiskLossMode::NoDiskLoss,
+            6..9 => DiskLossMode::BoundedDiskLoss,
+            _ => DiskLossMode::Unconstrained,
         };
-        let replicas = match guarantee {
-            Guarantee::BoundedDiskLoss => rng.between(2, 3),
+        let replicas = match disk_loss_mode {
+            DiskLossMode::BoundedDiskLoss => rng.between(2, 3),
             _ => rng.between(1, 3),
         };
         let nodes = replicas + rng.between(1, 3);
         let mut schedule = Self {
             seed,
-            guarantee,
+            disk_loss_mode,
             replicas,
             kinds: Vec::new(),
             overlapping_crashes: 0,
             nodes,
             statements: Vec::new(),
         };
-        let allowed: &[&str] = match guarantee {
-            Guarantee::NoDiskLoss => &FAULT_KINDS[..FAULT_KINDS.len() - 3],
+        let allowed: &[&str] = match disk_loss_mode {
+            DiskLossMode::NoDiskLoss => &FAULT_KINDS[..FAULT_KINDS.len() - 3],
             // These faults do not trigger the failure detector, so replicas stay up to date.
-            Guarantee::BoundedDiskLoss => &[
+            DiskLossMode::BoundedDiskLoss => &[
                 "duplicate",
                 "reorder",
                 "tear",
@@ -118,7 +118,7 @@ impl RingFaultSchedule {
                 "drift",
                 "slow-disk",
             ],
-            Guarantee::Unconstrained => &FAULT_KINDS,
+            DiskLossMode::Unconstrained => &FAULT_KINDS,
         };
         for _ in 0..rng.between(3, 7) {
             let kind = allowed[rng.below(allowed.len() as u64) as usize];
@@ -127,7 +127,7 @@ impl RingFaultSchedule {
             }
         }
         schedule.generate_faults(&mut rng);
-        if guarantee == Guarantee::BoundedDiskLoss {
+        if disk_loss_mode == DiskLossMode::BoundedDiskLoss {
             schedule.generate_disk_losses(&mut rng);
         }
         schedule
@@ -140,7 +140,7 @@ impl RingFaultSchedule {
     fn generate_faults(&mut self, rng: &mut Rng) {
         let max_nodes = self.nodes + 3;
         let mut members: Vec<u64> = (1..=self.nodes).collect();
-        let mut busy_until = vec![0; max_nodes as usize + 1];
+        let mut faulty_until = vec![0; max_nodes as usize + 1];
         let (mut last_joined, mut link_fault_until, mut partition_until, mut controller_down_until) =
             (self.nodes, 0, 0, 0);
         let mut time_ms = rng.between(500, 2_500);
@@ -154,34 +154,34 @@ impl RingFaultSchedule {
                 } else {
                     rng.between(1_500, 6_000)
                 };
-            let idle = busy_until[node as usize] <= time_ms;
+            let is_healthy = faulty_until[node as usize] <= time_ms;
             match kind {
-                "crash" | "wipe" | "pause" if idle => {
+                "crash" | "wipe" | "pause" if is_healthy => {
                     let recovery = if kind == "pause" { "resume" } else { "restart" };
                     self.add_statement(time_ms, format!("{kind} n{node}"));
                     self.add_statement(end_ms, format!("{recovery} n{node}"));
-                    busy_until[node as usize] = end_ms + 1;
+                    faulty_until[node as usize] = end_ms + 1;
                 }
-                "tear" if idle => {
+                "tear" if is_healthy => {
                     self.add_statement(time_ms, format!("tear n{node}"));
                     self.add_statement(time_ms + rng.below(20), format!("crash n{node}"));
                     self.add_statement(end_ms.max(time_ms + 20), format!("restart n{node}"));
-                    busy_until[node as usize] = end_ms + 21;
+                    faulty_until[node as usize] = end_ms + 21;
                 }
-                "disk-full" if idle => {
+                "disk-full" if is_healthy => {
                     self.add_statement(time_ms, format!("disk n{node} full"));
                     self.add_statement(end_ms, format!("disk n{node} size none"));
                     self.add_statement(end_ms, format!("restart n{node}"));
-                    busy_until[node as usize] = end_ms + 1;
+                    faulty_until[node as usize] = end_ms + 1;
                 }
-                "corrupt" if idle => self.add_statement(time_ms, format!("corrupt n{node}")),
+                "corrupt" if is_healthy => self.add_statement(time_ms, format!("corrupt n{node}")),
                 "crash-all" => {
                     for node in members.clone() {
-                        if busy_until[node as usize] <= time_ms {
+                        if faulty_until[node as usize] <= time_ms {
                             let end_ms = end_ms + rng.below(900);
                             self.add_statement(time_ms, format!("crash n{node}"));
                             self.add_statement(end_ms, format!("restart n{node}"));
-                            busy_until[node as usize] = end_ms + 1;
+                            faulty_until[node as usize] = end_ms + 1;
                         }
                     }
                 }
@@ -218,8 +218,11 @@ impl RingFaultSchedule {
                 "slow-disk" => {
                     // A very slow disk triggers the failure detector, which would take one more
                     // replica out of service than bounded disk loss allows.
-                    let max_sync_ms =
-                        if self.guarantee == Guarantee::BoundedDiskLoss { 100 } else { 600 };
+                    let max_sync_ms = if self.disk_loss_mode == DiskLossMode::BoundedDiskLoss {
+                        100
+                    } else {
+                        600
+                    };
                     self.add_statement(
                         time_ms,
                         format!("disk n{node} sync {}ms", rng.between(10, max_sync_ms)),
@@ -256,9 +259,9 @@ impl RingFaultSchedule {
                     last_joined += 1;
                     members.push(last_joined);
                     self.add_statement(time_ms, format!("join n{last_joined}"));
-                    busy_until[last_joined as usize] = time_ms + 1;
+                    faulty_until[last_joined as usize] = time_ms + 1;
                 }
-                "leave" if members.len() as u64 > self.replicas + 1 && idle => {
+                "leave" if members.len() as u64 > self.replicas + 1 && is_healthy => {
                     self.add_statement(time_ms, format!("leave n{node}"));
                     members.retain(|other| *other != node);
                     // The node may crash before handing over its keys and return with them.
@@ -355,7 +358,7 @@ impl RingFaultSchedule {
         for key in 0..6 {
             let _ = writeln!(scenario, "at 27s z{key}: put calm{key} x");
         }
-        if self.guarantee != Guarantee::Unconstrained {
+        if self.disk_loss_mode != DiskLossMode::Unconstrained {
             scenario += "expect lost = 0\nexpect durable\nexpect replicated\n";
         }
         scenario

@@ -129,14 +129,23 @@ fn a_version_is_backdated_until_the_horizon_has_passed_it() {
             Some(Outcome::Found(item)) => MvccTimestamp::from_version(item.version).0,
             _ => 0,
         };
-    data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(204), ..ReadWindow::default() });
+    data.advance_read_window(ReadWindow {
+        gc_horizon: MvccTimestamp(204),
+        ..ReadWindow::default()
+    });
     assert_eq!(
         [204, 205, 304, 305].map(|read_ts| visible_version_ts(&mut data, read_ts)),
         [109, 209, 209, 309]
     );
-    data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(306), ..ReadWindow::default() });
+    data.advance_read_window(ReadWindow {
+        gc_horizon: MvccTimestamp(306),
+        ..ReadWindow::default()
+    });
     assert_eq!(visible_version_ts(&mut data, 306), 309);
-    data.advance_window(ReadWindow { gc_horizon: MvccTimestamp(309), ..ReadWindow::default() });
+    data.advance_read_window(ReadWindow {
+        gc_horizon: MvccTimestamp(309),
+        ..ReadWindow::default()
+    });
     // `history_size` is the count and bytes of retained old versions.
     assert_eq!((visible_version_ts(&mut data, 309), data.history_size()), (309, (0, 0)));
 }

@@ -12,7 +12,7 @@ type Regions = Vec<RegionLoad<u32, u32>>;
 const RULES: BalanceRules = BalanceRules { threshold_percent: 10, min_gain: 0 };
 
 /// Regions with three random replicas. The first `hot` are loaded and owned by store 0.
-fn regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
+fn random_regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     let region = |id: u32| {
         let mut store_ids: Vec<u32> = (0..stores).collect();
         for index in 0..3 {
@@ -68,7 +68,7 @@ fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize,
 }
 
 /// The spread (maximum minus minimum) across stores of hot regions owned, and of hot replicas held.
-fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
+fn hot_count_spreads(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
     let hot: Vec<_> = regions.iter().filter(|it| it.id < hot).collect();
     let owned = |store: &u32| hot.iter().filter(|it| it.owner == *store).count();
     let replicas = |store: &u32| {
@@ -87,9 +87,9 @@ fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
 #[test]
 fn hot_reads_balance_owner_counts_within_one() {
     for seed in 0..20 {
-        let mut cluster = regions(200, 24, 6, &mut Rng::derive(seed, 1));
+        let mut cluster = random_regions(200, 24, 6, &mut Rng::derive(seed, 1));
         converge(&mut cluster, 6, &RULES);
-        let (owner_spread, _) = differences(&cluster, 24, 6);
+        let (owner_spread, _) = hot_count_spreads(&cluster, 24, 6);
         assert!(owner_spread < 2, "seed {seed}");
     }
 }
@@ -97,13 +97,16 @@ fn hot_reads_balance_owner_counts_within_one() {
 #[test]
 fn hot_writes_balance_owner_and_replica_counts_within_two() {
     for seed in 0..20 {
-        let mut cluster = regions(200, 12, 6, &mut Rng::derive(seed, 1));
+        let mut cluster = random_regions(200, 12, 6, &mut Rng::derive(seed, 1));
         for region in &mut cluster {
             region.replica_load = region.load;
         }
         converge(&mut cluster, 6, &RULES);
-        let (owned, replicas) = differences(&cluster, 12, 6);
-        assert!(owned <= 2 && replicas <= 2, "seed {seed}: {owned} {replicas}");
+        let (owner_spread, replica_spread) = hot_count_spreads(&cluster, 12, 6);
+        assert!(
+            owner_spread <= 2 && replica_spread <= 2,
+            "seed {seed}: {owner_spread} {replica_spread}"
+        );
     }
 }
 
@@ -154,9 +157,9 @@ fn hot_region_does_not_bounce() {
 fn growing_region_spreads_over_all_stores() {
     // PD's region-split case: 8 MB written per tick, split above 128 MB.
     let (stores, ticks) = (6, 1_000);
-    let by_count =
+    let unit_load_region =
         |id, owner| RegionLoad { id, load: 1, replica_load: 0, owner, followers: Vec::new() };
-    let mut cluster: Regions = Vec::from([by_count(0, 1)]);
+    let mut cluster: Regions = Vec::from([unit_load_region(0, 1)]);
     let mut sizes = Vec::from([1_u64]);
     for _ in 0..ticks {
         // All writes hit the first region.
@@ -164,7 +167,7 @@ fn growing_region_spreads_over_all_stores() {
         if sizes[0] > 128 {
             let half = sizes[0] / 2;
             sizes[0] -= half;
-            cluster.push(by_count(sizes.len() as u32, cluster[0].owner));
+            cluster.push(unit_load_region(sizes.len() as u32, cluster[0].owner));
             sizes.push(half);
         }
         converge(&mut cluster, stores, &RULES);

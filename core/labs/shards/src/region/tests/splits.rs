@@ -16,14 +16,14 @@ const SEED: u64 = 2;
 
 struct Region {
     start_key: u64,
-    count: u64,
+    requests_this_second: u64,
     /// While the region is busy: the second at which sampling began, and the sampled keys.
     sample: Option<(usize, SplitFinder<u64>)>,
 }
 
 impl Region {
     fn new(start_key: u64) -> Self {
-        Self { start_key, count: 0, sample: None }
+        Self { start_key, requests_this_second: 0, sample: None }
     }
 }
 
@@ -67,7 +67,7 @@ fn simulate_splits(
             }
             for (key, count) in (0..).zip(counts).filter(|(_, count)| *count > 0) {
                 let position = regions.partition_point(|it| it.start_key <= key) - 1;
-                regions[position].count += u64::from(count);
+                regions[position].requests_this_second += u64::from(count);
                 if let Some((_, sample)) = &mut regions[position].sample {
                     for _ in 0..if per_request { count } else { 1 } {
                         sample.record(&key, &mut rng);
@@ -77,7 +77,7 @@ fn simulate_splits(
         }
         let mut new_regions = Vec::new();
         for region in &mut regions {
-            let is_busy = core::mem::take(&mut region.count) >= THRESHOLD;
+            let is_busy = core::mem::take(&mut region.requests_this_second) >= THRESHOLD;
             match &region.sample {
                 _ if !is_busy => region.sample = None,
                 None => region.sample = Some((second, SplitFinder::default())),
@@ -110,10 +110,13 @@ fn uniform_load_yields_five_regions_and_skewed_load_nine() {
 fn region_count_is_stable_across_seeds() {
     for (is_skewed, expected) in [(false, 5), (true, 9)] {
         let cumulative = cumulative_weights(is_skewed);
-        let found: Vec<usize> =
+        let region_counts: Vec<usize> =
             (1..=20).map(|seed| simulate_splits(&cumulative, seed, 120, false).0).collect();
-        assert!(found.iter().all(|it| it.abs_diff(expected) <= 1), "{found:?}");
-        assert!(found.iter().filter(|it| **it == expected).count() >= 5, "{found:?}");
+        assert!(region_counts.iter().all(|it| it.abs_diff(expected) <= 1), "{region_counts:?}");
+        assert!(
+            region_counts.iter().filter(|it| **it == expected).count() >= 5,
+            "{region_counts:?}"
+        );
     }
 }
 

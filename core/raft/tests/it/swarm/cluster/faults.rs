@@ -113,7 +113,7 @@ impl SwarmRun {
             22 | 23 => self.isolate_leader(),
             24 | 25 => self.interrupt_snapshot(),
             26 | 27 if self.may_lose_disk(node) => self.crash_during_recovery(node),
-            _ if self.lease && self.rng.bernoulli(500_000) => {
+            _ if self.leases_enabled && self.rng.bernoulli(500_000) => {
                 // Keep drift within the lease margin.
                 let drift_ppm = self.rng.between(0, 40_000) as i32 - 20_000;
                 self.world.drift(node, drift_ppm, &mut self.events);
@@ -126,7 +126,13 @@ impl SwarmRun {
                     _ => MessageFault::Delay(Duration::millis(400)),
                 };
                 let in_flight_index = 0;
-                self.world.inject_message_fault(from, to, in_flight_index, action, &mut self.events);
+                self.world.inject_message_fault(
+                    from,
+                    to,
+                    in_flight_index,
+                    action,
+                    &mut self.events,
+                );
             }
         }
         self.process_events();
