@@ -7,8 +7,8 @@ const bindingsUrl = new URL(engine.dataset.module, document.baseURI);
 /** Release builds have the labs in a second wasm file, which the start page does not wait for. */
 const mainFile = { url: engine.href, size: Number(engine.dataset.bytes), offset: 0 };
 const labsFile = engine.dataset.labs && { url: engine.dataset.labs, size: Number(engine.dataset.labsBytes), offset: mainFile.size };
-const statusLine = document.getElementById("shell-said");
-const progressBar = document.getElementById("shell-done");
+const statusLine = document.getElementById("shell-message");
+const progressBar = document.getElementById("shell-progress");
 
 const STALL_TIMEOUT_MS = 6000;
 const CACHE_TIMEOUT_MS = 3000;
@@ -156,10 +156,10 @@ globalThis.shardlabSaveScenario = (text) => (savedScenario = text);
 
 /** Shows the crash screen. Called by the panic hook. */
 globalThis.shardlabShowCrashScreen = (message) => {
-  if (document.getElementById("fallen")) return;
+  if (document.getElementById("crash-screen")) return;
   const screen = element(
     "section",
-    { id: "fallen" },
+    { id: "crash-screen" },
     element("h2", {}, "The engine stopped on an internal error. Your scenario is preserved below."),
     element("pre", {}, message),
     scenarioField(savedScenario),

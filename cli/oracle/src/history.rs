@@ -14,10 +14,10 @@ const STEPS_PER_SLICE: u64 = 1_000_000;
 
 /// Checks a history within `budget` search steps. `clock` returns microseconds.
 ///
-/// Invalid input yields `problem` (the error message) and `line`. Otherwise the report has the
-/// `verdict`, `work` (search steps) and `places` (search states visited). A violation adds
-/// `culprit` (the operation that cannot be linearized), `before` (the length of the linearized
-/// prefix) and `smallest` (a minimal counterexample).
+/// Invalid input yields `error` (the error message) and `line`. Otherwise the report has the
+/// `verdict`, `steps` (search steps) and `states` (search states visited). A violation adds
+/// `culprit` (the operation that cannot be linearized), `linearized_prefix` (the length of the linearized
+/// prefix) and `counterexample` (a minimal counterexample).
 pub(crate) fn check_history(
     format_name: &str,
     bytes: &[u8],
@@ -25,12 +25,12 @@ pub(crate) fn check_history(
     clock: &dyn Fn() -> u64,
 ) -> Value {
     let Some((_, format)) = Format::ALL.into_iter().find(|(name, _)| *name == format_name) else {
-        return json!({ "problem": format!("unknown history format `{format_name}`") });
+        return json!({ "error": format!("unknown history format `{format_name}`") });
     };
     let history = match format.read(bytes) {
         Ok(history) => Rc::new(history),
         Err(HistoryParseError { line, message }) => {
-            return json!({ "problem": message, "line": line });
+            return json!({ "error": message, "line": line });
         }
     };
     let budget = Budget { work: budget, ..Budget::default() };
@@ -45,7 +45,7 @@ pub(crate) fn check_history(
                 }
                 _ => "this history format does not support the operation",
             };
-            return json!({ "problem": problem, "line": operation.call_ref });
+            return json!({ "error": problem, "line": operation.call_ref });
         }
     };
     let verdict = checker.decide();
@@ -58,9 +58,9 @@ pub(crate) fn check_history(
         "verdict": verdict.to_string(),
         "operations": history.operations.len(),
         "keys": checker.partitions().iter().map(|partition| partition.keys.len()).sum::<usize>(),
-        "microseconds": elapsed,
-        "work": work,
-        "places": states,
+        "elapsed_us": elapsed,
+        "steps": work,
+        "states": states,
     });
     if verdict == Verdict::Unknown {
         // Partitions are groups of keys checked independently. Count those with no linearization.
@@ -71,12 +71,12 @@ pub(crate) fn check_history(
         let multi_key = violation.keys.len() > 1;
         report["key"] = json!(history.format_keys(&violation.keys));
         report["culprit"] = operation_json(&history, violation.culprit, multi_key);
-        report["before"] = json!(violation.prefix_linearization.len());
+        report["linearized_prefix"] = json!(violation.prefix_linearization.len());
         let counterexample = violation
             .counterexample
             .iter()
             .map(|index| operation_json(&history, *index, multi_key));
-        report["smallest"] = counterexample.collect();
+        report["counterexample"] = counterexample.collect();
     }
     report
 }
@@ -90,10 +90,10 @@ fn operation_json(history: &History, operation: u32, multi_key: bool) -> Value {
     };
     json!({
         "line": record.return_ref,
-        "called": record.call_ref,
-        "returned": record.return_ref,
+        "call_line": record.call_ref,
+        "return_line": record.return_ref,
         "client": history.client_name(operation),
         // The operation in readable form, such as `put 1`.
-        "told": description,
+        "description": description,
     })
 }

@@ -89,10 +89,10 @@ impl ElleReport {
             let edges = anomaly
                 .cycle
                 .iter()
-                .map(|edge| json!({ "why": edge.description, "because": edge.reasons }));
+                .map(|edge| json!({ "description": edge.description, "reasons": edge.reasons }));
             json!({
                 "name": anomaly.name,
-                "why": anomaly.description,
+                "description": anomaly.description,
                 "cycle": cycle,
                 "edges": edges.collect::<Vec<_>>(),
                 "implies": implied_anomalies(anomaly.name),
@@ -103,7 +103,7 @@ impl ElleReport {
             "transactions": self.transactions,
             "committed": self.analysis.committed,
             "not": not, "also-not": also_not, "anomalies": anomalies.collect::<Vec<_>>(),
-            "exhausted": self.analysis.hit_work_limit,
+            "hit_work_limit": self.analysis.hit_work_limit,
         })
     }
 }

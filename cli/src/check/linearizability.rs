@@ -20,7 +20,7 @@ impl LinearizabilityReport {
     pub fn parse(file: &str, output: &str) -> Result<Self, CheckError> {
         let mut json: Value = serde_json::from_str(output)
             .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
-        if let Some(message) = json["problem"].as_str() {
+        if let Some(message) = json["error"].as_str() {
             return Err(CheckError::InvalidHistory {
                 file: file.into(),
                 line: json["line"].as_u64().unwrap_or(1),
@@ -42,23 +42,25 @@ impl LinearizabilityReport {
         let number = |field: &str| self.json[field].as_u64().unwrap_or_default();
         let file = self.json["file"].as_str().unwrap_or_default();
         let verdict = self.json["verdict"].as_str().unwrap_or_default();
-        let elapsed = std::time::Duration::from_micros(number("microseconds"));
+        let elapsed = std::time::Duration::from_micros(number("elapsed_us"));
         let mut text = format!(
             "{file:<44} {verdict:<17} {:>6} operations {:>10}",
             number("operations"),
             format_duration(elapsed)
         );
         if let Some(line) = self.json["culprit"]["line"].as_u64() {
-            let description = self.json["culprit"]["told"].as_str().unwrap_or_default();
+            let description = self.json["culprit"]["description"].as_str().unwrap_or_default();
             let _ = write!(text, "   line {line}: {description} cannot be linearized");
         }
         text.push('\n');
-        for operation in self.json["smallest"].as_array().into_iter().flatten().filter(|_| explain)
+        for operation in
+            self.json["counterexample"].as_array().into_iter().flatten().filter(|_| explain)
         {
             let field = |name: &str| operation[name].as_str().unwrap_or_default();
             // The positions of the operation's call and return in the history file.
-            let lines = format!("{}..{}", operation["called"], operation["returned"]);
-            let _ = writeln!(text, "    {lines:>14}  {:<8} {}", field("client"), field("told"));
+            let lines = format!("{}..{}", operation["call_line"], operation["return_line"]);
+            let _ =
+                writeln!(text, "    {lines:>14}  {:<8} {}", field("client"), field("description"));
         }
         text
     }

@@ -209,7 +209,7 @@ impl StrategyReport {
             "expected": self.after.total_expected as f64 / 1e6,
             // The maximum-to-mean ratio and the coefficient of variation of the load.
             "balance": cell(0),
-            "spread": cell(1),
+            "load_cv": cell(1),
             "moved_if_one_joins": cell(2),
             "moved_if_one_leaves": cell(3),
             "fan_out": cell(4),

@@ -104,12 +104,12 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
                 "top": candidate.top_value.0,
                 "top_share": candidate.top_value.1,
                 "balance": candidate.imbalance,
-                "asked": candidate.mean_fan_out,
-                "alone": candidate.single_node_share,
-                "busiest": candidate.peak_query_share,
+                "mean_fan_out": candidate.mean_fan_out,
+                "single_node_share": candidate.single_node_share,
+                "peak_query_share": candidate.peak_query_share,
                 "moved": candidate.moved_share,
-                "rises": candidate.is_monotonic,
-                "fault": shard_key::describe_flaw(candidate, &requirements),
+                "monotonic": candidate.is_monotonic,
+                "flaw": shard_key::describe_flaw(candidate, &requirements),
             })
         };
         let ranked: Vec<_> = advice.ranking.iter().map(candidate_json).collect();
@@ -117,13 +117,13 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
             "{}",
             json!({
                 "rows": sample.total_rows,
-                "measured": sample.sampled_rows(),
+                "sampled_rows": sample.sampled_rows(),
                 "queries": query_mix,
-                "sound": advice.is_acceptable,
-                "head": advice.headline,
+                "acceptable": advice.is_acceptable,
+                "headline": advice.headline,
                 "reasons": advice.reasons,
                 "steps": advice.steps,
-                "overturns": advice.caveats,
+                "caveats": advice.caveats,
                 "candidates": ranked,
             })
         );

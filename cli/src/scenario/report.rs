@@ -232,7 +232,7 @@ impl RunReport {
                 "measured": verdict.measured,
                 "reason": verdict.reason,
                 "evidence": verdict.evidence,
-                "untried": untested,
+                "untested": untested,
             })
         };
         // Metric values are stored in millionths.
@@ -248,9 +248,9 @@ impl RunReport {
             "events": self.events,
             "end_us": self.end_us,
             "verdicts": self.verdicts.iter().zip(&self.untested).map(verdict).collect::<Vec<_>>(),
-            "remarks": self.warnings.iter().map(warning).collect::<Vec<_>>(),
+            "warnings": self.warnings.iter().map(warning).collect::<Vec<_>>(),
             "metrics": self.metrics.iter().map(metric).collect::<serde_json::Map<_, _>>(),
-            "shown": self.metrics.iter().map(formatted).collect::<serde_json::Map<_, _>>(),
+            "formatted": self.metrics.iter().map(formatted).collect::<serde_json::Map<_, _>>(),
         })
     }
 }
@@ -345,8 +345,8 @@ mod tests {
         assert!(result.holds, "{result:?}");
         let message = "not exercised: leader-completeness (no leader was elected after a commit)";
         assert!(result.render(false).contains(message), "{}", result.render(false));
-        assert_eq!(result.json()["verdicts"][0]["untried"], json!(["leader-completeness"]));
-        assert_eq!(result.json()["verdicts"][1]["untried"], json!([]));
+        assert_eq!(result.json()["verdicts"][0]["untested"], json!(["leader-completeness"]));
+        assert_eq!(result.json()["verdicts"][1]["untested"], json!([]));
     }
 
     #[test]
@@ -382,7 +382,7 @@ mod tests {
             "{result:?}"
         );
         let lines = |result: &RunReport| -> Vec<Value> {
-            result.json()["remarks"]
+            result.json()["warnings"]
                 .as_array()
                 .unwrap()
                 .iter()

@@ -293,9 +293,9 @@ mod tests {
         }
         let json = summary.json();
         assert_eq!(
-            (&json["remarks"][0]["line"], &json["remarks"][0]["seeds"]),
+            (&json["warnings"][0]["line"], &json["warnings"][0]["seeds"]),
             (&json!(3), &json!(5))
         );
-        assert_eq!(json["remarks"].as_array().map(Vec::len), Some(2), "{json}");
+        assert_eq!(json["warnings"].as_array().map(Vec::len), Some(2), "{json}");
     }
 }

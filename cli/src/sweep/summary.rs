@@ -73,7 +73,13 @@ impl SweepSummary {
                 String::from_utf8_lossy(line).chars().take(MAX_EXCERPT_CHARS).collect();
             SummaryError::InvalidLine(excerpt)
         };
-        let value: Value = serde_json::from_slice(line).map_err(|_| invalid())?;
+        let mut value: Value = serde_json::from_slice(line).map_err(|_| invalid())?;
+        // Accept the keys that earlier versions wrote.
+        for (old, new) in [("remarks", "warnings"), ("shown", "formatted")] {
+            if let Some(field) = value.as_object_mut().and_then(|record| record.remove(old)) {
+                value[new] = field;
+            }
+        }
         let number = |value: &Value| value.as_u64().ok_or_else(invalid);
         let string_field = |name: &str| value[name].as_str().unwrap_or_default().to_owned();
         let range =
@@ -176,7 +182,7 @@ impl SweepSummary {
     fn warnings(&self) -> BTreeMap<(u64, String), u64> {
         let mut counts = BTreeMap::new();
         for line in self.records_by_seed.values() {
-            for warning in line["remarks"].as_array().into_iter().flatten() {
+            for warning in line["warnings"].as_array().into_iter().flatten() {
                 let message = warning["message"].as_str().unwrap_or_default().to_owned();
                 let line_number = warning["line"].as_u64().unwrap_or_default();
                 *counts.entry((line_number, message)).or_default() += 1;
@@ -190,7 +196,7 @@ impl SweepSummary {
         let mut metrics: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
         for line in self.records_by_seed.values() {
             for (name, value) in line["metrics"].as_object().into_iter().flatten() {
-                let formatted = line["shown"][name].as_str().map(str::to_owned);
+                let formatted = line["formatted"][name].as_str().map(str::to_owned);
                 let formatted = formatted.unwrap_or_else(|| value.to_string());
                 let value = value.as_f64().map(|value| (value, formatted));
                 metrics.entry(name.clone()).or_default().extend(value);
@@ -320,11 +326,11 @@ pub(super) mod tests {
         let lines = [seed_record(1, true), seed_record(3, false)];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         let output = summary.json();
-        assert_eq!((&output["seeds"], &output["held"]), (&json!(2), &json!(1)));
+        assert_eq!((&output["seeds"], &output["passed"]), (&json!(2), &json!(1)));
         assert_eq!((&output["failing"], &output["undecided"]), (&json!([3]), &json!([])));
         assert_eq!((&output["missing"], &output["missing_count"]), (&json!([2, 4]), &json!(2)));
         assert_eq!(output["expectations"][0]["failed"], 1);
-        assert_eq!(output["metrics"]["lost"], json!({ "least": 1.0, "median": 1.0, "most": 3.0 }));
+        assert_eq!(output["metrics"]["lost"], json!({ "min": 1.0, "median": 1.0, "max": 3.0 }));
     }
 
     #[test]

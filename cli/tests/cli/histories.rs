@@ -32,12 +32,12 @@ fn reports_minimal_counterexample() {
     let report = check("etcd", &text, u64::MAX);
     // The stale read is on line 6 of the golden file, after 100 lines of noise.
     assert_eq!(report["culprit"]["line"], 106);
-    // `smallest` is the minimal counterexample, and `told` is an operation's description.
-    let counterexample: Vec<&str> = report["smallest"]
+    // `counterexample` is the minimal counterexample, and `description` is an operation's description.
+    let counterexample: Vec<&str> = report["counterexample"]
         .as_array()
         .expect("a JSON array")
         .iter()
-        .filter_map(|it| it["told"].as_str())
+        .filter_map(|it| it["description"].as_str())
         .collect();
     assert_eq!(counterexample, ["put 1", "put 2", "get 1"]);
 }

@@ -60,7 +60,7 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
         window.click("[data-role='section-branches'] button")?;
         window.click("[data-role='fork']")?;
         window.click("[data-role='branch-compare']")?;
-        window.find("[data-role='beside'] [data-role='storage']")?;
+        window.find("[data-role='compared-branch'] [data-role='storage']")?;
         measure_frame_rate(window, "  two runs of a million events")
     })?;
     let placements: String =
@@ -108,7 +108,7 @@ fn with_page(
     let (_server, window) = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
-    window.find(".theme:last-child .card")?;
+    window.find(".topic:last-child .card")?;
     window.run(OPEN, &[json!(format!("{link}&at=1000000"))])?;
     window.find("[data-role='play']")?;
     measure(&window)

@@ -44,7 +44,7 @@ const INSTRUMENTATION: &str = "
 const FRAME_STATS: &str = "
     const painted = () => [...document.querySelectorAll('.stage canvas')]
         .reduce((sum, canvas) => sum + Number(canvas.dataset.painted ?? 0), 0)
-        + document.querySelectorAll('[data-flight]').length;
+        + document.querySelectorAll('[data-message]').length;
     await new Promise(resolve => setTimeout(resolve, 2000));
     const from = window.frameDurations.length;
     let minPainted = painted();

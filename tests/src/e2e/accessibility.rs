@@ -25,10 +25,10 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.0.window.key("Control+z")?;
     lab.wait_for("the crash to be undone", |lab| Ok(!lab.scenario_text()?.contains("crash n2")))?;
     lab.0.window.key("?")?;
-    lab.0.window.find("[data-role='keys']")?;
+    lab.0.window.find("[data-role='shortcuts']")?;
     lab.0.window.key("Escape")?;
     lab.wait_for("the shortcut list to close", |lab| {
-        Ok(lab.0.window.find_all("[data-role='keys']")?.is_empty())
+        Ok(lab.0.window.find_all("[data-role='shortcuts']")?.is_empty())
     })?;
     // From the top of the page, Tab reaches a node, and Enter opens it.
     let mut steps = 0;
@@ -139,7 +139,7 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     }
     // Seek to the middle of the timeline, where the log has committed entries.
     window.click_center(".lanes")?;
-    window.find(".log-key .cell.committed")?;
+    window.find(".log-legend .cell.committed")?;
     let force = |value: &str| {
         let features =
             serde_json::json!({ "features": [{ "name": "forced-colors", "value": value }] });
@@ -152,7 +152,7 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
             return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle].join();
         };
         const pairs = [['.switch [aria-pressed=true]', '.switch [aria-pressed=false]'],
-            ['.log-key .cell.committed:not(.applied)', '.log-key .cell:not(.committed)']];
+            ['.log-legend .cell.committed:not(.applied)', '.log-legend .cell:not(.committed)']];
         const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
         const isInvisible = playhead === getComputedStyle(document.body).backgroundColor;
         return [...pairs.filter(([one, other]) => appearance(one) === appearance(other)), ...(isInvisible ? ['the playhead'] : [])].join('; ');";
@@ -183,7 +183,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
     // Controls that do not fit the playback bar must work in their new position.
-    let select_last_metric = "const select = document.querySelector('[data-role=course]');
+    let select_last_metric = "const select = document.querySelector('[data-role=series]');
         const box = select.getBoundingClientRect();
         if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== select) return 'covered';
         select.value = select.options[select.options.length - 1].value;
@@ -193,13 +193,13 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ensure(chosen != "covered" && chosen != "", format!("the metric selector is {chosen}"))?;
     let is_above_chart =
         "const box = selector => document.querySelector(selector).getBoundingClientRect();
-        return box('[data-role=course]').bottom <= box('.lane-course svg').top + 1";
+        return box('[data-role=series]').bottom <= box('.lane-series svg').top + 1";
     ensure(
         lab.0.window.run(is_above_chart, &[])? == true,
         "the metric selector overlaps its chart",
     )?;
     lab.0.window.click("#tab-log")?;
-    lab.0.window.find("[data-role='section-log'] .fold-body")?;
+    lab.0.window.find("[data-role='section-log'] .collapsible-body")?;
     // Run until the next event that matches "delivered".
     lab.0.window.click("[data-role='until-log']")?;
     lab.0.window.type_text("delivered")?;
@@ -210,7 +210,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // All six placement diagrams of this scenario must be drawn.
     lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
     lab.0.window.wait_until(
-        "document.querySelectorAll('.stages [data-role=survey]:has(rect, circle)').length === 6",
+        "document.querySelectorAll('.stages [data-role=placement]:has(rect, circle)').length === 6",
     )?;
     check_caption_overlap(lab.0)
 }
@@ -221,7 +221,7 @@ fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, &format!("{RING_SCENARIO}at 0s caption {content:?}\n"))?;
     lab.0.window.find("[data-role='caption']")?;
     let script = "const caption = document.querySelector('[data-role=caption]').getBoundingClientRect();
-        const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-figure)')];
+        const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-metric)')];
         if (!marks.length) return ['no marks'];
         if (caption.left < 0 || caption.right > innerWidth) return ['the caption is cut off'];
         const [steps, viewSwitch] = ['.steps', '.switch'].map(it => document.querySelector(it).getBoundingClientRect());
@@ -256,7 +256,7 @@ pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), 
     let lab = lab::open(ctx, super::history::STALE_READ_SCENARIO)?;
     lab.0.window.click("[data-role='show-history']")?;
     lab.0.window.find("[data-role='history-all']")?;
-    lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;
+    lab.0.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
     lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
     lab.0.window.find(".history-detail h2")?;
     let LabPage(ctx) = lab;
@@ -268,10 +268,10 @@ pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<()
     for name in ["where", "keys", "ids", "compare"] {
         lab.expand_section(name)?;
     }
-    lab.0.window.click("[data-role='where-key']")?;
+    lab.0.window.click("[data-role='lookup-key']")?;
     lab.0.window.type_text("k")?;
     lab.0.window.find("[data-role='key-mark']")?;
-    lab.0.window.click("[data-role='id-bench'] .button")?;
+    lab.0.window.click("[data-role='id-decoder'] .button")?;
     lab.0.window.click("[data-role='compare-start']")?;
     lab.0.window.find("[data-role='compare-csv']")?;
     let LabPage(ctx) = lab;
@@ -324,7 +324,7 @@ pub(super) fn audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 pub(super) fn key_advisor_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("#choose-key")?;
-    ctx.window.click("[data-role='choose-example']")?;
-    ctx.window.find("[data-role='choose-answer'] tbody tr")?;
+    ctx.window.click("[data-role='advisor-example']")?;
+    ctx.window.find("[data-role='advisor-result'] tbody tr")?;
     audit_both_themes(ctx)
 }

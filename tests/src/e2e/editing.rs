@@ -61,10 +61,12 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
     let lab = lab::open(ctx, RING_SCENARIO)?;
     let before = lab.scenario_text()?;
     lab.expand_section("book")?;
-    lab.0.window.click("[data-role='book-find']")?;
+    lab.0.window.click("[data-role='reference-search']")?;
     lab.0.window.type_text("names the current leader")?;
-    lab.wait_for("one search result", |lab| Ok(lab.0.window.find_all(".book-line")?.len() == 1))?;
-    lab.0.window.click(".book-line")?;
+    lab.wait_for("one search result", |lab| {
+        Ok(lab.0.window.find_all(".reference-example")?.len() == 1)
+    })?;
+    lab.0.window.click(".reference-example")?;
     lab.wait_for_scenario_text("at 2s    crash n2")?;
     let is_scrolled_to_end = "return (({ scrollTop, clientHeight, scrollHeight }) =>
         scrollTop + clientHeight >= scrollHeight - 2)(document.querySelector('.editor-scroll'))";
@@ -73,10 +75,11 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
     })?;
     lab.0.window.click("[data-role='undo']")?;
     lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
-    lab.0.window.click("[data-role='book-find']")?;
+    lab.0.window.click("[data-role='reference-search']")?;
     lab.0.window.type_text(" nonexistent")?;
     lab.wait_for("no search results", |lab| {
-        let output = lab.0.window.run("return document.querySelector('.book').innerText", &[])?;
+        let output =
+            lab.0.window.run("return document.querySelector('.reference').innerText", &[])?;
         Ok(output.as_str().is_some_and(|output| output.contains("No keywords match")))
     })
 }
@@ -88,10 +91,10 @@ const LAB_SCENARIOS: [(&str, &str); 5] = [
     // The page has a different layout for `place`, which simulates no machines.
     (
         "end 2s\nplace a: jump, 4 nodes\nload 100 keys \"k:{n}\"\n",
-        ".lab.papered .stage-drawing > g",
+        ".lab.no-machines .stage-drawing > g",
     ),
     ("end 2s\nids a: snowflake, 2 nodes, 100/s each, 50 ids\n", ".lab [data-sheet='ids']"),
-    ("title    Nothing yet\n", ".lab [data-role='blank'] button"),
+    ("title    Nothing yet\n", ".lab [data-role='stage-empty'] button"),
 ];
 
 pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -117,7 +120,7 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
     }
     // A scenario without a cluster offers one starter button per lab; the fourth is Raft's.
     lab.set_text(LAB_SCENARIOS[4].0)?;
-    lab.0.window.click("[data-role='blank'] button:nth-of-type(4)")?;
+    lab.0.window.click("[data-role='stage-empty'] button:nth-of-type(4)")?;
     lab.wait_for_scenario_text("raft 5 nodes")?;
     lab.0.window.find(".lab [data-role='replica']").map(drop)
 }
@@ -130,7 +133,7 @@ pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(
     lab.set_text(&format!("{RING_SCENARIO}at 2s crash n2\n"))?;
     lab.wait_for_scenario_text("crash n2")?;
     lab.0.window.click("[data-role='branch-compare']")?;
-    lab.0.window.find("[data-role='beside'] [data-role='storage']")?;
+    lab.0.window.find("[data-role='compared-branch'] [data-role='storage']")?;
     let difference = lab.0.window.find("[data-role='difference'] .events li")?;
     let content = lab.0.window.text(&difference)?;
     ensure(!content.is_empty(), "the first difference between the branches is not shown")?;

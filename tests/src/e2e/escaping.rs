@@ -43,7 +43,7 @@ const FIND_MISORDERED_WORDS: &str = "const lines = new Map();
     };
     const walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
     for (let node; (node = walk.nextNode());) {
-        if (node.parentElement.closest('.editor, script, style, noscript, title, .hidden-words')) continue;
+        if (node.parentElement.closest('.editor, script, style, noscript, title, .visually-hidden')) continue;
         const line = lineOf(node.parentElement);
         if (!lines.has(line)) lines.set(line, []);
         for (const word of node.data.matchAll(/[A-Za-z0-9]+|[\\u0590-\\u08ff]+/g)) {
@@ -104,7 +104,7 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
     ensure(*misordered == json!([]), format!("words are out of order: {misordered}"))?;
     // A bidi override is rejected and must not affect the diagnostic.
     lab.set_text("ring 3 nodes\nat 1s caption \"a\u{202e}b\"\n")?;
-    let is_left_to_right = "const words = document.querySelector('.bad .editor-said')?.firstChild;
+    let is_left_to_right = "const words = document.querySelector('.bad .editor-diagnostic')?.firstChild;
         if (!words) return false;
         const left = (at) => { const range = new Range(); range.setStart(words, at); range.setEnd(words, at + 1); return range.getBoundingClientRect().left; };
         return left(0) < left(1)";

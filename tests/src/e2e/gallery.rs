@@ -49,14 +49,14 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
 pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     // Returns the focused heading, whether it was scrolled into view, and its first scenario.
-    let jump_to_topic = "const theme = [...document.querySelectorAll('[data-role=themes] button')]
+    let jump_to_topic = "const theme = [...document.querySelectorAll('[data-role=topics] button')]
             .find(it => it.textContent.startsWith(arguments[0]));
         theme.click();
         const head = document.activeElement;
         return [head.textContent, Math.abs(head.getBoundingClientRect().top) < innerHeight / 2,
-            head.closest('.theme').querySelector('.card').dataset.scenario]";
+            head.closest('.topic').querySelector('.card').dataset.scenario]";
     // The skip link must work before and after the cards load.
-    for selector in [".skip", ".theme:last-child .card"] {
+    for selector in [".skip", ".topic:last-child .card"] {
         ctx.window.find(selector)?;
         ctx.window.run("document.querySelector('.skip').focus()", &[])?;
         ctx.window.key("Enter")?;
@@ -72,11 +72,11 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
     ctx.window.click("[data-role='own-history']")?;
     let lab = LabPage(ctx);
     lab.wait_until_open()?;
-    lab.0.window.find("[data-role='history-intake'][open]")?;
+    lab.0.window.find("[data-role='history-import'][open]")?;
     let history_results =
         lab.0.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;
     ensure(history_results.is_empty(), "a history is shown above the import form")?;
-    lab.0.window.click("[data-role='history-intake'] summary")?;
+    lab.0.window.click("[data-role='history-import'] summary")?;
     lab.0.window.find("[data-role='history-verdict']")?;
     // The active view is stored in the URL.
     lab.0.window.wait_until("location.hash.includes('view=history')")?;
@@ -85,7 +85,7 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.0.window.reload()?;
     lab.0.window.find(".lab .spacetime svg")?;
     lab.0.window.click("[data-role='show-history']")?;
-    lab.0.window.find("[data-role='history-intake']").map(drop)
+    lab.0.window.find("[data-role='history-import']").map(drop)
 }
 
 /// Every gallery scenario has the same trace hash in wasm as natively.

@@ -11,7 +11,7 @@ fn text_of(ctx: &TestContext<'_>, selector: &str) -> Result<String, String> {
 
 pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    ctx.window.click("[data-role='gallery-find']")?;
+    ctx.window.click("[data-role='gallery-search']")?;
     ctx.window.type_text("clock lease")?;
     let visible_cards = "[...document.querySelectorAll('.card')].filter(card => card.offsetParent)";
     ctx.window.wait_until(&format!("{visible_cards}.length > 0 && {visible_cards}.length < 10"))?;
@@ -40,23 +40,23 @@ const DROP_CSV: &str = "
     for (let row = 0; row < 4000; row++) lines.push(`${row},t${row * 7 % 311},r${row % 3}`);
     const data = new DataTransfer();
     data.items.add(new File([lines.join('\\n')], 'orders.csv'));
-    document.querySelector('.choose')
+    document.querySelector('.advisor')
         .dispatchEvent(new DragEvent('drop', { dataTransfer: data, bubbles: true, cancelable: true }));";
 
 pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("#choose-key")?;
-    ctx.window.click("[data-role='choose-example']")?;
-    let recommendation = "[data-role='choose-answer'] h2";
+    ctx.window.click("[data-role='advisor-example']")?;
+    let recommendation = "[data-role='advisor-result'] h2";
     ctx.window.wait("the result", || {
         Ok((text_of(ctx, recommendation)? == "Shard by shop_id.").then_some(()))
     })?;
     ctx.window.run(DROP_CSV, &[])?;
     ctx.window.wait("the uploaded table", || {
-        let output = text_of(ctx, "[data-role='choose-answer'] caption")?;
+        let output = text_of(ctx, "[data-role='advisor-result'] caption")?;
         Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
     })?;
     // The uploaded table survives a round trip to the lab.
-    ctx.window.click("[data-role='choose-answer'] tbody a")?;
+    ctx.window.click("[data-role='advisor-result'] tbody a")?;
     ctx.window.wait("the keys of the table", || {
         let script = "return document.querySelector('.lab') && !document.querySelector('[data-role=missing-file]')
             && document.querySelector('.notice')?.textContent.includes('4,000 keys from orders.csv')";
@@ -64,11 +64,11 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
     })?;
     ctx.window.back()?;
     ctx.window.wait("the table again", || {
-        let output = text_of(ctx, "[data-role='choose-answer'] caption")?;
+        let output = text_of(ctx, "[data-role='advisor-result'] caption")?;
         Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
     })?;
     // The query mix determines the recommendation; unknown columns are reported.
-    let field = "[data-role='choose-queries']";
+    let field = "[data-role='advisor-queries']";
     let set_query_mix = |content: &str| {
         ctx.window.run(&format!("document.querySelector(\"{field}\").select()"), &[])?;
         ctx.window.type_text(content)
@@ -82,25 +82,25 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
         Ok((text_of(ctx, recommendation)? == "Shard by order.").then_some(()))
     })?;
     ctx.window.click("[aria-label='Sort by Distinct values']")?;
-    ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.chosen tbody tr').classList.contains('best')")?;
-    ctx.window.click("[data-role='choose-pairs']")?;
+    ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.advisor-result tbody tr').classList.contains('best')")?;
+    ctx.window.click("[data-role='advisor-pairs']")?;
     ctx.window.wait_until(
-        "document.querySelector('.chosen tbody').textContent.includes('order + tenant')",
+        "document.querySelector('.advisor-result tbody').textContent.includes('order + tenant')",
     )?;
     set_query_mix("shop 10%")?;
     ctx.window.wait("the error message", || {
-        Ok(text_of(ctx, ".choose [role='alert']")?.contains("unknown column `shop`").then_some(()))
+        Ok(text_of(ctx, ".advisor [role='alert']")?.contains("unknown column `shop`").then_some(()))
     })?;
     ensure(
         text_of(ctx, recommendation)? == "Shard by order.",
         "invalid input cleared the recommendation",
     )?;
     // With only a schema, the advisor must say that its inputs are synthetic.
-    ctx.window.click(".choose-columns summary")?;
-    ctx.window.click("textarea[data-role='choose-columns']")?;
+    ctx.window.click(".advisor-columns summary")?;
+    ctx.window.click("textarea[data-role='advisor-columns']")?;
     ctx.window
         .type_text("CREATE TABLE t (id int PRIMARY KEY, tenant text, price numeric(9, 2))")?;
-    ctx.window.click("[data-role='choose-invent']")?;
+    ctx.window.click("[data-role='advisor-generate']")?;
     ctx.window.wait("a recommendation for synthetic rows", || {
         let output = text_of(ctx, recommendation)?;
         Ok(output.starts_with("Assuming the guessed query mix: shard by").then_some(()))

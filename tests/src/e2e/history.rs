@@ -103,21 +103,21 @@ fn jepsen_log(operations: u32) -> String {
 pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::RING_SCENARIO)?;
     lab.0.window.run("document.querySelector('[data-role=show-history]').click()", &[])?;
-    lab.0.window.find("[data-role='history-intake']")?;
+    lab.0.window.find("[data-role='history-import']")?;
     lab.0.window.run(UPLOAD_FILE, &[jepsen_log(1_700).into()])?;
     wait_for_text(&lab, "history-verdict", "not linearizable")?;
     // Each operation takes two lines, so the final stale read returns on line 2 * 1701.
     wait_for_text(&lab, "history-reason", "Line 3402: get 1 of client 4")?;
-    wait_for_text(&lab, "history-took", "parsed and checked in")?;
-    let timing = text_of(&lab, "history-took")?;
+    wait_for_text(&lab, "history-elapsed", "parsed and checked in")?;
+    let timing = text_of(&lab, "history-elapsed")?;
     lab.0.notes.push(format!("1701 operations from a file: {timing}"));
     lab.0.window.run(
         UPLOAD_FILE,
         &["INFO  jepsen.util - 0\t:invoke\t:read\tnil\nINFO  jepsen.util - 0\t:o".into()],
     )?;
-    wait_for_text(&lab, "history-wrong", "Line 2")?;
+    wait_for_text(&lab, "history-error", "Line 2")?;
     lab.0.window.run(UPLOAD_FILE, &["".into()])?;
-    wait_for_text(&lab, "history-wrong", "file is empty")?;
+    wait_for_text(&lab, "history-error", "file is empty")?;
     lab.0.window.run(UPLOAD_FILE, &[TRANSACTIONS.into()])?;
     wait_for_text(&lab, "history-verdict", "✓ strict-serializable")?;
     let drawn = lab.0.window.find_all("[data-role='operation']")?.len();
@@ -126,11 +126,11 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.wait_for("the imported history to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='history-file']")?.is_empty())
     })?;
-    lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;
+    lab.0.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
     lab.0.window.run("document.querySelector('[data-role=history-pasted]').focus()", &[])?;
     lab.0
         .window
         .type_text("{\"process\": 0, \"type\": \"invoke\", \"f\": \"put\", \"value\": 1}")?;
-    lab.0.window.run("document.querySelector('[data-role=history-judge]').click()", &[])?;
+    lab.0.window.run("document.querySelector('[data-role=history-check]').click()", &[])?;
     wait_for_text(&lab, "history-verdict", "✓ linearizable")
 }

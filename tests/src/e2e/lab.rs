@@ -106,7 +106,7 @@ impl LabPage<'_, '_> {
     }
 
     pub(super) fn expand_section(&self, name: &str) -> Result<(), String> {
-        let head = format!("[data-role='section-{name}'] .fold-head button");
+        let head = format!("[data-role='section-{name}'] .collapsible-head button");
         let script = "const head = document.querySelector(arguments[0]);
             if (head.getAttribute('aria-expanded') === 'false') head.click();";
         self.0.window.run(script, &[head.into()]).map(drop)

@@ -12,7 +12,7 @@ use super::{RING_SCENARIO, TestContext, ensure};
 use crate::static_server::{FAULT_PREFIX, GO_OFFLINE, GO_ONLINE, REDEPLOY};
 use crate::webdriver::Engine;
 
-const LOADER_STATUS: &str = "document.getElementById('shell-said')?.textContent ?? ''";
+const LOADER_STATUS: &str = "document.getElementById('shell-message')?.textContent ?? ''";
 
 const SCENARIO_PER_LAB: [&str; 11] = [
     "raft-election",
@@ -56,7 +56,7 @@ impl TestContext<'_> {
 pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open_with_fault("stalled", "wasm", "")?;
     // The download stalls halfway. `DOMMatrix.a` is the horizontal scale of the progress bar.
-    let fraction = "new DOMMatrix(document.getElementById('shell-done').style.transform).a";
+    let fraction = "new DOMMatrix(document.getElementById('shell-progress').style.transform).a";
     ctx.window.wait_until(&format!("Math.abs({fraction} - 0.5) < 0.01"))?;
     ctx.wait_for_status("No data received")?;
     ctx.window.find(".hero [data-role=storage]").map(drop)

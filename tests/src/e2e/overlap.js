@@ -23,7 +23,7 @@ const until = async (condition) => {
 };
 const open = async (view) => {
   // Disable transitions.
-  page.document.documentElement.style.setProperty("--change", "0ms");
+  page.document.documentElement.style.setProperty("--transition-duration", "0ms");
   page.location.hash = `gallery=${name}&at=${at}${view}`;
   await until(() => clock()?.dataset.at === String(at));
   await waitFrames(2);

@@ -47,21 +47,21 @@ const DRAG: &str = "
 
 pub(super) fn dragging_adds_and_removes_nodes(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
-    lab.0.window.find("[data-role='survey-node'][data-node='a.n4']")?;
-    let drawn = lab.0.window.find_all("[data-role='survey']")?.len();
+    lab.0.window.find("[data-role='placement-node'][data-node='a.n4']")?;
+    let drawn = lab.0.window.find_all("[data-role='placement']")?.len();
     ensure(drawn == 4, format!("expected 4 placement diagrams, found {drawn}"))?;
-    let ring = "[data-cluster='0'] [data-role='survey-ground']";
+    let ring = "[data-cluster='0'] [data-role='placement-background']";
     lab.0.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
     lab.wait_for_scenario_text("join n5\n")?;
     lab.wait_for("n5 everywhere", |lab| {
-        Ok(lab.0.window.find_all("[data-role='survey-node'][data-node$='.n5']")?.len() == 4)
+        Ok(lab.0.window.find_all("[data-role='placement-node'][data-node$='.n5']")?.len() == 4)
     })?;
-    let node = "[data-role='survey-node'][data-node='a.n2']";
+    let node = "[data-role='placement-node'][data-node='a.n2']";
     // Dragging a node out of its diagram, here to the window's corner, removes it.
     lab.0.window.run(DRAG, &[node.into(), "".into(), 2.into(), 2.into()])?;
     lab.wait_for_scenario_text("leave n2")?;
     lab.wait_for("n2 to be gone", |lab| {
-        Ok(lab.0.window.find_all("[data-role='survey-node'][data-node$='.n2']")?.is_empty())
+        Ok(lab.0.window.find_all("[data-role='placement-node'][data-node$='.n2']")?.is_empty())
     })
 }
 
@@ -72,7 +72,7 @@ const MEASURE_ELEMENT: &str =
 
 pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, "seed 7\nplace a: ring, 6 nodes, 20 vnodes\nload 500 keys\n")?;
-    let ring = "[data-role='survey-ground']";
+    let ring = "[data-role='placement-background']";
     lab.0.window.find(ring)?;
     let measure = |selector: &str| -> Result<[f64; 3], String> {
         let found = lab.0.window.run(MEASURE_ELEMENT, &[selector.into()])?;
@@ -108,7 +108,7 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
         lab.0.window.touch(&pinch_in)?;
     }
     lab.wait_for("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
-    let [node_x, node_y, _] = measure("[data-role='survey-node'][data-node='a.n2'] .node-disk")?;
+    let [node_x, node_y, _] = measure("[data-role='placement-node'][data-node='a.n2'] .node-disk")?;
     lab.0.window.touch(&[drag_path((node_x, node_y), (4.0, node_y))])?;
     lab.wait_for_scenario_text("leave n2")?;
     let cancelled = lab.0.window.run("return cancelled", &[])?;
@@ -139,7 +139,7 @@ pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), Strin
     })?;
     let filled = "return [...document.querySelectorAll('.compare-table td')].every((cell) => cell.textContent)";
     ensure(lab.0.window.run(filled, &[])? == true, "a cell is empty")?;
-    let first_row_name = "document.querySelector('.compare-table tbody tr').dataset.survey";
+    let first_row_name = "document.querySelector('.compare-table tbody tr').dataset.placement";
     lab.0.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
     lab.wait_for("the rows to sort by memory", |lab| {
         Ok(lab.0.window.run(&format!("return {first_row_name}"), &[])? == "d")
@@ -157,13 +157,13 @@ pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), Strin
 pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.expand_section("where")?;
-    lab.0.window.click("[data-role='where-key']")?;
+    lab.0.window.click("[data-role='lookup-key']")?;
     lab.0.window.type_text("user:42")?;
     // The panel has a section for each of the four placements and for five real products.
     lab.wait_for("the key's owners", |lab| {
-        Ok(lab.0.window.find_all("[data-role='where-one']")?.len() == 9)
+        Ok(lab.0.window.find_all("[data-role='lookup-result']")?.len() == 9)
     })?;
-    let owners_match = "const owner = document.querySelector(`[data-role=where-one][data-rule=a]`).dataset.owner;
+    let owners_match = "const owner = document.querySelector(`[data-role=lookup-result][data-strategy=a]`).dataset.owner;
         return !!owner && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === owner";
     lab.wait_for("the same owner on the stage", |lab| {
         Ok(lab.0.window.run(owners_match, &[])? == true)
@@ -195,7 +195,7 @@ pub(super) fn imports_and_caches_key_file(ctx: &mut TestContext<'_>) -> Result<(
     // Some drivers lose Cache Storage on reload.
     let cached = lab.0.window.run_async(HAS_CACHED_FILE, &[])? == true;
     let shows_keys =
-        "return document.querySelector('[data-role=survey]')?.textContent.includes('3 keys')";
+        "return document.querySelector('[data-role=placement]')?.textContent.includes('3 keys')";
     if cached {
         return lab
             .wait_for("the cached file", |lab| Ok(lab.0.window.run(shows_keys, &[])? == true));
@@ -268,16 +268,17 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.0.window.run("document.querySelector('[data-role=add-node]').focus()", &[])?;
     lab.0.window.key("Enter")?;
     lab.wait_for_scenario_text("join n5\n")?;
-    let node = "document.querySelector(\"[data-role=survey-node][data-node='a.n3']\").focus()";
+    let node = "document.querySelector(\"[data-role=placement-node][data-node='a.n3']\").focus()";
     lab.0.window.run(node, &[])?;
     lab.0.window.key("Enter")?;
-    lab.0.window.find("[data-role='holding-panel'][data-node='a.n3']")?;
+    lab.0.window.find("[data-role='placement-node-panel'][data-node='a.n3']")?;
     lab.0.window.run("document.querySelector('[data-role=weight]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     lab.wait_for_scenario_text("weight n3 1.25")?;
-    lab.0.window.run("document.querySelector('[data-role=survey-walk]').focus()", &[])?;
-    let script =
-        "return document.querySelector('[data-role=survey-walk]').getAttribute('aria-valuetext')";
+    lab.0
+        .window
+        .run("document.querySelector('[data-role=placement-key-navigation]').focus()", &[])?;
+    let script = "return document.querySelector('[data-role=placement-key-navigation]').getAttribute('aria-valuetext')";
     let value_text = |lab: &lab::LabPage<'_, '_>| {
         lab.0.window.run(script, &[]).map(|content| content.to_string())
     };
@@ -299,6 +300,6 @@ pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.expand_section("ids")?;
     lab.0.window.click("[data-role='id']")?;
     lab.0.window.type_text("1541815603606036480")?;
-    let shows_date = "return document.querySelector('[data-role=id-reading]')?.textContent.includes('2022-06-28')";
+    let shows_date = "return document.querySelector('[data-role=id-decoded]')?.textContent.includes('2022-06-28')";
     lab.wait_for("the decoded timestamp", |lab| Ok(lab.0.window.run(shows_date, &[])? == true))
 }

@@ -104,10 +104,10 @@ pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), St
     lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 6_000_000))?;
     let window = lab.0.window;
     window.find("[data-role='event-panel'] > .events li")?;
-    // `data-flight` marks the selectable element of an in-flight message.
-    window.find(".lab [data-flight]")?;
+    // `data-message` marks the selectable element of an in-flight message.
+    window.find(".lab [data-message]")?;
     window.click("[data-role='play']")?;
-    window.wait_until("document.querySelector('.lab canvas').dataset.painted > 0 && !document.querySelector('[data-flight]')")?;
+    window.wait_until("document.querySelector('.lab canvas').dataset.painted > 0 && !document.querySelector('[data-message]')")?;
     window.click("[data-role='play']")?;
-    window.find(".lab [data-flight]").map(drop)
+    window.find(".lab [data-message]").map(drop)
 }

@@ -72,7 +72,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.0.window.run("document.activeElement.blur()", &[])?;
     // The run is simulated incrementally, so the last step may appear late.
     lab.wait_for("three steps", |lab| {
-        let position = "return document.querySelector('[data-role=steps-place]')?.textContent";
+        let position = "return document.querySelector('[data-role=steps-position]')?.textContent";
         Ok(lab.0.window.run(position, &[])? == "3 steps")
     })?;
     lab.0.window.key(">")?;
@@ -103,15 +103,15 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         start[0] != end[0] && index(&end).map(|index| index + 1) == index(&start),
         format!("the arrows lead from {start} to {end}"),
     )?;
-    let output = lab.0.window.find("[data-role='cell-told']")?;
+    let output = lab.0.window.find("[data-role='cell-detail']")?;
     ensure(lab.0.window.text(&output)?.contains("term"), "the cell description has no term")?;
     lab.0.window.key("Enter")?;
     lab.0.window.find("[data-role='entry-panel']")?;
     lab.wait_for("the entry's commit history", |lab| {
-        Ok(lab.0.window.find_all("[data-role='entry-why'] .events li")?.len() > 5)
+        Ok(lab.0.window.find_all("[data-role='entry-causes'] .events li")?.len() > 5)
     })?;
     let before = lab.time_micros()?;
-    lab.0.window.click("[data-role='entry-why'] .events li button")?;
+    lab.0.window.click("[data-role='entry-causes'] .events li button")?;
     lab.wait_for("the seek to the proposal", |lab| Ok(lab.time_micros()? < before))?;
     // Clicking a child element also selects the cell.
     lab.0.window.key("2")?;
@@ -126,19 +126,20 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.expand_section("ask")?;
-    let pick = "const verb = document.querySelector('[data-role=ask-verb]');
+    let pick = "const verb = document.querySelector('[data-role=request-operation]');
         verb.value = 'cas'; verb.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(pick, &[])?;
-    lab.0.window.find("[data-role='ask-expected']")?;
-    lab.0.window.click("[data-role='ask-send']")?;
+    lab.0.window.find("[data-role='request-expected']")?;
+    lab.0.window.click("[data-role='request-send']")?;
     lab.wait_for_scenario_text("c1: cas x null 1")?;
     // The request stays pending while playback is paused.
     let output = |lab: &LabPage<'_, '_>| {
-        let script = "return document.querySelector('[data-role=ask-answers]')?.innerText ?? ''";
+        let script =
+            "return document.querySelector('[data-role=request-responses]')?.innerText ?? ''";
         let output = lab.0.window.run(script, &[])?;
         Ok::<_, String>(output.as_str().unwrap_or_default().to_owned())
     };
-    lab.0.window.find("[data-role='ask-waits']")?;
+    lab.0.window.find("[data-role='request-pending']")?;
     lab.wait_for("the request", |lab| Ok(output(lab)?.contains("cas x null 1")))?;
     let before = output(&lab)?;
     lab.0.window.click("[data-role='play']")?;
@@ -153,7 +154,7 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
         Ok((2_000_000..4_000_000).contains(&lab.time_micros()?))
     })?;
     // Taking manual control of the run removes future statements; undo restores them.
-    lab.0.window.click("[data-role='take-over']")?;
+    lab.0.window.click("[data-role='edit-from-here']")?;
     lab.wait_for("future statements to be removed", |lab| {
         Ok(!lab.scenario_text()?.contains("And come back"))
     })?;
@@ -186,12 +187,12 @@ pub(super) fn ranks_clusters_by_metric(ctx: &mut TestContext<'_>) -> Result<(), 
     let initial = ranking_cell(&lab, "local", "throughput")?;
     run_until(&lab, "leader")?;
     // Show whole-run metrics. Click by script, because the button is deep in a scrolling panel.
-    lab.0.window.run("document.querySelector('[data-role=metrics-whole]').click()", &[])?;
-    lab.0.window.find("[data-role='metrics-luck']")?;
+    lab.0.window.run("document.querySelector('[data-role=metrics-whole-run]').click()", &[])?;
+    lab.0.window.find("[data-role='metrics-seed-variance']")?;
     let marked = lab.0.window.find_all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
     ensure(marked == 0, format!("{marked} cells were ranked after only one seed"))?;
     // Rerun with more seeds. Cells are ranked only where all seeds agree.
-    lab.0.window.run("document.querySelector('[data-role=metrics-luck]').click()", &[])?;
+    lab.0.window.run("document.querySelector('[data-role=metrics-seed-variance]').click()", &[])?;
     lab.wait_for("the best to be marked", |lab| {
         Ok(ranking_cell(lab, "local", "messages-per-read")?.contains("(best)"))
     })?;
@@ -247,13 +248,13 @@ pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> 
     )?;
     let lab = lab::open(lab.0, RAFT_SCENARIO)?;
     lab.wait_for("three steps", |lab| {
-        let position = "return document.querySelector('[data-role=steps-place]')?.textContent";
+        let position = "return document.querySelector('[data-role=steps-position]')?.textContent";
         Ok(lab.0.window.run(position, &[])? == "3 steps")
     })?;
     for time_micros in [1_000_000, 2_000_000, 4_000_000, 6_000_000] {
         lab.0.window.click("[data-role='step-next']")?;
         lab.wait_for("the next step", |lab| Ok(lab.time_micros()? == time_micros))?;
     }
-    let position = lab.0.window.find("[data-role='steps-place']")?;
+    let position = lab.0.window.find("[data-role='steps-position']")?;
     ensure(lab.0.window.text(&position)? == "The end", "wrong step label at the end")
 }

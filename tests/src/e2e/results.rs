@@ -52,10 +52,10 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
     let lab = lab::open_with_params(ctx, TWO_CLUSTERS_SCENARIO, "")?;
     lab.wait_for("the result", |lab| {
         let content =
-            eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
+            eval_string(lab, "document.querySelector('[data-role=results-summary]')?.textContent")?;
         Ok(content.contains("p99"))
     })?;
-    let cursor = "document.querySelector('.chart-hand')";
+    let cursor = "document.querySelector('.chart-hit-area')";
     lab.0.window.run(&format!("{cursor}.focus()"), &[])?;
     for _ in 0..3 {
         lab.0.window.key("ArrowRight")?;
@@ -98,16 +98,16 @@ pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(
     let marked = window.run("return document.querySelectorAll('.bar.best').length", &[])?;
     ensure(marked == 0, format!("{marked} bars were marked best after only one seed"))?;
     // Rerun with more seeds.
-    window.click("[data-role='luck']")?;
+    window.click("[data-role='seed-variance']")?;
     window.find("[data-metric='p50'] .bar.best[data-cluster='near']").map(drop)
 }
 
 pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(ctx, super::RING_SCENARIO, "&view=results")?;
-    lab.0.window.find("[data-role='answer']")?;
+    lab.0.window.find("[data-role='results-summary']")?;
     // Create a fork, and overlay it on the charts.
     lab.0.window.key("b")?;
-    lab.0.window.click("[data-role='lay-over']")?;
+    lab.0.window.click("[data-role='overlay-branch']")?;
     let names = "[...document.querySelectorAll('.chart-name')].map(it => it.textContent).join(' ')";
     lab.wait_for("two lines in the charts", |lab| {
         let names = eval_string(lab, names)?;
@@ -116,10 +116,10 @@ pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // The branch is unmodified, so both summaries are equal.
     lab.wait_for("both summaries", |lab| {
         let content =
-            eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
+            eval_string(lab, "document.querySelector('[data-role=results-summary]')?.textContent")?;
         Ok(content.split_once(" In the fork: ").is_some_and(|(current, fork)| current == fork))
     })?;
-    lab.0.window.click("[data-role='lay-over']")?;
+    lab.0.window.click("[data-role='overlay-branch']")?;
     lab.wait_for("one run", |lab| Ok(!eval_string(lab, names)?.contains("fork")))
 }
 
@@ -130,9 +130,9 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
         "",
     )?;
     // The band shades the expected range. The click overlays a run with the next seed.
-    lab.0.window.find(".chart .course-band")?;
-    lab.0.window.click("[data-role='lay-seed']")?;
-    lab.wait_for_text("[data-role=answer]", "With seed 4: ")?;
+    lab.0.window.find(".chart .series-band")?;
+    lab.0.window.click("[data-role='overlay-seed']")?;
+    lab.wait_for_text("[data-role=results-summary]", "With seed 4: ")?;
     // An exported line chart includes its title and legend.
     lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
     lab.0.window.click("figure.chart .chart-head button")?;
@@ -170,7 +170,7 @@ pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), Str
     })?;
     lab.wait_for("the scalability law fit", |lab| {
         let content =
-            eval_string(lab, "document.querySelector('[data-role=curves-told]')?.textContent")?;
+            eval_string(lab, "document.querySelector('[data-role=curves-summary]')?.textContent")?;
         Ok(content.contains("Scalability Law fit"))
     })
 }

@@ -36,7 +36,7 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.0.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
     let printed = [".stage-drawing", ".verdict-text", ".header-title h1"];
     let hidden = [
-        ".transport",
+        ".playback",
         ".timeline",
         ".editor-field",
         ".header-tools button",
@@ -100,7 +100,7 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
         Ok(lab.0.window.run(end, &[])?.as_str().is_some_and(|end| end.starts_with('4')))
     })?;
     let script = "try { window.wasmBindings.trigger_panic('deliberate test panic'); } catch {}
-        const box = document.getElementById('fallen');
+        const box = document.getElementById('crash-screen');
         if (!box) return ['no crash dialog'];
         const area = box.querySelector('textarea');
         area.focus(); area.select();
@@ -117,7 +117,7 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
     let recovered = output[2].as_str().unwrap_or_default();
     ensure(recovered.trim() == text.trim(), format!("the text to copy is {recovered:?}"))?;
     ensure(output[3] == "visible", "the recovered scenario is hidden")?;
-    lab.0.window.click("#fallen button")?;
+    lab.0.window.click("#crash-screen button")?;
     lab.wait_until_open()
 }
 
@@ -180,7 +180,7 @@ pub(super) fn exposes_script_api(ctx: &mut TestContext<'_>) -> Result<(), String
     // Invalid input must not crash the page.
     let script = "const name = (call) => { try { call(); } catch (error) { return error.name; } };
         return [name(() => shardlab.run(5)), name(() => shardlab.sweep('', 5, 1)),
-                shardlab.run('rng 4').ok, !!document.getElementById('fallen')];";
+                shardlab.run('rng 4').ok, !!document.getElementById('crash-screen')];";
     let output = ctx.window.run(script, &[])?;
     let expected = serde_json::json!(["TypeError", "RangeError", false, false]);
     ensure(output == expected, format!("unexpected results for invalid input: {output}"))

@@ -26,7 +26,7 @@ pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.key("Control+Enter")?;
     lab.wait_for("the syntax error", |lab| {
         let output =
-            lab.0.window.run("return document.querySelector('.sql-wrong')?.textContent", &[])?;
+            lab.0.window.run("return document.querySelector('.sql-error')?.textContent", &[])?;
         Ok(output.as_str().is_some_and(|output| output.contains("did you mean \"SELECT\"")))
     })?;
     ensure(!lab.scenario_text()?.contains("slect"), "invalid SQL was added to the scenario")?;
@@ -35,7 +35,7 @@ pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.key("Control+Enter")?;
     lab.wait_for_scenario_text("you: run \"select count(*) from t where id > 30\"")?;
     lab.wait_for("the result", |lab| {
-        let script = "return document.querySelector('[data-role=sql-answer] td')?.textContent";
+        let script = "return document.querySelector('[data-role=sql-result] td')?.textContent";
         Ok(lab.0.window.run(script, &[])? == "60")
     })?;
     lab.wait_for_text("[data-role=sql-bytes]", "1.44 kB total")?;
@@ -43,7 +43,7 @@ pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
     // A rejected statement takes no simulated time but must still appear last.
     type_and_press(&lab, "select m from t", "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-one]", "column \"m\" does not exist")?;
+    lab.wait_for_text("[data-role=sql-statement]", "column \"m\" does not exist")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit_both_themes(ctx)
 }
@@ -86,10 +86,10 @@ pub(super) fn scrolls_large_result_and_imports_schema(
     let lab = lab::open(ctx, SQL_SCENARIO)?;
     lab.0.window.click_center(".lanes")?;
     type_and_press(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-place]", "Rows 1 to 9 of 1,000,000")?;
-    lab.0.window.run("document.querySelector('[data-role=sql-answer]').focus()", &[])?;
+    lab.wait_for_text("[data-role=sql-row-range]", "Rows 1 to 9 of 1,000,000")?;
+    lab.0.window.run("document.querySelector('[data-role=sql-result]').focus()", &[])?;
     lab.0.window.key("End")?;
-    lab.wait_for_text("[data-role=sql-answer] td", "1000000")?;
+    lab.wait_for_text("[data-role=sql-result] td", "1000000")?;
     type_and_press(
         &lab,
         "create table shop (id int, owner int); select create_distributed_table('shop', 'owner')",
@@ -109,15 +109,15 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     // Schema import is all or nothing.
     type_and_press(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
-    lab.wait_for_text(".sql-wrong", "No statements were run")?;
+    lab.wait_for_text(".sql-error", "No statements were run")?;
     // This query cannot be predicted to exceed the row limit.
     let endless = "select count(*) from generate_series(1, 1000000) a where exists \
         (select 1 from generate_series(a, a + 1000000) b where b < 0)";
     type_and_press(&lab, endless, "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-gone]", "The limit is 200")?;
+    lab.wait_for_text("[data-role=sql-rows-processed]", "The limit is 200")?;
     window.key("Escape")?;
     lab.wait_for("the cancellation", |lab| {
-        Ok(lab.0.window.find_all("[data-role=sql-long]")?.is_empty())
+        Ok(lab.0.window.find_all("[data-role=sql-long-running]")?.is_empty())
     })?;
     ensure(
         !lab.scenario_text()?.contains("exists"),
@@ -127,7 +127,7 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     let cross_join =
         "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
     type_and_press(&lab, cross_join, "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-one]", "work limit of 200000000 rows")
+    lab.wait_for_text("[data-role=sql-statement]", "work limit of 200000000 rows")
 }
 
 pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -136,7 +136,7 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
         where exists (select 1 from generate_series(a, a + 1000000) b where b < 0)\"\n";
     let lab = lab::open(ctx, &format!("{SQL_SCENARIO}{endless}"))?;
     lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1 s")?;
-    lab.wait_for_text("[data-role=halted] [data-role=sql-gone]", "The limit is 200")?;
+    lab.wait_for_text("[data-role=halted] [data-role=sql-rows-processed]", "The limit is 200")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
     lab.wait_for_text("[data-role=halted]", "until it finishes")?;
     // The run up to the slow statement can still be inspected.
@@ -150,9 +150,9 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     // The notice quotes the slow statement, followed by its result.
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
     lab.wait_for_text("[data-role=halted]", "1 of 1 expectations passed")?;
-    lab.0.window.click("[data-role=halted] [data-role=sql-anyway]")?;
+    lab.0.window.click("[data-role=halted] [data-role=sql-run-anyway]")?;
     lab.wait_for("the statement to finish", |lab| {
         Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty())
     })?;
-    lab.wait_for_text("[data-role=sql-answer] td", "5000000")
+    lab.wait_for_text("[data-role=sql-result] td", "5000000")
 }

@@ -32,9 +32,9 @@ pub(super) fn starts_under_a_base_path(ctx: &mut TestContext<'_>) -> Result<(), 
 const LANDMARKS: &str = "
     const all = selector => [...document.querySelectorAll(selector)]
         .filter(element => element.getBoundingClientRect().width > 0);
-    const content = all('.header a, h1, .hero-claim, .hero-asked a, .hero .node-name')
+    const content = all('.header a, h1, .hero-tagline, .hero-questions a, .hero .node-name')
         .map(element => [element.textContent.trim(), element.getAttribute('href')]);
-    const fixed = all('.header a, h1, .hero-claim, .hero-stage');
+    const fixed = all('.header a, h1, .hero-tagline, .hero-stage');
     const positions = fixed.map(element => element.getBoundingClientRect()).flatMap(box => [box.x, box.y]);
     return { content, positions }";
 
@@ -63,7 +63,7 @@ pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), 
     ctx.open_with_fault("stalled", "wasm", "")?;
     ctx.window.click("#shell .header-tools a")?;
     ctx.wait_for_status("No data received")?;
-    ctx.window.find(".choose").map(drop)
+    ctx.window.find(".advisor").map(drop)
 }
 
 pub(super) fn reports_missing_wasm(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -84,7 +84,7 @@ pub(super) fn start_page_runs_without_the_labs_file(
     }
     ctx.window.click("[data-role=hero-add]")?;
     ctx.window.wait_until("document.querySelectorAll('.hero [data-role=storage]').length === 5")?;
-    ctx.window.click(".hero-asked a[href^='#gallery']")?;
+    ctx.window.click(".hero-questions a[href^='#gallery']")?;
     ctx.wait_for_status("could not be loaded")?;
     ctx.window.find(".shell-load button").map(drop)
 }

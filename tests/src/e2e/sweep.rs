@@ -111,7 +111,7 @@ pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.run(SELECT_PRESET, &["0".into()])?;
     lab.wait_for_scenario_text("nemesis  crash pause, every")?;
     lab.wait_for("the preset description", |lab| {
-        Ok(text_of(lab, "nemesis-means")?.starts_with("Nodes crash"))
+        Ok(text_of(lab, "nemesis-description")?.starts_with("Nodes crash"))
     })?;
     lab.0.window.run(SELECT_PRESET, &["1".into()])?;
     lab.wait_for_scenario_text("nemesis  partition one-way, every")?;
@@ -134,7 +134,7 @@ pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
     )?;
     lab.set_text("title    Placement\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
     lab.wait_for("a reason", |lab| {
-        Ok(text_of(lab, "nemesis-means")?.contains("no simulated nodes"))
+        Ok(text_of(lab, "nemesis-description")?.contains("no simulated nodes"))
     })?;
     let disabled =
         eval_string(&lab, "String(document.querySelector('[data-role=nemesis]').disabled)")?;
@@ -148,7 +148,7 @@ pub(super) fn passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> 
     lab.wait_for("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
     lab.wait_for("the sweep to finish", |lab| {
         // The selector matches the cells of seeds that are still pending.
-        Ok(lab.0.window.find_all(".seeds .ahead")?.is_empty())
+        Ok(lab.0.window.find_all(".seeds .upcoming")?.is_empty())
     })?;
     let lab::LabPage(ctx) = lab;
     super::accessibility::audit(ctx)?;

@@ -13,7 +13,7 @@ const [page, style] = [frame.contentDocument, frame.contentWindow.getComputedSty
 const targetSize = (control) => {
   let { width, height } = (control.closest("label") ?? control).getBoundingClientRect();
   // A stroked hit path or an `::after` element can enlarge the target.
-  const line = control.querySelector("path[class$=-reach]");
+  const line = control.querySelector("path[class$=-hit-area]");
   const strokeWidth = line ? parseFloat(style(line).strokeWidth) : 0;
   const after = style(control, "::after");
   const [afterWidth, afterHeight] = after.position === "absolute" ? [after.width, after.height].map(parseFloat) : [0, 0];

@@ -31,12 +31,12 @@ pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<
     // The End key seeks to the end of the run; the rewind button only provides the focus.
     lab.focus_and_press("[data-role=to-start]", "End")?;
     lab.wait_for_text("[data-role=source]", "t2's 12 is newer than its snapshot")?;
-    lab.wait_for_text("[data-role=found]", "non-repeatable read on x")?;
+    lab.wait_for_text("[data-role=level-verdicts]", "non-repeatable read on x")?;
     // Explore all interleavings of the two transactions: 10 for each of the two databases.
-    lab.focus_and_press("[data-role=orders-start]", "Enter")?;
+    lab.focus_and_press("[data-role=interleavings-start]", "Enter")?;
     lab.0
         .window
-        .wait_until("document.querySelectorAll('[data-role=order-map] a').length === 20")?;
+        .wait_until("document.querySelectorAll('[data-role=interleaving-map] a').length === 20")?;
     // Compare the isolation levels, then run the Hermitage suite on the emulated products.
     lab.focus_and_press("[data-sheet=levels] summary", "Enter")?;
     lab.focus_and_press("[data-role=levels-start]", "Enter")?;

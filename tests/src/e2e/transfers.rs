@@ -27,7 +27,7 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     let lab = lab::open(ctx, BANK)?;
     seek_to_end(&lab)?;
     lab.wait_for("the accounts in doubt", |lab| {
-        Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.doubt")?.len() == 2)
+        Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.in-doubt")?.len() == 2)
     })?;
     let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
@@ -83,7 +83,7 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
     seek_to_end(&lab)?;
     lab.0.window.click("[data-role=show-messages]")?;
     let prepare_message =
-        "[...document.querySelectorAll('.passage')].find(it => /prepare /.test(it.textContent))";
+        "[...document.querySelectorAll('.arrow')].find(it => /prepare /.test(it.textContent))";
     lab.wait_for("the messages", |lab| {
         Ok(lab.0.window.run(&format!("return !!{prepare_message}"), &[])? == true)
     })?;
@@ -95,14 +95,14 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
     // Step to the next message, a vote, and then back to the prepare request.
     lab.focus_and_press("[data-role=spacetime]", "ArrowDown")?;
     lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before this")?;
-    let is_selected = format!("return {prepare_message}.classList.contains('chosen')");
+    let is_selected = format!("return {prepare_message}.classList.contains('selected')");
     lab.wait_for("the next message", |lab| Ok(lab.0.window.run(&is_selected, &[])? == false))?;
     lab.0.window.key("ArrowUp")?;
     lab.wait_for("the prepare request", |lab| Ok(lab.0.window.run(&is_selected, &[])? == true))?;
     lab.0.window.click("[data-role=kill-after]")?;
     // The prepare request arrives at 104 ms, after two 2 ms hops; the crash follows 1 µs later.
     lab.wait_for_scenario_text("at 104.001ms crash n")?;
-    lab.wait_for("a lost message", |lab| Ok(!lab.0.window.find_all(".passage.lost")?.is_empty()))
+    lab.wait_for("a lost message", |lab| Ok(!lab.0.window.find_all(".arrow.lost")?.is_empty()))
 }
 
 /// Scans that fan out to every group raise a scatter alert.
@@ -121,12 +121,12 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
     {
         lab.0.window.key(key)?;
     }
-    lab.wait_for_text("[data-role=heat-chosen]", "s1 to s2, 0")?;
+    lab.wait_for_text("[data-role=heat-selection]", "s1 to s2, 0")?;
     lab.wait_for_text("[data-role=heat-operations] li", " after ")?;
     lab.0.window.key("Enter")?;
     lab.wait_for("two rows", |lab| Ok(lab.0.window.find_all("[data-role=heat] li")?.len() == 2))?;
     lab.0.window.click_center("[data-role=heat-frame]")?;
-    lab.wait_for_text("[data-role=heat-chosen]", " in flight")?;
+    lab.wait_for_text("[data-role=heat-selection]", " in flight")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit(ctx)
 }

@@ -5,7 +5,7 @@ const CARD_SIZE = [392, 207];
 const HERO_SIZES = { wide: [650, 620], narrow: [358, 390] };
 
 /** Elements that add nothing to a static preview. The live hero defines the hatch pattern for all cards. */
-const UNUSED = `canvas, title, defs:has(#hatch), .hidden-words, .node-halo, [class$="-reach"], .survey-ground,
+const UNUSED = `canvas, title, defs:has(#hatch), .visually-hidden, .node-halo, [class$="-hit-area"], .placement-background,
   path:not([d]), path[d=""]`;
 
 const round = (value) => Math.round(value * 10) / 10;
@@ -15,7 +15,7 @@ const round = (value) => Math.round(value * 10) / 10;
  * and needs two small integers per mark instead of up to 18 numbers.
  */
 function replaceWithDashes(path) {
-  const ring = path.closest("g:has(.arcs-ground, .survey-ground)")?.querySelector(".arcs-ground, .survey-ground");
+  const ring = path.closest("g:has(.arcs-background, .placement-background)")?.querySelector(".arcs-background, .placement-background");
   const marks = (path.getAttribute("d") ?? "").split("M").slice(1);
   if (!ring || marks.length < 12) return;
   const [cx, cy] = ["cx", "cy"].map((name) => Number(ring.getAttribute(name)));
@@ -75,7 +75,7 @@ function cleanAttributes(element, stylesheet) {
 
 async function capture(scenario, [width, height], card) {
   const parent = document.body.appendChild(document.createElement("div"));
-  parent.style.cssText = `position: fixed; top: 0; width: ${width}px; height: ${height}px; --change: 0ms`;
+  parent.style.cssText = `position: fixed; top: 0; width: ${width}px; height: ${height}px; --transition-duration: 0ms`;
   const run = wasmBindings.mountPreview(parent, scenario, card);
   // Views measure themselves after mounting, so wait until the markup settles.
   for (let previous; previous !== parent.innerHTML; ) {

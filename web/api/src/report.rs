@@ -21,11 +21,9 @@ pub struct Verdict {
 #[derive(Clone, Debug, Serialize)]
 pub struct Metric {
     name: String,
-    #[serde(rename = "shown")]
     formatted: String,
     /// In millionths of the metric's unit.
     value: i64,
-    #[serde(rename = "meaning")]
     description: &'static str,
 }
 
@@ -38,7 +36,6 @@ pub struct Diagnostic {
     end: u32,
     message: String,
     suggestion: Option<String>,
-    #[serde(rename = "mild")]
     is_warning: bool,
 }
 
@@ -47,7 +44,6 @@ pub struct Diagnostic {
 pub struct Parsed {
     title: String,
     summary: String,
-    #[serde(rename = "printed")]
     canonical_text: String,
     diagnostics: Vec<Diagnostic>,
     /// The scenario, encoded for a share link.
@@ -69,7 +65,6 @@ pub struct Report {
     verdicts: Vec<Verdict>,
     metrics: Vec<Metric>,
     diagnostics: Vec<Diagnostic>,
-    #[serde(rename = "remarks")]
     runtime_warnings: Vec<Diagnostic>,
 }
 
@@ -83,7 +78,6 @@ pub struct SeedReport {
     #[serde(rename = "failed")]
     pub failure_details: Vec<String>,
     /// The failed expectations as written in the scenario.
-    #[serde(rename = "broken")]
     pub failed_expectations: Vec<String>,
     /// The number of undecided expectations.
     pub undecided: u32,

@@ -24,7 +24,7 @@ impl SeedStatus {
             Self::Failed => ("fault", "×"),
             Self::Unknown => ("waiting", "?"),
             Self::Untested => ("waiting", "–"),
-            Self::Pending => ("ahead", ""),
+            Self::Pending => ("upcoming", ""),
         }
     }
 }

@@ -28,15 +28,15 @@ export interface Verdict {
   reason: string;
   at_us: number | null;
 }
-/** A measurement. `shown` is formatted for display; `value` is in millionths of the base unit. */
+/** A measurement. `formatted` is formatted for display; `value` is in millionths of the base unit. */
 export interface Metric {
   name: string;
-  shown: string;
+  formatted: string;
   value: number;
-  meaning: string;
+  description: string;
 }
 /**
- * An error or warning with its byte range and an optional spelling suggestion. `mild` marks a warning, which does
+ * An error or warning with its byte range and an optional spelling suggestion. `is_warning` marks a warning, which does
  * not prevent the scenario from running.
  */
 export interface Diagnostic {
@@ -45,20 +45,20 @@ export interface Diagnostic {
   end: number;
   message: string;
   suggestion: string | null;
-  mild: boolean;
+  is_warning: boolean;
 }
 /** A parsed scenario, possibly partial if there are errors. */
 export interface Parsed {
   title: string;
   summary: string;
-  printed: string;
+  canonical_text: string;
   diagnostics: Diagnostic[];
   link: string;
 }
 /**
  * The result of a run. `ok` means that the scenario parsed, ran to completion and met every expectation.
  * `truncated` is the reason for stopping early; expectations still undecided then have `holds: null`.
- * `hash` is the trace hash, identical on every platform. `remarks` are runtime warnings about statements that had
+ * `hash` is the trace hash, identical on every platform. `runtime_warnings` are runtime warnings about statements that had
  * no effect and commands that were rejected or are still pending.
  */
 export interface Report {
@@ -71,10 +71,10 @@ export interface Report {
   verdicts: Verdict[];
   metrics: Metric[];
   diagnostics: Diagnostic[];
-  remarks: Diagnostic[];
+  runtime_warnings: Diagnostic[];
 }
 /**
- * The result for one seed. `failed` lists failed expectations with their measured values, `broken` lists them
+ * The result for one seed. `failed` lists failed expectations with their measured values, `failed_expectations` lists them
  * without values, and `untested` lists invariants that were never exercised. An invalid scenario has
  * `holds: false` and its errors in `diagnostics`.
  */
@@ -82,7 +82,7 @@ export interface SeedReport {
   seed: number;
   holds: boolean;
   failed: string[];
-  broken: string[];
+  failed_expectations: string[];
   undecided: number;
   untested: string[];
   truncated: string | null;

@@ -4,7 +4,7 @@ import { load, parse, run, sweep, type Report } from "shardlab";
 
 export const hashOf = async (text: string): Promise<string> => {
   await load();
-  const report: Report = run(parse(text).printed);
+  const report: Report = run(parse(text).canonical_text);
   return report.hash;
 };
 

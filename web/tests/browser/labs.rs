@@ -105,7 +105,7 @@ fn every_registered_lab_has_a_case() {
 }
 
 async fn commit() {
-    const IN_DOUBT: &str = "[data-sheet=transfers] .tile.doubt";
+    const IN_DOUBT: &str = "[data-sheet=transfers] .tile.in-doubt";
     expect_count(IN_DOUBT, 2).await;
     click("[data-role=resolve]").await;
     expect_count(IN_DOUBT, 1).await;
@@ -114,23 +114,23 @@ async fn commit() {
 async fn ids() {
     expect_count("[data-sheet=ids]", 2).await;
     expect_text("[data-sheet=ids]", "rush: snowflake").await;
-    click("[data-role=section-ids] .fold-head button").await;
+    click("[data-role=section-ids] .collapsible-head button").await;
     fill("[data-role=id]", "1541815603606036480").await;
-    expect_text("[data-role=id-reading]", "2022-06-28").await;
+    expect_text("[data-role=id-decoded]", "2022-06-28").await;
 }
 
 async fn placement() {
-    expect_count("[data-role=survey-node]", 40).await;
+    expect_count("[data-role=placement-node]", 40).await;
     click("[data-role=add-node]").await;
-    page::find("[data-role=survey-node][data-node='many.n21']").await;
+    page::find("[data-role=placement-node][data-node='many.n21']").await;
 }
 
 async fn quorum() {
-    expect_text("[data-role=copies] tbody", "milk, bread").await;
-    expect_text("[data-role=copies] tbody", "milk, eggs").await;
-    fill("[data-role=copies-key]", "wishlist").await;
-    expect_text("[data-role=copies-said]", "wishlist").await;
-    expect_text("[data-role=copies] tbody", "no value").await;
+    expect_text("[data-role=key-replicas] tbody", "milk, bread").await;
+    expect_text("[data-role=key-replicas] tbody", "milk, eggs").await;
+    fill("[data-role=key-replicas-input]", "wishlist").await;
+    expect_text("[data-role=key-replicas-summary]", "wishlist").await;
+    expect_text("[data-role=key-replicas] tbody", "no value").await;
 }
 
 async fn raft() {
@@ -161,8 +161,8 @@ async fn sql() {
     expect_text("[data-role=sql-tables]", "orders").await;
     fill("[data-role=sql-text]", "select max(customer) * 2 from orders where customer = 432").await;
     click("[data-role=sql-run]").await;
-    expect_count("[data-role=sql-answer] td", 1).await;
-    expect_text("[data-role=sql-answer] td", "864").await;
+    expect_count("[data-role=sql-result] td", 1).await;
+    expect_text("[data-role=sql-result] td", "864").await;
 }
 
 /// The storage view has no controls, so this case changes the engine in the editor.
@@ -174,8 +174,8 @@ async fn storage() {
 
 async fn transactions() {
     expect_text("[data-role=interleaving]", "deadlock").await;
-    expect_count("[data-role=order-map] a", 0).await;
-    click("[data-role=orders-start]").await;
+    expect_count("[data-role=interleaving-map] a", 0).await;
+    click("[data-role=interleavings-start]").await;
     // Two transactions of three steps each have 20 interleavings.
-    expect_count("[data-role=order-map] a", 20).await;
+    expect_count("[data-role=interleaving-map] a", 20).await;
 }

@@ -35,7 +35,7 @@ impl SweepSummary {
             let ExpectationCounts { passed, undecided, untested, total } = *count;
             let failed = total - passed - undecided - untested;
             json!({
-                "text": text, "all": total, "held": passed, "failed": failed, "undecided": undecided,
+                "text": text, "total": total, "passed": passed, "failed": failed, "undecided": undecided,
                 "untested": untested,
             })
         };
@@ -46,7 +46,7 @@ impl SweepSummary {
             };
             (
                 name,
-                json!({ "least": at_percentile(0), "median": at_percentile(50), "most": at_percentile(100) }),
+                json!({ "min": at_percentile(0), "median": at_percentile(50), "max": at_percentile(100) }),
             )
         };
         let warning = |((line, message), seeds): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seeds });
@@ -55,8 +55,8 @@ impl SweepSummary {
             "text": self.scenario_hash,
             "range": [self.range.start, self.range.end],
             "seeds": self.records_by_seed.len(),
-            "repeated": self.duplicates,
-            "held": self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Passed).len(),
+            "duplicates": self.duplicates,
+            "passed": self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Passed).len(),
             "failing": self.failing(),
             "undecided": self.undecided(),
             "untested": self.untested(),
@@ -64,7 +64,7 @@ impl SweepSummary {
             "missing_count": self.missing_count(),
             "missing": self.missing(),
             "expectations": expectations.iter().map(expectation).collect::<Vec<_>>(),
-            "remarks": self.warnings().into_iter().map(warning).collect::<Vec<_>>(),
+            "warnings": self.warnings().into_iter().map(warning).collect::<Vec<_>>(),
             "metrics": self.metrics().into_iter().map(metric).collect::<serde_json::Map<_, _>>(),
         })
     }

@@ -40,15 +40,15 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
             let is_one_of =
                 |entries: &[KeywordDoc]| entries.iter().any(|(word, _)| *word == canonical);
             let css_class = match token.kind {
-                TokenKind::Quoted => "word-text",
-                TokenKind::Punct => "word-mark",
+                TokenKind::Quoted => "token-string",
+                TokenKind::Punct => "token-punctuation",
                 TokenKind::Word
                     if parse_quantity(token.raw).is_some() || parse_range(token.raw).is_some() =>
                 {
-                    "word-number"
+                    "token-number"
                 }
-                TokenKind::Word if is_one_of(&keywords) || is_one_of(OPERATIONS) => "word-verb",
-                TokenKind::Word if names.contains(token.raw) => "word-name",
+                TokenKind::Word if is_one_of(&keywords) || is_one_of(OPERATIONS) => "token-keyword",
+                TokenKind::Word if names.contains(token.raw) => "token-name",
                 TokenKind::Word => "word-word",
             };
             highlights.push((token.start, token.end(), css_class));
@@ -56,12 +56,12 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
                 let end = text[token.end() as usize..]
                     .find('\n')
                     .map_or(text.len(), |length| token.end() as usize + length);
-                highlights.push((token.end(), end as u32, "word-text"));
+                highlights.push((token.end(), end as u32, "token-string"));
             }
         }
     }
     for (start, end) in comment_spans(text) {
-        highlights.push((start, end, "word-comment"));
+        highlights.push((start, end, "token-comment"));
     }
     highlights.sort();
     highlights

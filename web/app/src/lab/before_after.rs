@@ -90,7 +90,7 @@ pub fn BeforeAfter(
         faults.chain([(None, "Current time".to_owned())]).map(button).collect_view()
     };
     view! {
-        <section class="halves" node_ref=node data-role="halves" aria-label="Before and after">
+        <section class="before-after" node_ref=node data-role="before-after" aria-label="Before and after">
             <Tables title=title>
                 <div class="button-row" role="group" aria-label="Split time">{buttons}</div>
                 <div class="bars">{move || comparisons.with(|clusters| clusters.iter().map(|cluster| table(cluster, clusters.len() > 1)).collect_view())}</div>

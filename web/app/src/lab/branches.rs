@@ -26,7 +26,7 @@ pub fn Branches(
     let list = player.watch_run(Session::branches);
     view! {
         <div class="branches" data-role="branches">
-            <p class="quiet">"Fork this run, change something, and see where the two diverge."</p>
+            <p class="muted">"Fork this run, change something, and see where the two diverge."</p>
             <Button label="Fork this run" icon="branch" class="small" shortcut="B" data_role="fork"
                 on_press=move |()| player.fork() />
             <ul>
@@ -66,7 +66,7 @@ fn Branch(
         Memo::new(move |_| if is_compared.get() { "Stop comparing" } else { "Compare" }.to_owned());
     view! {
         <li class="branch" data-branch=index>
-            <header class="panel-part-head">
+            <header class="panel-section-head">
                 <h3>{name}</h3>
                 <Button label="Open" class="small" data_role="branch-open" on_press=move |()| { compared_branch.set(None); player.switch_branch(index); } />
                 <Button label=label class="small" data_role="branch-compare" on_press=compare />
@@ -130,8 +130,8 @@ pub fn BranchStage(player: Player, branch: ComparedBranch) -> impl IntoView {
     branch_player.request_frames();
     let label = format!("Fork: {}", branch.name);
     view! {
-        <div class="beside" data-role="beside">
-            <p class="beside-name">{branch.name}</p>
+        <div class="compared-branch" data-role="compared-branch">
+            <p class="compared-branch-name">{branch.name}</p>
             <Stage player=branch_player label=label />
             <HaltNotice player=branch_player />
         </div>

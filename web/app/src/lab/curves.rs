@@ -278,7 +278,7 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     };
     view! {
         <section class="curves" data-role="curves" aria-label="Parameter sweep">
-            <p class="answer" data-role="curves-told">{move || summary.get()}</p>
+            <p class="results-summary" data-role="curves-summary">{move || summary.get()}</p>
             <WorkerBoundary worker=sweep.worker />
             <Show when=move || sweep.is_pending()>
                 <div class="button-row" role="status">

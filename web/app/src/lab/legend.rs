@@ -33,8 +33,8 @@ pub fn Legend(player: Player) -> impl IntoView {
             {move || entries.get().into_iter().map(|(message_class, label)| {
                 view! {
                     <li>
-                        <svg class=format!("flight {}", message_class.css_class()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
-                            <path class="flight-shape" d=glyph_path(message_class, 4.5)></path>
+                        <svg class=format!("message {}", message_class.css_class()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
+                            <path class="message-shape" d=glyph_path(message_class, 4.5)></path>
                         </svg>
                         {label.join(" / ")}
                     </li>

@@ -184,21 +184,21 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
     view! {
         <div node_ref=node><Tables title="Metrics">
-            {move || sampling_notice.get().map(|text| view! { <p class="quiet">{text}</p> })}
+            {move || sampling_notice.get().map(|text| view! { <p class="muted">{text}</p> })}
             <Show when=move || has_multiple_clusters.get()>
                 <div class="button-row">
-                    <Button label="Whole run" class="small" data_role="metrics-whole"
+                    <Button label="Whole run" class="small" data_role="metrics-whole-run"
                         pressed=Memo::new(move |_| !shows_current.get()) on_press=move |()| prefers_current.set(Some(false)) />
                     <Button label="So far" class="small" data_role="metrics-now"
                         pressed=shows_current on_press=move |()| prefers_current.set(Some(true)) />
                 </div>
                 <Show when=move || grid.with(|(primary, _)| !primary.is_empty())>
                     <Show when=move || !shows_current.get()>
-                        <RunSeedsButton variance=variance role_name="metrics-luck" explanation="Best and worst are marked only where all seeds agree." />
+                        <RunSeedsButton variance=variance role_name="metrics-seed-variance" explanation="Best and worst are marked only where all seeds agree." />
                     </Show>
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Clusters compared">
                         <table class="metrics ranking" data-role="metrics-ranking">
-                            <caption class="hidden-words">"One row per cluster. Each column \
+                            <caption class="visually-hidden">"One row per cluster. Each column \
                              marks the best and worst value if all seeds agree."</caption>
                             <thead>
                                 <tr>
@@ -214,7 +214,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                     </div>
                 </Show>
                 <div class="compare-scroll" tabindex="0" role="region" aria-label="Other metrics by cluster">
-                    <table class="metrics side-by-side" data-role="metrics-beside">
+                    <table class="metrics side-by-side" data-role="metrics-comparison">
                         <thead>
                             <tr>
                                 <th scope="col">"Metric"</th>
@@ -226,11 +226,11 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                 </div>
             </Show>
             <Show when=move || global_metrics.with(Vec::is_empty) && !has_multiple_clusters.get()>
-                <p class="quiet">"No metrics: the scenario has no active cluster."</p>
+                <p class="muted">"No metrics: the scenario has no active cluster."</p>
             </Show>
             <Show when=move || !global_metrics.with(Vec::is_empty)>
                 <table class="metrics" data-role="metrics">
-                    <caption class="hidden-words">"Metrics of this run"</caption>
+                    <caption class="visually-hidden">"Metrics of this run"</caption>
                     <thead>
                         <tr><th scope="col">"Metric"</th><th scope="col">"So far"</th><th scope="col">"Whole run"</th></tr>
                     </thead>
@@ -293,7 +293,7 @@ fn cluster_row(name: String, index: usize, primary: &[ComparedMetric]) -> impl I
         };
         view! {
             <td class=class data-metric=metric.name.clone()>
-                <span class="rank" aria-hidden="true">{symbol}</span>{cell.formatted}<span class="hidden-words">{label}</span>
+                <span class="rank" aria-hidden="true">{symbol}</span>{cell.formatted}<span class="visually-hidden">{label}</span>
             </td>
         }
     });
@@ -404,7 +404,7 @@ pub fn SeriesChart(
     let unit = move || series.with(|series| series.unit);
     view! {
         <svg
-            class="course"
+            class="series"
             role="img"
             aria-label=move || series.with(|series| format!("{} over time, in {}", series.name, series.unit))
             width=move || format_px(scale.get().width)
@@ -413,12 +413,12 @@ pub fn SeriesChart(
             {move || {
                 band()
                     .map(|(top, band_height)| {
-                        view! { <rect class="course-band" x="0" y=format_px(top) width="100%" height=format_px(band_height)></rect> }
+                        view! { <rect class="series-band" x="0" y=format_px(top) width="100%" height=format_px(band_height)></rect> }
                     })
             }}
-            <path class="course-area" d=move || series.with(|series| area_path(&points(series), scale.get(), y_scale.get()))></path>
-            <path class="course-line" d=move || series.with(|series| step_path(&points(series), scale.get(), y_scale.get()))></path>
-            <text class="course-top" x="4" y="10">{move || {
+            <path class="series-area" d=move || series.with(|series| area_path(&points(series), scale.get(), y_scale.get()))></path>
+            <path class="series-line" d=move || series.with(|series| step_path(&points(series), scale.get(), y_scale.get()))></path>
+            <text class="series-max" x="4" y="10">{move || {
                 // An empty series has no scale to label.
                 let has_values = series.with(|series| !series.values.is_empty());
                 if has_values { unit::format_value(y_scale.get().high, unit()) } else { String::new() }

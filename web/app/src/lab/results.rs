@@ -145,7 +145,7 @@ fn OverlayPicker(player: Player, overlay: OverlayData) -> impl IntoView {
             Memo::new(move |_| selected.with(|it| it.as_ref() == Some(&option)))
         };
         let press = move |()| selected.set((!pressed.get_untracked()).then(|| option.clone()));
-        let role = if is_fork { "lay-over" } else { "lay-seed" };
+        let role = if is_fork { "overlay-branch" } else { "overlay-seed" };
         view! { <Button label=label class="small" data_role=role pressed=pressed on_press=press /> }
     };
     view! {
@@ -383,25 +383,25 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         <div class="results" data-role="results" tabindex="-1">
             <div class="results-head">
                 <Show when=move || !is_parameter_sweep.get() fallback=move || view! { <ParameterSweepResults player=player /> }>
-                    <p class="answer" data-role="answer">
+                    <p class="results-summary" data-role="results-summary">
                         {move || headline.get()}
-                        {move || conclusion.get().map(|text| view! { <small class="quiet">{text}</small> })}
-                        {move || partial_notice.get().map(|text| view! { <small class="quiet">{text}</small> })}
+                        {move || conclusion.get().map(|text| view! { <small class="muted">{text}</small> })}
+                        {move || partial_notice.get().map(|text| view! { <small class="muted">{text}</small> })}
                     </p>
                 </Show>
                 <Show when=move || shows_thumbnail.get()>
                     <div class="results-stage"><Stage player=player thumbnail=true label="Cluster thumbnail" /></div>
                 </Show>
             </div>
-            {move || sampling_notice.get().map(|text| view! { <p class="quiet" data-role="sampled">{text}</p> })}
+            {move || sampling_notice.get().map(|text| view! { <p class="muted" data-role="sampled">{text}</p> })}
             <Show when=move || !has_requests.get() && has_simulated_nodes.get() && !is_parameter_sweep.get()>
-                <p class="quiet" data-role="results-empty">"No client requests yet. Add a “traffic” statement to generate load."</p>
+                <p class="muted" data-role="results-empty">"No client requests yet. Add a “traffic” statement to generate load."</p>
             </Show>
             <Show when=move || has_enough_samples.get() || overlay.with(Option::is_some)><OverlayPicker player=player overlay=overlay /></Show>
             <Show when=move || !is_comparison.get()><Verdicts player=player /></Show>
             <Show when=move || has_enough_samples.get() && !bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple_series /></Show>
             <Show when=move || is_comparison.get()>
-                <RunSeedsButton variance=variance role_name="luck" explanation="Whiskers span the minimum to \
+                <RunSeedsButton variance=variance role_name="seed-variance" explanation="Whiskers span the minimum to \
                  the maximum across seeds; the middle number is the median. The best is marked \
                  only if its range overlaps no other." />
                 <Tables title="Cluster comparison (dashed line: mean)">
@@ -592,7 +592,7 @@ fn bars(
         let percent = |value: f64| format!("{}%", format_px(value / max * 100.0));
         let whisker = span.as_ref().map(|[(low, _), _, (high, _)]| {
             let (left, width) = (percent(*low), percent(high - low));
-            view! { <span class="bar-span" style:left=left style:width=width></span> }
+            view! { <span class="bar-range" style:left=left style:width=width></span> }
         });
         let range_links = span.as_ref().map(|range| {
             let seed_link = |(index, (_, seed)): (usize, &(f64, &VariantResult))| {
@@ -601,13 +601,13 @@ fn bars(
                 view! { <a href=format!("#{}", encode_link(&seed.scenario)) title=title>{formatted}</a>{(index < 2).then_some(" – ")} }
             };
             let range_links = range.iter().enumerate().map(seed_link).collect_view();
-            view! { <td class="bar-ends">{range_links}</td> }
+            view! { <td class="bar-range-label">{range_links}</td> }
         });
         view! {
             <tr class=class data-cluster=name.clone() data-value=cell.in_base_units().to_string()>
                 <th scope="row">{name.clone()}</th>
-                <td class="bar-room"><span class="bar-fill" style:width=percent(cell.in_base_units())></span><span class="bar-mean" style:left=percent(mean)></span>{whisker}</td>
-                <td><span class="rank" aria-hidden="true">{symbol}</span>{cell.formatted.clone()}<span class="hidden-words">{label}</span></td>
+                <td class="bar-track"><span class="bar-fill" style:width=percent(cell.in_base_units())></span><span class="bar-mean" style:left=percent(mean)></span>{whisker}</td>
+                <td><span class="rank" aria-hidden="true">{symbol}</span>{cell.formatted.clone()}<span class="visually-hidden">{label}</span></td>
                 {range_links}
             </tr>
         }

@@ -100,9 +100,9 @@ pub fn RunSeedsButton(
     });
     view! {
         <Show when=move || variance.is_seed_dependent.get()>
-            <div class="button-row luck">
+            <div class="button-row seed-variance">
                 <Button label=label class="small" data_role=role_name disabled=Memo::new(move |_| seeds.is_pending()) on_press=start />
-                <Show when=move || !seeds.results.with(Vec::is_empty)><span class="quiet">{explanation}</span></Show>
+                <Show when=move || !seeds.results.with(Vec::is_empty)><span class="muted">{explanation}</span></Show>
             </div>
             <WorkerBoundary worker=seeds.worker />
         </Show>

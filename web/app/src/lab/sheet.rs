@@ -67,7 +67,7 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
     view! {
         <section class="sheet" data-sheet="columns">
             <h3>{layout.name}</h3>
-            <p class="quiet">{format!("A query reads {summary}.")}</p>
+            <p class="muted">{format!("A query reads {summary}.")}</p>
             <ul class="columns">{layout.groups.iter().skip(1).map(group).collect_view()}</ul>
             {(!thumbnail)
                 .then(|| view! {

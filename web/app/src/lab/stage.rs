@@ -91,7 +91,7 @@ pub fn Stage(
             <Show when=move || !thumbnail><EmptyStage player=player /></Show>
             <SimulationProgress player=player />
             <Show when=move || size.get().0 == 0.0>
-                <p class="hidden-words">"The stage is being laid out."</p>
+                <p class="visually-hidden">"The stage is being laid out."</p>
             </Show>
         </div>
     }
@@ -136,7 +136,7 @@ fn PatternDefs() -> impl IntoView {
     view! {
         <defs>
             <pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">
-                <rect width="6" height="6" class="hatch-ground"></rect>
+                <rect width="6" height="6" class="hatch-background"></rect>
                 <line x1="0" y1="0" x2="0" y2="6" class="hatch-line"></line>
             </pattern>
         </defs>

@@ -116,20 +116,20 @@ pub fn Timeline(
     let failed_count =
         move || lanes.with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
     view! {
-        <section class="timeline" aria-label="Timeline" data-role="timeline" class:many=move || { lane_clusters.with(Vec::len) > 3 } style=("--terms", move || lane_clusters.with(Vec::len).to_string())>
+        <section class="timeline" aria-label="Timeline" data-role="timeline" class:many=move || { lane_clusters.with(Vec::len) > 3 } style=("--term-lane-count", move || lane_clusters.with(Vec::len).to_string())>
             <ul class="lane-names" aria-hidden="true">
                 <li class="lane-axis"></li>
                 <li>"Faults"</li>
                 <li>"Events"</li>
                 {move || titles.get().into_iter().map(|name| view! { <li class="lane-terms">{name}</li> }).collect_view()}
                 <li class="lane-operations" title=move || format!("{} failed", unit::count(f64::from(failed_count())))>"Operations"</li>
-                <li class="lane-course">" "</li>
+                <li class="lane-series">" "</li>
                 <li>"Verdicts"</li>
             </ul>
-            <label class="course-pick" hidden=move || metric_names.with(Vec::is_empty)>
-                <span class="hidden-words">"Metric to plot"</span>
+            <label class="series-picker" hidden=move || metric_names.with(Vec::is_empty)>
+                <span class="visually-hidden">"Metric to plot"</span>
                 <select
-                    data-role="course"
+                    data-role="series"
                     on:change=move |event| selected_series.set(event_target_value(&event))
                     on:keydown=|event| event.stop_propagation()
                 >
@@ -156,7 +156,7 @@ pub fn Timeline(
                         })}
                     </For>
                     <Operations scale=scale bucket_micros=Memo::new(move |_| lanes.with(|lanes| lanes.bucket_width.0)) bars=Memo::new(move |_| lanes.with(|lanes| lanes.operations.clone())) />
-                    <div class="lane lane-course"><SeriesChart series=series scale=scale height=SERIES_HEIGHT /></div>
+                    <div class="lane lane-series"><SeriesChart series=series scale=scale height=SERIES_HEIGHT /></div>
                     <VerdictMarks player=player scale=scale lanes=lanes />
                     <div
                         class="unknown"
@@ -168,9 +168,9 @@ pub fn Timeline(
                 </Scrubber>
             </div>
             <Show when=move || zoom_range.get().is_some()>
-                <button type="button" class="button small timeline-whole" on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
+                <button type="button" class="button small timeline-reset-zoom" on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
             </Show>
-            <p class="hidden-words">{move || { player.throttled_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
+            <p class="visually-hidden">{move || { player.throttled_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
         </section>
     }
 }
@@ -272,7 +272,7 @@ fn Marks(
                         view! {
                             <button
                                 type="button"
-                                class=if is_recovery { "mark mends" } else { "mark" }
+                                class=if is_recovery { "mark recovery" } else { "mark" }
                                 data-mark=class
                                 data-at=at
                                 tabindex="-1"
@@ -280,8 +280,8 @@ fn Marks(
                                 style:left=format!("{}px", format_px(x))
                                 on:click=jump_to
                             >
-                                <span class="mark-sign" aria-hidden="true">{symbol(is_recovery)}</span>
-                                <span class=if label_fits { "" } else { "hidden-words" }>{label}</span>
+                                <span class="mark-symbol" aria-hidden="true">{symbol(is_recovery)}</span>
+                                <span class=if label_fits { "" } else { "visually-hidden" }>{label}</span>
                             </button>
                         }
                     })
@@ -435,8 +435,8 @@ fn VerdictMarks(
         view! {
             <button type="button" class=class data-mark="verdict" data-at=at tabindex="-1" title=label.clone()
                 style:left=format!("{}px", format_px(marker.x)) on:click=jump_to>
-                <span class="mark-sign" aria-hidden="true">{symbol}</span>
-                <span class="hidden-words">{label.clone()}</span>
+                <span class="mark-symbol" aria-hidden="true">{symbol}</span>
+                <span class="visually-hidden">{label.clone()}</span>
             </button>
         }
     };

@@ -17,8 +17,8 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
     view! {
-        <div class="transport" role="toolbar" aria-label="Playback controls" data-role="transport">
-            <div class="transport-group">
+        <div class="playback" role="toolbar" aria-label="Playback controls" data-role="playback">
+            <div class="playback-group">
                 <Button label="Go to start" icon="to-start" icon_only=true class="plain" shortcut="Home" data_role="to-start"
                     on_press=move |()| { player.pause(); player.seek(0); } />
                 <Button label="Step back" icon="step-back" icon_only=true class="plain" shortcut="," data_role="step-back"
@@ -30,9 +30,9 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
                 <Button label="Step one message" icon="message" icon_only=true class="plain" shortcut="M" data_role="step-message"
                     on_press=move |()| player.step_message() />
             </div>
-            <p class="transport-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
+            <p class="playback-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
                 <span class="mono">{move || unit::clock(player.render_time())}</span>
-                <span class="quiet wide-only">{move || format!(" of {}", unit::time(end_micros.get() as f64))}</span>
+                <span class="muted wide-only">{move || format!(" of {}", unit::time(end_micros.get() as f64))}</span>
             </p>
             <SpeedSlider player=player />
             <RunUntil player=player />
@@ -46,7 +46,7 @@ fn SpeedSlider(player: Player) -> impl IntoView {
     let max = (speed::SPEEDS.len() - 1).to_string();
     view! {
         <label class="speed" title="Speed ([ slower, ] faster)">
-            <span class="hidden-words">"Speed"</span>
+            <span class="visually-hidden">"Speed"</span>
             <input
                 type="range"
                 min="0"
@@ -95,8 +95,11 @@ pub fn RunUntil(
     });
     let examples =
         move || suggestions.with(|all| all.iter().take(3).copied().collect::<Vec<_>>().join(", "));
-    let (id, list_id) =
-        if narrow { ("until-log", "until-log-words") } else { ("until", "until-words") };
+    let (id, list_id) = if narrow {
+        ("until-log", "until-log-suggestions")
+    } else {
+        ("until", "until-suggestions")
+    };
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
         // A query equal to one of these must match an event's kind, not just its description.
@@ -107,7 +110,7 @@ pub fn RunUntil(
     };
     view! {
         <form class="until" class:until-log=narrow on:submit=submit>
-            <label class="hidden-words" for=id>"Run until an event matches"</label>
+            <label class="visually-hidden" for=id>"Run until an event matches"</label>
             <input
                 id=id
                 class="field"

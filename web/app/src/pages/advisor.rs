@@ -336,7 +336,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
             }
         };
         view! {
-            <div class="choose-number">
+            <div class="advisor-number">
                 <label>
                     {label}
                     <input class="field" type="number" min="1" max="1000" data-role=role prop:value=move || target.get().to_string() on:input=on_input />
@@ -367,7 +367,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                 <a class="wordmark" href="#" title="Back to the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
                 <div class="header-tools"><ThemeSwitch /></div>
             </header>
-            <main class="choose"
+            <main class="advisor"
                 on:dragover=move |event: DragEvent| event.prevent_default()
                 on:drop=move |event: DragEvent| {
                     event.prevent_default();
@@ -378,12 +378,12 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                 }
             >
                 <h1>"Which column should be the shard key?"</h1>
-                <p class="quiet">"Open a CSV file with a header row. It is processed in your \
+                <p class="muted">"Open a CSV file with a header row. It is processed in your \
                  browser and never uploaded."</p>
                 <div class="button-row">
                     <label class="button main">
                         "Choose a table"
-                        <input class="hidden-words" type="file" accept=".csv,.tsv,.txt,text/*" data-role="choose-file"
+                        <input class="visually-hidden" type="file" accept=".csv,.tsv,.txt,text/*" data-role="advisor-file"
                             on:change=move |event: Event| {
                                 let input = event_target::<HtmlInputElement>(&event);
                                 if let Some(file) = input.files().and_then(|files| files.get(0)) {
@@ -392,22 +392,22 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                                 input.set_value("");
                             } />
                     </label>
-                    <Button label="Try it on an example" data_role="choose-example" on_press=move |()| state.load_example() />
+                    <Button label="Try it on an example" data_role="advisor-example" on_press=move |()| state.load_example() />
                 </div>
-                <details class="choose-columns">
+                <details class="advisor-columns">
                     <summary>"No CSV file? Enter the columns instead"</summary>
                     <label>
                         "CSV header or CREATE TABLE statement; rows are generated"
-                        <textarea class="field pasted" rows="4" spellcheck="false" data-role="choose-columns" node_ref=columns
+                        <textarea class="field pasted" rows="4" spellcheck="false" data-role="advisor-columns" node_ref=columns
                             placeholder="id, tenant_id, status, created_at"></textarea>
                     </label>
-                    <div class="button-row"><Button label="Generate rows" class="small" data_role="choose-invent" on_press=synthesize /></div>
+                    <div class="button-row"><Button label="Generate rows" class="small" data_role="advisor-generate" on_press=synthesize /></div>
                 </details>
                 <Show when=move || state.table.with(|table| !table.0.is_empty())>
-                    <form class="choose-form" on:submit=|event| event.prevent_default()>
-                        <label class="choose-queries">
+                    <form class="advisor-form" on:submit=|event| event.prevent_default()>
+                        <label class="advisor-queries">
                             "Query patterns: filter columns and their share of the workload"
-                            <input class="field" spellcheck="false" autocomplete="off" data-role="choose-queries"
+                            <input class="field" spellcheck="false" autocomplete="off" data-role="advisor-queries"
                                 aria-invalid=move || state.query_error.with(|text| !text.is_empty()).to_string()
                                 prop:value=move || state.queries.get()
                                 on:input=move |event: Event| {
@@ -416,9 +416,9 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                                     evaluate_debounced();
                                 } />
                         </label>
-                        {number_field("Nodes", "choose-nodes", state.nodes, 64)}
-                        {number_field("Nodes after resize", "choose-then", state.nodes_after_resize, 64)}
-                        {number_field("Replication factor", "choose-replicas", state.replicas, 7)}
+                        {number_field("Nodes", "advisor-nodes", state.nodes, 64)}
+                        {number_field("Nodes after resize", "advisor-target-nodes", state.nodes_after_resize, 64)}
+                        {number_field("Replication factor", "advisor-replicas", state.replicas, 7)}
                     </form>
                     {move || Some(state.query_error.get()).filter(|text| !text.is_empty()).map(|text| view! {
                         <p class="state fault" role="alert">{text}" The recommendation below is for the last valid queries."</p>
@@ -427,10 +427,10 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                      column names. Enter your own, such as “user_id 70%, created range 30%”."</p>
                     <p hidden=move || state.assumptions.with(String::is_empty)>"The rows are synthetic. "{move || state.assumptions.get()}" A single very frequent value would change the recommendation."</p>
                 </Show>
-                <p role="status" class="quiet" data-role="choose-busy">{move || state.status.get()}</p>
+                <p role="status" class="muted" data-role="advisor-busy">{move || state.status.get()}</p>
                 <ErrorBoundary fallback=alert>{recommendation}</ErrorBoundary>
                 <div class="button-row" hidden=move || state.analysis.with(|analysis| !matches!(analysis, Ok(Some(_))))>
-                    <Button label="Include column pairs that no query filters on" class="small" data_role="choose-pairs" pressed=state.include_all_pairs
+                    <Button label="Include column pairs that no query filters on" class="small" data_role="advisor-pairs" pressed=state.include_all_pairs
                         on_press=move |()| {
                             state.include_all_pairs.update(|enabled| *enabled = !*enabled);
                             state.evaluate_candidates();
@@ -582,7 +582,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
         </div>
     };
     view! {
-        <section class="chosen" data-role="choose-answer" aria-label="Recommendation">
+        <section class="advisor-result" data-role="advisor-result" aria-label="Recommendation">
             <h2>{advice.headline.clone()}</h2>
             {list(advice.reasons.clone())}
             {(!advice.steps.is_empty()).then(|| view! {

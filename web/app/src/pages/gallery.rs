@@ -42,16 +42,16 @@ pub fn Gallery(
             <header class="header wide">
                 <a class="wordmark" href="#" aria-label="Shardlab"><Wordmark /></a>
                 <div class="header-tools">
-                    <a class="button" data-role="to-choose" href=format!("#{}", url::CHOOSE_KEY_ROUTE)>"Choose a shard key"</a>
+                    <a class="button" data-role="advisor-link" href=format!("#{}", url::CHOOSE_KEY_ROUTE)>"Choose a shard key"</a>
                     <ThemeSwitch />
                 </div>
             </header>
             <main>
                 <Hero text=scenarios::START_PAGE_SCENARIO />
-                <p class="quiet gallery-comes" role="status" hidden=move || ready.get()>"Loading the gallery …"</p>
+                <p class="muted gallery-loading" role="status" hidden=move || ready.get()>"Loading the gallery …"</p>
                 <Show when=move || ready.get()><Catalog render_eagerly=is_return_visit search=search /></Show>
             </main>
-            <footer class="footer quiet">
+            <footer class="footer muted">
                 <p>"Everything runs in your browser. A link contains the whole scenario; nothing \
                  is sent to a server."</p>
             </footer>
@@ -101,7 +101,7 @@ fn Catalog(
         };
         let rendered = Memo::new(move |_| rendered.get() > index);
         view! {
-            <section class="theme" hidden=move || !has_matches(index)>
+            <section class="topic" hidden=move || !has_matches(index)>
                 <h2 id=format!("theme-{index}") tabindex="-1">{title}</h2>
                 <ul class="cards">{move || rendered.get().then(|| headers.iter().map(card).collect_view())}</ul>
                 {(title == scenarios::HISTORY_THEME).then(|| view! { <ImportHistoryLink /> })}
@@ -111,7 +111,7 @@ fn Catalog(
     view! {
         <section class="gallery" id="gallery" tabindex="-1" aria-label="Gallery">
             <ul class="paths" data-role="paths">{scenarios::LEARNING_PATHS.iter().map(learning_path_card).collect_view()}</ul>
-            <form class="seek" role="search" on:submit=move |event| {
+            <form class="gallery-filters" role="search" on:submit=move |event| {
                 event.prevent_default();
                 // Enter opens the first match.
                 let first = first_match(&filter.get_untracked());
@@ -119,7 +119,7 @@ fn Catalog(
                     let _ = window().location().set_hash(&url::gallery(header.name));
                 }
             }>
-                <input class="field" type="search" data-role="gallery-find" aria-label="Find a scenario" placeholder="Find a scenario: lease, hot key, quorum …"
+                <input class="field" type="search" data-role="gallery-search" aria-label="Find a scenario" placeholder="Find a scenario: lease, hot key, quorum …"
                     spellcheck="false" autocomplete="off"
                     bind:value=search />
                 <select class="field" aria-label="Level" data-role="gallery-level"
@@ -135,21 +135,21 @@ fn Catalog(
                     <option value="">"Any length"</option>
                     {scenarios::DURATION_FILTERS.iter().map(|(seconds, text)| view! { <option value=seconds.to_string()>{*text}</option> }).collect_view()}
                 </select>
-                <span class="quiet" role="status" data-role="gallery-count">{count_label}</span>
+                <span class="muted" role="status" data-role="gallery-count">{count_label}</span>
             </form>
-            <nav class="themes" aria-label="Themes" data-role="themes">
+            <nav class="topics" aria-label="Themes" data-role="topics">
                 {themes
                     .iter()
                     .enumerate()
                     .map(|(index, (title, _))| view! {
                         <button type="button" class="button small" hidden=move || !has_matches(index) on:click=move |_| focus_section(&format!("theme-{index}"))>
-                            {*title}<span class="quiet">{move || counts.with(|counts| counts[index].to_string())}</span>
+                            {*title}<span class="muted">{move || counts.with(|counts| counts[index].to_string())}</span>
                         </button>
                     })
                     .collect_view()}
             </nav>
             <ErrorBoundary fallback=|_| view! {
-                <p class="quiet previews-failed" role="status">"The previews could not be loaded. Every card still opens its scenario."</p>
+                <p class="muted previews-failed" role="status">"The previews could not be loaded. Every card still opens its scenario."</p>
             }>{move || previews.get().map(|loaded| loaded.map(drop))}</ErrorBoundary>
             {themes.into_iter().enumerate().map(|(index, (title, headers))| theme(index, title, headers)).collect_view()}
         </section>
@@ -187,7 +187,7 @@ fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
     view! {
         <li class="path">
             <h2>{path.title}</h2>
-            <p class="quiet">{format!("You will learn {}.", path.outcome)}</p>
+            <p class="muted">{format!("You will learn {}.", path.outcome)}</p>
             <ol>{path.steps.iter().map(step).collect_view()}</ol>
             {path.own_data_link.map(|(text, route)| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{text}</a></p> })}
         </li>
@@ -201,7 +201,7 @@ fn ImportHistoryLink() -> impl IntoView {
     // The checker is a panel of the lab page, so the link opens the gallery scenario `one-order`.
     let address = format!("{}&view=history", url::gallery("one-order"));
     view! {
-        <p class="theme-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Check your own history"</a></p>
+        <p class="topic-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Check your own history"</a></p>
     }
 }
 
@@ -229,7 +229,7 @@ fn Card(
         <li class="card" data-scenario=header.name hidden=move || !filter.with(|filter| filter.matches(header))>
             <a class="card-link" href=url::gallery(header.name)>
                 <Picture preview=preview />
-                <div class="card-words">
+                <div class="card-text">
                     <h3>{header.title}</h3>
                     <p><b class="card-question">{question}</b>{answer}</p>
                     <p class="card-measured">

@@ -118,9 +118,9 @@ pub fn Hero(
     let count_metric = |keys: u64| (unit::count(keys as f64), keys == 0);
     view! {
         <section class="hero" aria-label="A running example">
-            <div class="hero-words">
+            <div class="hero-text">
                 <h1>"Build a distributed database, break it, and measure what happens."</h1>
-                <p class="hero-claim">
+                <p class="hero-tagline">
                     "Storage nodes share "{move || unit::count(totals.get().keys as f64)}
                     " keys on a hash ring, simulated in your browser. Every number is measured \
                      live."
@@ -133,13 +133,13 @@ pub fn Hero(
                         <span>"Open in the lab"</span>
                     </a>
                 </div>
-                <dl class="figures">
-                    <HeroMetric name="Nodes running" value=Memo::new(move |_| { let (up, total) = node_counts.get(); (if up == total { up.to_string() } else { format!("{up} of {total}") }, total == 0) }) color_class="rest" />
+                <dl class="hero-metrics">
+                    <HeroMetric name="Nodes running" value=Memo::new(move |_| { let (up, total) = node_counts.get(); (if up == total { up.to_string() } else { format!("{up} of {total}") }, total == 0) }) color_class="neutral" />
                     <HeroMetric name="Last join moved" value=Memo::new(move |_| (unit::percent(moved_fraction()), moved_fraction() == 0.0)) color_class="moved" />
                     <HeroMetric name="Unavailable" value=Memo::new(move |_| count_metric(totals.get().unavailable)) color_class="waiting" />
                     <HeroMetric name="Data loss" value=Memo::new(move |_| count_metric(totals.get().lost)) color_class="fault" />
                 </dl>
-                <p class="hero-clock quiet">
+                <p class="hero-clock muted">
                     <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle()>
                         {move || if player.playing.get() { "Pause" } else { "Play" }}
                     </button>
@@ -147,7 +147,7 @@ pub fn Hero(
                     <span class="mono">{move || unit::clock(player.clock.get() / 1000 * 1000)}</span>
                     {move || format!(", {} of real time", speed::label(player.speed.get()))}
                 </p>
-                <nav class="hero-asked" aria-label="Common questions">
+                <nav class="hero-questions" aria-label="Common questions">
                     <h2>"Common questions"</h2>
                     <ul>{QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> }).into_iter().collect_view()}</ul>
                 </nav>
@@ -169,7 +169,7 @@ fn HeroMetric(
 ) -> impl IntoView {
     let is_zero = move || value.with(|(_, is_zero)| *is_zero);
     view! {
-        <div class=format!("figure {color_class}") class:idle=is_zero data-figure=name>
+        <div class=format!("hero-metric {color_class}") class:idle=is_zero data-hero-metric=name>
             <dt>{name}</dt>
             <dd>{move || value.get().0}</dd>
         </div>

@@ -229,8 +229,8 @@ pub fn Lab(
         <div
             class="lab"
             class:embed=embed
-            class:logged=move || has_live_metrics.get()
-            class:papered=move || !has_machines.get()
+            class:has-live-metrics=move || has_live_metrics.get()
+            class:no-machines=move || !has_machines.get()
             class:captioned=move || has_captions.get()
             class:no-script=move || !script_open.get()
             class:no-inspector=move || !inspector_open.get()
@@ -254,11 +254,11 @@ pub fn Lab(
                             disabled=player.watch_text(|session| !session.can_redo()) on_press=move |()| player.redo() />
                         <Show when=move || !is_phone.get()><NewSeed player=player /></Show>
                         <Menu label="Export" icon="export"><Exports player=player notice=notice /></Menu>
-                        <Button label="Toggle script" icon="code" icon_only=true class="plain only-wide" data_role="fold-script"
+                        <Button label="Toggle script" icon="code" icon_only=true class="plain only-wide" data_role="toggle-script"
                             pressed=script_open on_press=toggle_script />
-                        <Button label="Toggle inspector" icon="panel" icon_only=true class="plain only-wide" data_role="fold-inspector"
+                        <Button label="Toggle inspector" icon="panel" icon_only=true class="plain only-wide" data_role="toggle-inspector"
                             pressed=inspector_open on_press=toggle_inspector />
-                        <Button label="Keyboard shortcuts" icon="keys" icon_only=true class="plain only-wide" shortcut="?" data_role="show-keys"
+                        <Button label="Keyboard shortcuts" icon="keys" icon_only=true class="plain only-wide" shortcut="?" data_role="show-shortcuts"
                             on_press=move |()| help_open.update(|open| *open = !*open) />
                         <ThemeSwitch />
                         <Button label="Share" icon="share" class="main" shortcut="S" data_role="share" on_press=move |()| share() />
@@ -267,7 +267,7 @@ pub fn Lab(
             </Show>
             <NoticeBar notice=notice />
             // The controls come first in tab order; the grid places them below the stage.
-            <footer class="lab-foot">
+            <footer class="lab-footer">
                 <PlaybackControls player=player />
                 <Deferred><Timeline player=player selected_series=selected_series /></Deferred>
             </footer>
@@ -276,7 +276,7 @@ pub fn Lab(
                     <section class="side script-side" id="panel-script" aria-label="Script">
                         <Deferred><Script player=player /></Deferred>
                         <Show when=move || is_phone.get()>
-                            <p class="seed-row quiet">"Seed "{seed}<NewSeed player=player /></p>
+                            <p class="seed-row muted">"Seed "{seed}<NewSeed player=player /></p>
                         </Show>
                         <Collapsible name="book" title="Language reference" open=false><LanguageReference player=player /></Collapsible>
                     </section>
@@ -310,7 +310,7 @@ pub fn Lab(
                 <Show when=move || !embed>
                     <Splitter label="Width of the inspector" width=inspector_width right=true />
                     <section class="side inspector-side" aria-label="Inspector and results">
-                        <div id="panel-inspect" class="side-part">
+                        <div id="panel-inspect" class="side-section">
                             <Collapsible name="inspector" title="Inspector"><Inspector player=player /></Collapsible>
                             {panels(|lab_ui| lab_ui.panels)}
                             <Show when=move || has_key_lookup.get()>
@@ -319,13 +319,13 @@ pub fn Lab(
                                 {player.labs.views.iter().flat_map(|lab_ui| lab_ui.tool_panels).map(panel_view).collect_view()}
                             </Show>
                         </div>
-                        <div id="panel-results" class="side-part">
+                        <div id="panel-results" class="side-section">
                             {panels(|lab_ui| lab_ui.result_panels)}
                             <Collapsible name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><NextScenario player=player /></Collapsible>
                             <Collapsible name="sweep" title="Seed sweep" open=false><SweepPanel player=player /></Collapsible>
                             <Collapsible name="metrics" title="Metrics"><Deferred><Metrics player=player variance=variance /></Deferred></Collapsible>
                         </div>
-                        <div id="panel-log" class="side-part">
+                        <div id="panel-log" class="side-section">
                             <RunUntil player=player narrow=true />
                             {move || {
                                 let open = is_log_tab.get();
@@ -337,14 +337,14 @@ pub fn Lab(
                 </Show>
             </main>
             <Show when=move || !embed>
-                <nav class="tabs-place" aria-label="Panels"><Tabs
+                <nav class="tabs-container" aria-label="Panels"><Tabs
                     label="Panels"
                     tabs=vec![("script", "Script"), ("inspect", "Inspect"), ("results", "Verdicts"), ("log", "Log")]
                     selected=tab
                 /></nav>
             </Show>
             <Show when=move || embed>
-                <header><h1 class="hidden-words">{move || scenario_title.get()}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..url_state_of(player, false) }) }>
+                <header><h1 class="visually-hidden">{move || scenario_title.get()}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..url_state_of(player, false) }) }>
                     <Icon name="open" />
                     "Shardlab"
                 </a></header>

@@ -98,10 +98,10 @@ pub(super) fn VerdictLine(verdict: &'static CardVerdict) -> impl IntoView {
     let CardVerdict { class, sign, measured, expectation, summary } = verdict;
     view! {
         <strong>
-            <span class=format!("card-sign {class}") aria-hidden="true">{format!("{sign} ")}</span>
+            <span class=format!("card-symbol {class}") aria-hidden="true">{format!("{sign} ")}</span>
             {measured.as_str()}
         </strong>
         <code>{expectation.as_str()}</code>
-        <span class="quiet card-sum">{summary.as_str()}</span>
+        <span class="muted card-summary">{summary.as_str()}</span>
     }
 }

@@ -82,10 +82,10 @@ pub fn CaptionSteps(
             <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
                 <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
                     disabled=at_start on_press=move |()| { step(player, false); } />
-                <span class="steps-place" data-role="steps-place" class:quiet=move || hidden.get()>{position}</span>
+                <span class="steps-position" data-role="steps-position" class:muted=move || hidden.get()>{position}</span>
                 <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
                     disabled=at_end on_press=move |()| { step(player, true); } />
-                <Button label="Edit from here" icon="branch" class="plain small" data_role="take-over" on_press=edit_from_here />
+                <Button label="Edit from here" icon="branch" class="plain small" data_role="edit-from-here" on_press=edit_from_here />
                 <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
             </div>
         </Show>

@@ -16,7 +16,7 @@ pub fn EmptyStage(player: Player) -> impl IntoView {
     });
     view! {
         <Show when=move || empty.get()>
-            <div class="stage-blank" data-role="blank">
+            <div class="stage-empty" data-role="stage-empty">
                 <p>"The scenario defines no cluster. Start with one of these lines:"</p>
                 <div class="button-row">
                     {player.labs.views.iter().map(|lab_ui| lab_ui.starter_line).map(|line| view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }).collect_view()}

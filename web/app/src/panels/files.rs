@@ -253,7 +253,7 @@ fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
     view! {
         <label class="button small">
             {label}
-            <input class="hidden-words" type="file" accept=".csv,.tsv,.txt,text/*" data-role="file"
+            <input class="visually-hidden" type="file" accept=".csv,.tsv,.txt,text/*" data-role="file"
                 on:change=move |event: Event| {
                     let input = event_target::<HtmlInputElement>(&event);
                     if let Some(file) = input.files().and_then(|files| files.get(0)) {
@@ -269,9 +269,9 @@ fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
 #[component]
 fn ReadProgress(import: KeyImport) -> impl IntoView {
     view! {
-        <p role="status" data-role="reading">{move || import.status.get()}</p>
+        <p role="status" data-role="import-progress">{move || import.status.get()}</p>
         <Show when=move || import.status.with(|status| !status.is_empty())>
-            <div class="button-row"><Button label="Cancel" class="small" data_role="stop-reading" on_press=move |()| { import.cancel_read(); } /></div>
+            <div class="button-row"><Button label="Cancel" class="small" data_role="cancel-import" on_press=move |()| { import.cancel_read(); } /></div>
         </Show>
         {move || {
             let columns = import.columns.get();
@@ -329,7 +329,7 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
         }
     };
     view! {
-        <div class="where" data-role="keys"
+        <div class="lookup" data-role="keys"
             on:dragover=move |event: DragEvent| event.prevent_default()
             on:drop=move |event: DragEvent| {
                 event.prevent_default();
@@ -339,15 +339,15 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
                 }
             }
         >
-            <p class="quiet">"Choose a file of keys or drop it here. It is stored in your \
+            <p class="muted">"Choose a file of keys or drop it here. It is stored in your \
              browser and never uploaded."</p>
             <div class="button-row"><FileField import=import label="Choose a file" /></div>
             <ReadProgress import=import />
-            <label class="where-field">
+            <label class="lookup-field">
                 "Or paste keys, one per line"
                 <textarea class="field pasted" rows="4" spellcheck="false" data-role="pasted" node_ref=list></textarea>
             </label>
-            <div class="button-row"><Button label="Place these keys" class="small" data_role="place-these" on_press=submit /></div>
+            <div class="button-row"><Button label="Place these keys" class="small" data_role="place-keys" on_press=submit /></div>
         </div>
     }
 }

@@ -16,10 +16,10 @@ pub fn KeyLookup(player: Player) -> impl IntoView {
         if key.is_empty() { Vec::new() } else { player.read(|session| session.locate_key(&key)) }
     });
     view! {
-        <div class="where" data-role="where">
-            <label class="where-field">
+        <div class="lookup" data-role="lookup">
+            <label class="lookup-field">
                 "Key"
-                <input class="field" type="text" data-role="where-key" placeholder="user:42" spellcheck="false" autocomplete="off"
+                <input class="field" type="text" data-role="lookup-key" placeholder="user:42" spellcheck="false" autocomplete="off"
                     prop:value=move || player.lookup_key.get()
                     on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
             </label>
@@ -33,7 +33,7 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
     let is_cluster = lookup.cluster.is_some();
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
     view! {
-        <section class="where-one" data-role="where-one" data-rule=lookup.system.clone() data-owner=lookup.owner.clone()>
+        <section class="lookup-result" data-role="lookup-result" data-strategy=lookup.system.clone() data-owner=lookup.owner.clone()>
             <h3>{lookup.system.clone()}</h3>
             <dl class="rows">
                 {lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view()}

@@ -75,7 +75,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                     class="field"
                     data-role="nemesis"
                     disabled=move || !targets.get().has_nodes
-                    aria-describedby="nemesis-means"
+                    aria-describedby="nemesis-description"
                     on:change=on_change
                     on:keydown=|event| event.stop_propagation()
                 >
@@ -93,7 +93,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                     }}
                 </select>
             </label>
-            <p class="quiet" id="nemesis-means" data-role="nemesis-means">{description}</p>
+            <p class="muted" id="nemesis-description" data-role="nemesis-description">{description}</p>
         </div>
     }
 }

@@ -30,7 +30,7 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
                 <dt>{entry.keyword}</dt>
                 <dd>
                     <p>{entry.description}</p>
-                    <button type="button" class="book-line" title="Add this line to the script" on:click=move |_| add(&line)>
+                    <button type="button" class="reference-example" title="Add this line to the script" on:click=move |_| add(&line)>
                         {entry.example}
                     </button>
                 </dd>
@@ -46,16 +46,16 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
         }
     };
     view! {
-        <div class="book" data-role="book">
-            <input class="field" type="search" data-role="book-find" aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
+        <div class="reference" data-role="reference">
+            <input class="field" type="search" data-role="reference-search" aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
                 spellcheck="false" autocomplete="off"
                 prop:value=move || query.get()
                 on:input=move |event: Event| query.set(event_target_value(&event)) />
-            <p class="hidden-words" role="status">{move || status.get()}</p>
+            <p class="visually-hidden" role="status">{move || status.get()}</p>
             {move || {
                 let sections = search_results.get();
                 if sections.is_empty() {
-                    return Either::Left(view! { <p class="quiet">{format!("No keywords match “{}”.", query.get().trim())}</p> });
+                    return Either::Left(view! { <p class="muted">{format!("No keywords match “{}”.", query.get().trim())}</p> });
                 }
                 Either::Right(sections.into_iter().map(section).collect_view())
             }}

@@ -212,7 +212,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     view! {
         <div class="spacetime" node_ref=node data-role="spacetime" tabindex="0" role="application"
             aria-label="Messages. Use the up and down arrows to select one." on:keydown=on_keydown>
-            <p class="spacetime-keys" role="status">
+            <p class="spacetime-shortcuts" role="status">
                 {move || diagram.with(selected_message).map_or_else(|| "↑ ↓ select a message".to_owned(), |arrow| arrow.text)}
             </p>
             <svg
@@ -242,7 +242,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                                 let y = y_of(diagram, *id);
                                 let item = SelectedItem::Node(name.clone());
                                 view! {
-                                    <line class="spacetime-life" x1=format_px(LABEL_WIDTH) x2="100%" y1=format_px(y) y2=format_px(y)></line>
+                                    <line class="spacetime-lifeline" x1=format_px(LABEL_WIDTH) x2="100%" y1=format_px(y) y2=format_px(y)></line>
                                     <text class="spacetime-name" x=format_px(LABEL_WIDTH - 10.0) y=format_px(y + 4.0) text-anchor="end"
                                         on:click=move |_| player.select(item.clone(), false)>
                                         {name.clone()}
@@ -331,16 +331,16 @@ fn MessageLine(
     );
     let shape = if lost { CROSS_PATH } else { ARROWHEAD_PATH };
     let class = format!(
-        "passage {color_class}{}{}",
+        "arrow {color_class}{}{}",
         if lost { " lost" } else { "" },
-        if selected { " chosen" } else { "" }
+        if selected { " selected" } else { "" }
     );
     view! {
         <g class=class on:click=move |_| player.select(SelectedItem::Event(seq), false)>
             <title>{text}</title>
-            <path class="passage-reach" d=path.clone()></path>
-            <path class="passage-line" d=path></path>
-            <path class="passage-head" d=shape transform=head></path>
+            <path class="arrow-hit-area" d=path.clone()></path>
+            <path class="arrow-line" d=path></path>
+            <path class="arrow-head" d=shape transform=head></path>
         </g>
     }
 }

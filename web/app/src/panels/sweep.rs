@@ -140,7 +140,7 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
     };
     view! {
         <div class="sweep" data-role="sweep">
-            <p class="quiet">"Run the scenario with many seeds to find failures that depend on timing."</p>
+            <p class="muted">"Run the scenario with many seeds to find failures that depend on timing."</p>
             <Nemesis player=player />
             <div class="button-row">
                 <label class="sweep-count">
@@ -255,7 +255,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
                 "{} more seeds are counted but not shown.",
                 unit::with_commas(hidden as u64)
             );
-            view! { <p class="quiet" data-role="sweep-rest">{text}</p> }
+            view! { <p class="muted" data-role="sweep-rest">{text}</p> }
         })
     };
     view! {
@@ -274,12 +274,12 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
         </ul>
         {overflow_note}
         <Show when=move || sweep.reports.with(|seeds| !seeds.is_empty())>
-            <p class="quiet seeds-legend" aria-hidden="true">
+            <p class="muted seeds-legend" aria-hidden="true">
                 <span><span class="seed good"></span>"passed"</span>
                 <span><span class="seed fault">"×"</span>"failed"</span>
                 <span><span class="seed waiting">"?"</span>"undecided"</span>
                 <span><span class="seed waiting">"–"</span>"untested"</span>
-                <span><span class="seed ahead"></span>"pending"</span>
+                <span><span class="seed upcoming"></span>"pending"</span>
             </p>
         </Show>
     }
@@ -355,7 +355,7 @@ fn Failures(sweep: Sweep) -> impl IntoView {
         view! {
             <li class="failing-seed">
                 <a href=format!("#{}", encode_link(&text))>{format!("Seed {seed}")}</a>
-                <span class="quiet">{details}</span>
+                <span class="muted">{details}</span>
                 <button type="button" class="button small" data-role="shrink-start" aria-label=format!("Shrink seed {seed}")
                     on:click=move |_| sweep.start_shrink(&report)>"Shrink"</button>
             </li>

@@ -48,7 +48,7 @@ pub fn Trace(player: Player) -> impl IntoView {
             </label>
             <EventList player=player events=lines />
             <Show when=move || lines.with(Vec::is_empty)>
-                <p class="quiet">"Nothing has happened yet."</p>
+                <p class="muted">"Nothing has happened yet."</p>
             </Show>
         </div>
     }

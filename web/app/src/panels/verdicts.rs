@@ -96,14 +96,14 @@ pub fn Verdicts(player: Player) -> impl IntoView {
     });
     view! {
         <Show when=move || (all_hidden.get() || hidden_from.get().is_some()) && verdicts.with(|all| !all.is_empty())>
-            <Show when=move || all_hidden.get()><p class="quiet">"Verdicts are shown when playback ends."</p></Show>
+            <Show when=move || all_hidden.get()><p class="muted">"Verdicts are shown when playback ends."</p></Show>
             <div class="button-row"><Button label="Show verdicts now" class="small" data_role="reveal" on_press=move |()| player.verdicts_revealed.set(true) /></div>
         </Show>
         {move || errors_notice(error_count.get()).map(|text| view! {
-            <p class="verdict-mistakes" data-role="verdict-mistakes">{text}</p>
+            <p class="verdict-errors" data-role="verdict-errors">{text}</p>
         })}
         {move || truncated.get().map(|text| view! {
-            <p class="verdict-mistakes" data-role="run-truncated">{text}</p>
+            <p class="verdict-errors" data-role="run-truncated">{text}</p>
         })}
         <ul class="verdicts" data-role="verdicts">
             {move || {
@@ -118,7 +118,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
             }}
         </ul>
         <Show when=move || verdicts.with(Vec::is_empty)>
-            <p class="quiet">
+            <p class="muted">
                 "This scenario has no expectations."
                 {move || suggestion.get().map(|suggestion| view! { " Add a line such as "<code>{suggestion}</code>"." })}
             </p>
@@ -142,7 +142,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
     let label_class = if verdict.outcome() == Outcome::ExpectedViolation {
         "verdict-caught"
     } else {
-        "hidden-words"
+        "visually-hidden"
     };
     let evidence = verdict.evidence.first().copied();
     let at = verdict.at.map(|at| at.0);
@@ -160,12 +160,12 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
     let reason = verdict.short_reason.filter(|_| is_long).unwrap_or(verdict.reason);
     view! {
         <li class=format!("verdict {class}{}", if is_long { " long" } else { "" }) data-verdict=class>
-            <span class="verdict-sign" aria-hidden="true">{symbol}</span>
-            <div class="verdict-words">
+            <span class="verdict-symbol" aria-hidden="true">{symbol}</span>
+            <div class="verdict-body">
                 <p class="verdict-text"><code>{verdict.text}</code><span class=label_class>{format!(" {outcome_label}")}</span></p>
                 {is_long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
-                <p class="quiet">{reason}</p>
-                {passed.then_some(untested_note).flatten().map(|text| view! { <p class="quiet">{text}</p> })}
+                <p class="muted">{reason}</p>
+                {passed.then_some(untested_note).flatten().map(|text| view! { <p class="muted">{text}</p> })}
                 {(at.is_some() || evidence.is_some())
                     .then(|| {
                         view! {

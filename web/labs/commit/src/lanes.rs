@@ -48,7 +48,7 @@ pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
 fn state_class(state: TransferStatus) -> &'static str {
     match state {
         TransferStatus::Committed => "good",
-        TransferStatus::InFlight => "quiet",
+        TransferStatus::InFlight => "muted",
         TransferStatus::Aborted => "waiting",
         TransferStatus::Unknown => "fault",
     }
@@ -77,7 +77,7 @@ fn transfer_details(transfer: &TransferView) -> impl IntoView + use<> {
     let text = format!("{}: {}{}", transfer.name, transfer.summary, decided.unwrap_or_default());
     let lanes = transfer.lanes.iter().map(|it| lane(it, transfer));
     view! {
-        <p class="quiet" data-role="transfer-said">{text}</p>
+        <p class="muted" data-role="transfer-summary">{text}</p>
         <ul class="bank-lanes" aria-label="Participant shards" data-role="transfer-lanes">{lanes.collect_view()}</ul>
     }
 }
@@ -87,7 +87,7 @@ fn lane(shard: &ParticipantLane, transfer: &TransferView) -> impl IntoView + use
     let bar = shard.lock_interval.map(|(from, until)| {
         let (left, right) = (percent(from), percent(until));
         let width = (right - left).max(0.5);
-        view! { <i class:doubt=shard.was_in_doubt style:left=format!("{left:.1}%") style:width=format!("{width:.1}%")></i> }
+        view! { <i class:in-doubt=shard.was_in_doubt style:left=format!("{left:.1}%") style:width=format!("{width:.1}%")></i> }
     });
     let mark = |at: Option<Duration>, class: &'static str| {
         at.map(

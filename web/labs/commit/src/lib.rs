@@ -90,7 +90,7 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         view! { <li>{row.iter().flatten().map(|it| node_button(player, it)).collect_view()}</li> }
     });
     let audit = bank.audit_summary().map(|(label, is_consistent)| {
-        let class = if is_consistent { "quiet" } else { "state fault" };
+        let class = if is_consistent { "muted" } else { "state fault" };
         view! { <p class=class data-role="audit">{label}</p> }
     });
     let shards = bank.shards.iter().map(|it| shard_row(player, it, is_thumbnail));
@@ -117,7 +117,7 @@ fn node_button(player: Player, node: &BankNodeView) -> impl IntoView + use<> {
     view! {
         <button type="button" class="machine" class:off=!is_up data-role="bank-node" data-node=name.to_owned() on:click=on_click>
             <b>{display_name}</b>{(!is_up).then(|| view! { <small>"down"</small> })}
-            {node.is_leader.then(|| view! { <small class="leads">"leader"</small> })}
+            {node.is_leader.then(|| view! { <small class="is-leader">"leader"</small> })}
         </button>
     }
 }
@@ -159,8 +159,8 @@ fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl 
 fn account_tile(account: &AccountView) -> impl IntoView + use<> {
     let locked_for = account.locked_for.map(|locked_for| unit::time(locked_for.0 as f64));
     let (class, label) = match (&locked_for, account.in_doubt) {
-        (Some(locked_for), true) => ("tile doubt", format!("in doubt, locked for {locked_for}")),
-        (Some(locked_for), false) => ("tile awaited", format!("locked for {locked_for}")),
+        (Some(locked_for), true) => ("tile in-doubt", format!("in doubt, locked for {locked_for}")),
+        (Some(locked_for), false) => ("tile pending", format!("locked for {locked_for}")),
         (None, _) => ("tile", String::new()),
     };
     let title = format!("Account {}: {} {label}", account.number, account.balance);

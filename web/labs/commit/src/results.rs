@@ -89,16 +89,16 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
     view! {
         <Show when=move || !costs.read().is_empty()>
             <Chart player plot time_axis=true />
-            <div data-role="transfer-prices">
+            <div data-role="transfer-costs">
                 <Table label="Cost per transfer" columns=["Protocol", "Shards (n)", "Messages", "Forced writes"] rows=cost_rows />
-                <p class="quiet">
+                <p class="muted">
                     "In parentheses: the cost without conflicts or faults. Gray and Lamport count 3n − 3 messages and n + 1 writes "
                     "for two-phase commit with the coordinator on a participant. Here each shard also logs and acknowledges the decision, so that the coordinator can discard it."
                 </p>
             </div>
             <div data-role="transfer-times">
                 <Table label="Latency by participants" columns=["Protocol", "Shards", "Mean", "p99"] rows=latencies />
-                <p class="quiet">"The Spanner rows are from Table 4 of the Spanner paper (OSDI \
+                <p class="muted">"The Spanner rows are from Table 4 of the Spanner paper (OSDI \
                  2012). The network differs, so compare only the trend."</p>
             </div>
         </Show>

@@ -38,8 +38,8 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
         view! { <Button label=name class="small" on_press=move |()| text.set(id.to_owned()) /> }
     };
     view! {
-        <div class="where" data-role="id-bench">
-            <label class="where-field">
+        <div class="lookup" data-role="id-decoder">
+            <label class="lookup-field">
                 "ID (integer, UUID or ULID)"
                 <input class="field" type="text" data-role="id" spellcheck="false" autocomplete="off"
                     prop:value=move || text.get()
@@ -73,7 +73,7 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
     }
     let (id, total_bits) = (decoded.id, decoded.bits);
     view! {
-        <details class="id-reading" data-role="id-reading" open=open>
+        <details class="id-decoded" data-role="id-decoded" open=open>
             <summary>{summary}</summary>
             <ol class="bits" aria-hidden="true">
                 {decoded.fields.iter().enumerate().map(|(index, field)| view! {
@@ -86,7 +86,7 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
             <dl class="rows bits-rows">
                 {decoded.fields.iter().enumerate().map(|(index, field)| view! {
                     <div style=("--hue", format!("var(--node-{})", index % 8 + 1))>
-                        <dt><i class="bits-key"></i>{field.name}<small>{bit_range(field)}</small></dt>
+                        <dt><i class="bits-legend"></i>{field.name}<small>{bit_range(field)}</small></dt>
                         <dd>{field.description.clone()}<code>{field_bits(field, id, total_bits)}</code></dd>
                     </div>
                 }).collect_view()}

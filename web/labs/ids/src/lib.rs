@@ -41,13 +41,13 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
     view! {
         <section class="sheet" data-sheet="ids">
             <h3>{text_of(title)}</h3>
-            <p class="quiet">{text_of(counter_summary)}</p>
+            <p class="muted">{text_of(counter_summary)}</p>
             <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img" aria-label=text_of(index_summary)>
                 <path d=text_of(leaf_bars) />
             </svg>
             {(!is_thumbnail)
                 .then(|| view! {
-                    <p class="quiet">{text_of(index_summary)}</p>
+                    <p class="muted">{text_of(index_summary)}</p>
                     {latest_id_list(latest_ids)}
                 })}
         </section>

@@ -140,7 +140,7 @@ pub fn Compare(player: Player) -> impl IntoView {
     });
     view! {
         <div class="compare" data-role="compare">
-            <p class="quiet">"Compares all placements at the current time: balance, keys moved \
+            <p class="muted">"Compares all placements at the current time: balance, keys moved \
              by a membership change, memory and lookup time."</p>
             <div class="button-row">
                 <Button label=label class="small" data_role="compare-start" on_press=move |()| {
@@ -166,7 +166,7 @@ pub fn Compare(player: Player) -> impl IntoView {
                         (table.percent_placed.get() as usize + done * 100 / total as usize).to_string()
                     }></progress>
             </Show>
-            <p role="status" data-role="compare-told">
+            <p role="status" data-role="compare-status">
                 {move || {
                     let (done, total) = (table.rows.with(Vec::len), table.placement_count.get());
                     if let Some(error) = table.worker.error() {
@@ -230,7 +230,7 @@ fn row(row: Row) -> impl IntoView {
     let label =
         if has_own_name { format!("{} · {}", row.name, row.strategy) } else { row.strategy };
     view! {
-        <tr data-survey=row.name>
+        <tr data-placement=row.name>
             <th scope="row">{label}</th>
             {row.cells.into_iter().map(|cell| view! { <td>{cell}</td> }).collect_view()}
         </tr>

@@ -54,7 +54,7 @@ pub(super) fn draw(
 
 fn drop_target(frame: Rect) -> impl IntoView {
     view! {
-        <rect class="survey-ground" data-role="survey-ground" x=format_px(frame.x + 8.0) y=format_px(frame.y + 4.0)
+        <rect class="placement-background" data-role="placement-background" x=format_px(frame.x + 8.0) y=format_px(frame.y + 4.0)
             width=format_px((frame.width - 16.0).max(0.0)) height=format_px((frame.height - 8.0).max(0.0))></rect>
     }
 }
@@ -147,11 +147,11 @@ fn ring_diagram(
         >
             // A zoomed ring fills its frame, so a pinch may start anywhere in it.
             {zoomed.then(|| drop_target(frame))}
-            <circle class="survey-ground" data-role="survey-ground" cx=format_px(center.x) cy=format_px(center.y)
+            <circle class="placement-background" data-role="placement-background" cx=format_px(center.x) cy=format_px(center.y)
                 r=format_px(radius + band_width + ring_geometry.node_radius)></circle>
             // A backdrop for arcs that are too thin to see.
             {(slices.len() > 4_000).then(|| view! {
-                <circle class="survey-thin" cx=format_px(center.x) cy=format_px(center.y) r=format_px(radius) stroke-width=format_px(band_width)></circle>
+                <circle class="placement-thin-arcs" cx=format_px(center.x) cy=format_px(center.y) r=format_px(radius) stroke-width=format_px(band_width)></circle>
             })}
             {arcs
                 .into_iter()
@@ -171,7 +171,7 @@ fn ring_diagram(
                 <path class="arc-ticks" d=ring::ticks_path(&positions, center, inner_radius - 2.0, radius + band_width / 2.0 + 2.0)></path>
             })}
             {(show_density && !zoomed).then(|| view! {
-                <path class="survey-density" d=ring::density_path(&densities, center, inner_radius - 2.0, radius * 0.22, max_density)></path>
+                <path class="placement-density" d=ring::density_path(&densities, center, inner_radius - 2.0, radius * 0.22, max_density)></path>
             })}
             {dot_paths
                 .into_iter()
@@ -179,10 +179,10 @@ fn ring_diagram(
                 .filter(|(_, path)| !path.is_empty())
                 .map(|(path_index, path)| {
                     let class = match (path_index >= ring::HUES, radius < 80.0) {
-                        (true, false) => "survey-dots moved",
-                        (false, false) => "survey-dots",
-                        (true, true) => "survey-dots moved fine",
-                        (false, true) => "survey-dots fine",
+                        (true, false) => "placement-dots moved",
+                        (false, false) => "placement-dots",
+                        (true, true) => "placement-dots moved fine",
+                        (false, true) => "placement-dots fine",
                     };
                     node_path(class, NodeId(path_index as u32), path, String::new())
                 })
@@ -250,7 +250,7 @@ fn token_labels(
         .into_iter()
         .filter_map(|(point, node)| {
             let node_view = placement.nodes.get(index_of(placement, node)?)?;
-            Some(svg_label("inner-name", point.x, point.y + 4.0, node_view.name.clone()))
+            Some(svg_label("client-name", point.x, point.y + 4.0, node_view.name.clone()))
         })
         .collect()
 }
@@ -288,10 +288,10 @@ fn key_flows(
             let clears_nodes = || geometry.node_bounds.iter().all(|it| it.center().distance(middle) > 28.0);
             let title = format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
             Some(view! {
-                <g class="survey-stream" data-role="survey-stream" data-count=*count>
-                    <path class="stream-bed" d=chord.curved_path(center, 0.16) stroke-width=format_px(width)><title>{title}</title></path>
+                <g class="placement-stream" data-role="placement-stream" data-count=*count>
+                    <path class="stream-track" d=chord.curved_path(center, 0.16) stroke-width=format_px(width)><title>{title}</title></path>
                     {(geometry.has_labels && !too_many_to_label && rank < MAX_FLOW_LABELS && ring_radius > 90.0 && clears_nodes())
-                        .then(|| svg_label("survey-count", middle.x, middle.y + 4.0, unit::count(f64::from(*count))))}
+                        .then(|| svg_label("placement-count", middle.x, middle.y + 4.0, unit::count(f64::from(*count))))}
                 </g>
             })
         })
@@ -326,14 +326,14 @@ fn slot_map(
         {if stage_state.has_too_many_nodes(placement) {
             let hue_index = |owner: &usize| if *owner < placement.nodes.len() { owner % ring::HUES } else { *owner };
             let hues: Vec<usize> = owners.iter().map(hue_index).collect();
-            Either::Left(paths_by_hue("survey-cells", &|hue| placement_layout::cells_path(&hues, hue, columns, frame)))
+            Either::Left(paths_by_hue("placement-cells", &|hue| placement_layout::cells_path(&hues, hue, columns, frame)))
         } else {
             let nodes = placement.nodes.iter().enumerate();
-            Either::Right(nodes.map(|(owner, node)| node_path("survey-cells", node.node, placement_layout::cells_path(&owners, owner, columns, frame), node.name.clone()))
+            Either::Right(nodes.map(|(owner, node)| node_path("placement-cells", node.node, placement_layout::cells_path(&owners, owner, columns, frame), node.name.clone()))
                 .collect_view())
         }}
         {names}
-        {geometry.has_labels.then(|| svg_label("survey-note", frame.center().x, frame.y + frame.height + 13.0, super::truncate_to_width(caption, frame.width)))}
+        {geometry.has_labels.then(|| svg_label("placement-note", frame.center().x, frame.y + frame.height + 13.0, super::truncate_to_width(caption, frame.width)))}
     }
 }
 
@@ -364,7 +364,7 @@ fn slot_run_labels(
         {
             let x = frame.x + (column as f64 + 0.5) * width;
             let y = frame.y + (row as f64 + 0.5) * height + 4.0;
-            names.push(svg_label("survey-label", x, y, node.name.clone()));
+            names.push(svg_label("placement-label", x, y, node.name.clone()));
         }
         run_start += run_length;
     }
@@ -381,7 +381,7 @@ fn range_bars(
         let owner_hue = |index: usize| {
             placement.ranges.get(index).map(|range| range.node.0 as usize % ring::HUES)
         };
-        let cells = paths_by_hue("survey-cells", &|hue| {
+        let cells = paths_by_hue("placement-cells", &|hue| {
             rects_path(bars, |index| owner_hue(index) == Some(hue))
         });
         return Either::Left((drop_target(geometry.frame), cells));
@@ -401,10 +401,10 @@ fn range_bars(
         let label_y = bar.y + bar.height + 12.0;
         view! {
             <g data-role="range" data-start=range.start.clone()>
-                {node_path("survey-cells", range.node, path, title)}
-                {fits_labels.then(|| svg_label("survey-note", x, label_y, short_start))}
-                {fits_labels.then(|| svg_label("survey-note strong", x, bar.y - 4.0, unit::count(f64::from(range.keys))))}
-                {(fits_labels && bar.height > 18.0).then(|| svg_label("survey-label", x, bar.y + bar.height - 5.0, name.to_owned()))}
+                {node_path("placement-cells", range.node, path, title)}
+                {fits_labels.then(|| svg_label("placement-note", x, label_y, short_start))}
+                {fits_labels.then(|| svg_label("placement-note strong", x, bar.y - 4.0, unit::count(f64::from(range.keys))))}
+                {(fits_labels && bar.height > 18.0).then(|| svg_label("placement-label", x, bar.y + bar.height - 5.0, name.to_owned()))}
             </g>
         }
     };
@@ -434,9 +434,9 @@ pub(super) fn node_shape(
             <circle class="node-disk" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius)></circle>
             {name}
             {show_metrics.then(|| view! {
-                <text class="node-figure" text-anchor=node_position.anchor x=format_px(node_position.label.x) y=format_px(node_position.label.y)>
+                <text class="node-metric" text-anchor=node_position.anchor x=format_px(node_position.label.x) y=format_px(node_position.label.y)>
                     <tspan>{format!("{keys} keys")}</tspan>
-                    <tspan class="node-doing" x=format_px(node_position.label.x) dy="1.25em">{share}</tspan>
+                    <tspan class="node-status" x=format_px(node_position.label.x) dy="1.25em">{share}</tspan>
                 </text>
             })}
         });
@@ -446,9 +446,9 @@ pub(super) fn node_shape(
         fits_labels && frame.width * 1.2 > NAME_CHAR_WIDTH * node_view.name.chars().count() as f64;
     Either::Right(view! {
         <rect class="node-halo" x=format_px(frame.x - 3.0) y=format_px(frame.y - 3.0) width=format_px(frame.width + 6.0) height=format_px(frame.height + 6.0) rx="3"></rect>
-        <rect class="survey-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
-        {fits_name.then(|| svg_label("node-name survey-name", point.x, geometry.baseline + 13.0, node_view.name.clone()))}
-        {(fits_labels && frame.width > 30.0).then(|| svg_label("survey-note strong", point.x, frame.y - 4.0, keys))}
+        <rect class="placement-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
+        {fits_name.then(|| svg_label("node-name placement-name", point.x, geometry.baseline + 13.0, node_view.name.clone()))}
+        {(fits_labels && frame.width > 30.0).then(|| svg_label("placement-note strong", point.x, frame.y - 4.0, keys))}
     })
 }
 

@@ -90,6 +90,6 @@ impl Default for DragController {
 fn is_over_diagram(position: (f64, f64)) -> bool {
     document()
         .element_from_point(position.0 as f32, position.1 as f32)
-        .and_then(|element| element.closest("[data-role=survey-ground]").ok().flatten())
+        .and_then(|element| element.closest("[data-role=placement-background]").ok().flatten())
         .is_some()
 }

@@ -79,14 +79,14 @@ pub(super) fn highlight(
     };
     Some(view! {
         <g class="key-mark" data-role="key-mark" data-owner=location.owner.clone()>
-            {show_owners.then(|| location.replicas.iter().filter_map(|name| node_bounds(name)).map(|frame| outline("key-copy", frame)).collect_view())}
+            {show_owners.then(|| location.replicas.iter().filter_map(|name| node_bounds(name)).map(|frame| outline("key-replica", frame)).collect_view())}
             {owner.filter(|_| show_owners).map(|frame| outline("key-owner", frame))}
             {key_point.zip(owner).filter(|_| show_owners).map(|(from, frame)| {
                 let to = if is_ring { frame.center() } else { Point::new(frame.center().x, frame.y) };
-                view! { <path class="key-way" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
+                view! { <path class="key-path" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
             })}
-            {key_point.map(|at| view! { <path class="key-spot" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(at.x), format_px(at.y - 5.0))></path> })}
-            {geometry.has_labels.then(|| svg_label("key-words", center, geometry.frame.y + 52.0, super::truncate_to_width(caption, geometry.frame.width)))}
+            {key_point.map(|at| view! { <path class="key-position" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(at.x), format_px(at.y - 5.0))></path> })}
+            {geometry.has_labels.then(|| svg_label("key-label", center, geometry.frame.y + 52.0, super::truncate_to_width(caption, geometry.frame.width)))}
         </g>
     })
 }

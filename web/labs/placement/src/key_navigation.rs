@@ -103,8 +103,8 @@ pub fn KeyNavigator(
     let frame = derive_from_layout(layout, |_, geometry| geometry.frame);
     view! {
         <rect
-            class="survey-walk"
-            data-role="survey-walk"
+            class="placement-key-navigation"
+            data-role="placement-key-navigation"
             role="slider"
             tabindex="0"
             aria-label=label

@@ -239,7 +239,7 @@ pub fn PlacementDiagram(
         !stage_state.is_thumbnail && placement.keys > 0
     });
     view! {
-        <g class="survey" data-role="survey" data-cluster=cluster>
+        <g class="placement" data-role="placement" data-cluster=cluster>
             {redraw(layout, |placement, geometry| geometry.has_labels.then(|| title(placement, geometry)))}
             {redraw(layout, |placement, geometry| geometry.compact.then(|| compact_labels(placement, geometry)))}
             <Show when=move || shows_diagram.get()>
@@ -270,9 +270,9 @@ fn compact_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoVie
     let moved = placement.total_moved as f64 / f64::from(placement.keys.max(1));
     let name = if placement.name.is_empty() { placement.strategy } else { &placement.name };
     view! {
-        {svg_label("survey-label", x, geometry.frame.y + 14.0, name.to_owned())}
-        <text class="survey-note strong" text-anchor="middle" x=format_px(x) y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
-            data-role="survey-moved" data-moved=placement.total_moved data-expected=placement.total_expected>{format!("moved {}", unit::percent(moved))}</text>
+        {svg_label("placement-label", x, geometry.frame.y + 14.0, name.to_owned())}
+        <text class="placement-note strong" text-anchor="middle" x=format_px(x) y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
+            data-role="placement-moved" data-moved=placement.total_moved data-expected=placement.total_expected>{format!("moved {}", unit::percent(moved))}</text>
     }
 }
 
@@ -297,7 +297,7 @@ fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<>
     append_count(placement.ranges.len(), "ranges");
     view! {
         {svg_label("ring-title", x, y + 18.0, heading)}
-        {svg_label("ring-second", x, y + 35.0, truncate_to_width(subtitle, geometry.frame.width))}
+        {svg_label("ring-subtitle", x, y + 35.0, truncate_to_width(subtitle, geometry.frame.width))}
     }
 }
 
@@ -336,13 +336,13 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         last_change.to_owned(),
     ];
     view! {
-        <rect class="survey-bed" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width) height="5"></rect>
-        <rect class="survey-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / full_scale) height="5"></rect>
-        <path class="survey-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
-        <text class="survey-figure" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="survey-moved"
+        <rect class="placement-track" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width) height="5"></rect>
+        <rect class="placement-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / full_scale) height="5"></rect>
+        <path class="placement-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
+        <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="placement-moved"
             data-moved=placement.total_moved data-expected=placement.total_expected>{caption}</text>
-        {svg_label("ring-second", x, y - 25.0, truncate_to_width(longest_fitting(&cost_lines, geometry.frame.width), geometry.frame.width))}
-        {svg_label("ring-second", x, y - 9.0, truncate_to_width(longest_fitting(&change_lines, geometry.frame.width), geometry.frame.width))}
+        {svg_label("ring-subtitle", x, y - 25.0, truncate_to_width(longest_fitting(&cost_lines, geometry.frame.width), geometry.frame.width))}
+        {svg_label("ring-subtitle", x, y - 9.0, truncate_to_width(longest_fitting(&change_lines, geometry.frame.width), geometry.frame.width))}
     }
 }
 

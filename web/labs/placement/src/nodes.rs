@@ -28,7 +28,8 @@ pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> 
     });
     let individual_count =
         Memo::new(move |_| if is_merged.get() { 0 } else { selectable_count.get() });
-    let static_bars = move || view! { <g class="survey-crowd">{redraw(layout, merged_bars)}</g> };
+    let static_bars =
+        move || view! { <g class="placement-dense-nodes">{redraw(layout, merged_bars)}</g> };
     view! {
         <Show when=move || is_merged.get()>
             <Show when=move || !stage_state.is_thumbnail && selectable_count.get() != 0 fallback=static_bars>
@@ -85,9 +86,9 @@ fn NodeMark(
     let selected =
         Memo::new(move |_| player.is_selected(&appearance.with(NodeAppearance::selection)));
     let class = move || {
-        let selected_class = if selected.get() { " chosen" } else { "" };
+        let selected_class = if selected.get() { " selected" } else { "" };
         let moved_class = if appearance.read().highlighted { " moved" } else { "" };
-        format!("node survey-node{selected_class}{moved_class}")
+        format!("node placement-node{selected_class}{moved_class}")
     };
     let hue = move || appearance.read().hue.clone();
     let shape = redraw(layout, move |placement, geometry| {
@@ -121,7 +122,7 @@ fn NodeMark(
     Either::Right(view! {
         <g
             class=class
-            data-role="survey-node"
+            data-role="placement-node"
             data-node=name
             role="button"
             tabindex="0"
@@ -142,7 +143,7 @@ fn NodeMark(
 /// The bars of all nodes, merged into one path per hue.
 fn merged_bars(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let hue_of = |index: usize| placement.nodes[index].node.0 as usize % ring::HUES;
-    paths_by_hue("survey-bar", &|hue| {
+    paths_by_hue("placement-bar", &|hue| {
         rects_path(&geometry.node_bounds, |index| hue_of(index) == hue)
     })
 }
@@ -165,7 +166,7 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
     });
     let outline = redraw(layout, move |_, geometry| {
         let bar = *geometry.node_bounds.get(selected.get()?)?;
-        Some(view! { <path class="crowd-chosen" d=rects_path(&[bar], |_| true)></path> })
+        Some(view! { <path class="load-selection" d=rects_path(&[bar], |_| true)></path> })
     });
     let select_node = move |index: Option<usize>, extend_selection| {
         if let Some(name) = names.with_untracked(|names| names.get(index?).cloned()) {
@@ -190,8 +191,8 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
     };
     view! {
         <g
-            class="survey-crowd"
-            data-role="survey-crowd"
+            class="placement-dense-nodes"
+            data-role="placement-dense-nodes"
             role="slider"
             tabindex="0"
             aria-label=label

@@ -28,26 +28,26 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let join_statement = move || format!("join {}", new_node_name.get_untracked());
     let removes_node = false;
     view! {
-        <div class="bench" role="group" aria-label="Controls for all placements">
-            <button type="button" class="button small bench-node" data-role="add-node"
+        <div class="placement-toolbar" role="group" aria-label="Controls for all placements">
+            <button type="button" class="button small toolbar-add-node" data-role="add-node"
                 title="Click, or drag onto a diagram"
                 on:click=move |_: MouseEvent| if !drag_controller.take_just_dragged() { player.inject(&join_statement()) }
                 on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), removes_node)
                 on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
                 on:pointerup=move |_: PointerEvent| drag_controller.release(player)
             >
-                <span class="bench-disk" aria-hidden="true">"+"</span>
+                <span class="toolbar-node-icon" aria-hidden="true">"+"</span>
                 {move || format!("Add {}", new_node_name.get())}
             </button>
             <Show when=move || vnodes.with(Option::is_some)>
                 <VnodesSlider stage_state=stage_state vnodes=Signal::derive(move || vnodes.get().unwrap_or(1)) />
             </Show>
             <Show when=move || has_rings.get()>
-                <span class="bench-lens" role="group" aria-label="Ring zoom">
+                <span class="toolbar-zoom" role="group" aria-label="Ring zoom">
                     <Button label="Zoom out" icon="minus" icon_only=true class="small" data_role="zoom-out" on_press=move |()| zoom_by(stage_state.ring_zoom, 0.5) />
                     <Button label="Zoom in" icon="plus" icon_only=true class="small" data_role="zoom-in" on_press=move |()| zoom_by(stage_state.ring_zoom, 2.0) />
                     <output data-role="zoom">{move || format!("{}×", stage_state.ring_zoom.get().zoom.round() as i64)}</output>
-                    <input type="range" class="bench-turn" min="0" max="359" aria-label="Zoom position on the ring, in degrees"
+                    <input type="range" class="toolbar-zoom-position" min="0" max="359" aria-label="Zoom position on the ring, in degrees"
                         prop:value=move || angle_degrees(stage_state.ring_zoom.get()).to_string()
                         on:input=move |event: Event| {
                             let degrees: i32 = event_target_value(&event).parse().unwrap_or(0);
@@ -87,7 +87,7 @@ fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
         VNODE_STOPS[index.min(VNODE_STOPS.len() - 1)]
     };
     view! {
-        <label class="bench-points">
+        <label class="toolbar-slider">
             {label}
             <input type="range" data-role="vnodes" min="0" max=(VNODE_STOPS.len() - 1).to_string() step="1"
                 prop:value=move || step().to_string()

@@ -67,22 +67,22 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
         })
     });
     view! {
-        <div class="where" data-role="copies">
-            <label class="where-field">
+        <div class="lookup" data-role="key-replicas">
+            <label class="lookup-field">
                 "Key"
-                <input class="field" type="text" data-role="copies-key" spellcheck="false" autocomplete="off"
+                <input class="field" type="text" data-role="key-replicas-input" spellcheck="false" autocomplete="off"
                     placeholder=move || key.get()
                     prop:value=move || player.lookup_key.get()
                     on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
             </label>
             <Show
                 when=move || key_state.with(Option::is_some)
-                fallback=|| view! { <p class="quiet">"No keys have been written yet."</p> }
+                fallback=|| view! { <p class="muted">"No keys have been written yet."</p> }
             >
-                <p class="copies-said" data-role="copies-said">
+                <p class="key-replicas-summary" data-role="key-replicas-summary">
                     {move || key_state.get().map(|key_state| view! { <code>{key_state.key}</code> ": " {key_state.summary} })}
                 </p>
-                <Tables title="Replicas"><table class="metrics copies">
+                <Tables title="Replicas"><table class="metrics key-replicas">
                     <thead><tr><th scope="col">"Preference"</th><th scope="col">"Node"</th><th scope="col">"Values"</th></tr></thead>
                     <tbody>
                         {move || {
@@ -123,12 +123,12 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     };
     let (name, label) = (replica.name.clone(), replica.name.clone());
     view! {
-        <tr class=row_class data-role="copy" data-node=replica.name>
+        <tr class=row_class data-role="key-replica" data-node=replica.name>
             <th scope="row">{rank}</th>
             <td><button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), /* extend */ false)>{label}</button></td>
             <td>
                 <code>{contents}</code>
-                {(!notes.is_empty()).then(|| view! { <span class="copy-notes">{notes.join(", ")}</span> })}
+                {(!notes.is_empty()).then(|| view! { <span class="key-replica-notes">{notes.join(", ")}</span> })}
             </td>
         </tr>
     }

@@ -23,16 +23,16 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
         <h4>"Merkle trees"</h4>
         <div class="trees" data-role="trees">
             {move || match diffs.get() {
-                None => EitherOf3::A(view! { <p class="quiet">"Too many records to compare the trees here."</p> }),
+                None => EitherOf3::A(view! { <p class="muted">"Too many records to compare the trees here."</p> }),
                 Some(pairs) if pairs.is_empty() => EitherOf3::B(view! { <p class="good">"All Merkle trees match: the replicas are in sync."</p> }),
                 Some(pairs) => {
                     let omitted = pairs.len().saturating_sub(MAX_PAIRS);
                     let rows = pairs.into_iter().take(MAX_PAIRS).map(pair_row).collect_view();
                     EitherOf3::C(view! {
-                        <p class="quiet">{format!("Each row shows the keys that two nodes share, \
+                        <p class="muted">{format!("Each row shows the keys that two nodes share, \
                          as {MERKLE_LEAVES} leaves. Dark leaves differ.")}</p>
                         {rows}
-                        {(omitted > 0).then(|| view! { <p class="quiet">{format!("{omitted} more pairs differ.")}</p> })}
+                        {(omitted > 0).then(|| view! { <p class="muted">{format!("{omitted} more pairs differ.")}</p> })}
                     })
                 }
             }}
@@ -52,7 +52,7 @@ fn pair_row(diff: MerkleDiffView) -> impl IntoView {
         <div class="tree-pair" data-role="tree-pair">
             <span>{format!("{node} – {peer}")}</span>
             <svg viewBox=format!("0 0 {} {height}", MERKLE_LEAVES * width) role="img" aria-label=label preserveAspectRatio="none">
-                <rect class="tree-bed" width=MERKLE_LEAVES * width height=height></rect>
+                <rect class="tree-track" width=MERKLE_LEAVES * width height=height></rect>
                 <path class="tree-differs" d=path></path>
             </svg>
             <span class="tree-count">{count.to_string()}</span>

@@ -87,13 +87,13 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
                 </g>
             }).collect_view()}
             {move || preference_lines.get().map(|replicas| view! {
-                <g class="homes" data-role="homes">
+                <g class="preference-list" data-role="preference-list">
                     {replicas.lines.iter().map(|(path, label_position, rank)| view! {
-                        <path class="home-line" d=path.clone()></path>
-                        <text class="home-number" x=format_px(label_position.x) y=format_px(label_position.y) text-anchor="middle">{rank.to_string()}</text>
+                        <path class="preference-line" d=path.clone()></path>
+                        <text class="preference-rank" x=format_px(label_position.x) y=format_px(label_position.y) text-anchor="middle">{rank.to_string()}</text>
                     }).collect_view()}
-                    <circle class="home-key" cx=format_px(replicas.key_position.x) cy=format_px(replicas.key_position.y) r="4"></circle>
-                    <text class="home-number" x=format_px(replicas.key_position.x) y=format_px(replicas.key_position.y - 8.0) text-anchor="middle">{replicas.key.clone()}</text>
+                    <circle class="preference-key" cx=format_px(replicas.key_position.x) cy=format_px(replicas.key_position.y) r="4"></circle>
+                    <text class="preference-rank" x=format_px(replicas.key_position.x) y=format_px(replicas.key_position.y - 8.0) text-anchor="middle">{replicas.key.clone()}</text>
                 </g>
             })}
         </g>

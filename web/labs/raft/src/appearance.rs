@@ -50,7 +50,7 @@ impl ReplicaState {
     /// The state's identifier in the style sheet and in the `data-state` attribute.
     pub(super) fn dom_name(self) -> &'static str {
         match self {
-            Self::DiskLost => "shut-out",
+            Self::DiskLost => "disk-lost",
             Self::NonMember => "outside",
             _ => self.label(),
         }
@@ -62,7 +62,7 @@ impl ReplicaState {
             Self::Paused | Self::Candidate | Self::PreCandidate => "waiting",
             Self::Leader => "good",
             Self::Learner => "moved",
-            Self::NonMember | Self::Follower => "rest",
+            Self::NonMember | Self::Follower => "neutral",
         }
     }
 

@@ -40,10 +40,10 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
         })
     });
     view! {
-        <g class="asking" aria-hidden="true">
+        <g class="client-links" aria-hidden="true">
             {move || {
                 let lines = lines.get().into_iter();
-                lines.map(|(path, has_pending_ops)| view! { <path class=if has_pending_ops { "asks open" } else { "asks" } d=path></path> }).collect_view()
+                lines.map(|(path, has_pending_ops)| view! { <path class=if has_pending_ops { "client-link open" } else { "client-link" } d=path></path> }).collect_view()
             }}
         </g>
     }

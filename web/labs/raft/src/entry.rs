@@ -43,11 +43,11 @@ pub fn EntryPanel(
             .any(|replica| replica.commit_index >= index && entry_identity(replica) == entry)
     });
     view! {
-        <article class="panel-part" data-role="entry-panel">
-            <header class="panel-part-head"><h3>{heading}</h3></header>
+        <article class="panel-section" data-role="entry-panel">
+            <header class="panel-section-head"><h3>{heading}</h3></header>
             <Rows rows=rows />
             <Show when=move || !history.with(Vec::is_empty)>
-                <div class="why" data-role="entry-why">
+                <div class="causes" data-role="entry-causes">
                     <h3>{move || if committed.get() { "Commit history" } else { "Replication history" }}</h3>
                     <div class="chain"><EventList player=player events=history /></div>
                 </div>

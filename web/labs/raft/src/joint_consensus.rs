@@ -48,8 +48,8 @@ pub fn JointConsensus(
                 <path class="voters-new" d=move || outline_path(false)></path>
                 <path class="voters-old" d=move || outline_path(true)></path>
                 <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.band_width > 70.0)>
-                    <text class="outline-words" x=x y=move || y(-6.0) text-anchor="middle">"old voters ╌╌"</text>
-                    <text class="outline-words" x=x y=move || y(10.0) text-anchor="middle">"new voters ──"</text>
+                    <text class="outline-label" x=x y=move || y(-6.0) text-anchor="middle">"old voters ╌╌"</text>
+                    <text class="outline-label" x=x y=move || y(10.0) text-anchor="middle">"new voters ──"</text>
                 </Show>
             </g>
         </Show>

@@ -156,7 +156,7 @@ pub fn GroupView(
                 <text class="ring-title" x=x y=move || format_px(title_y.get()) text-anchor="middle">
                     {move || title.get()}
                 </text>
-                <text class="ring-second" display=move || is_compact.get().then_some("none") x=x y=move || format_px(title_anchor.get().1 - 10.0) text-anchor="middle" data-role="group-state">
+                <text class="ring-subtitle" display=move || is_compact.get().then_some("none") x=x y=move || format_px(title_anchor.get().1 - 10.0) text-anchor="middle" data-role="group-state">
                     {move || state.get()}
                 </text>
             </Show>

@@ -167,7 +167,7 @@ pub fn Logs(
                     role="grid"
                     aria-label="Logs"
                     style=("--columns", move || { let log_range = log_range.get(); (log_range.last_index + 1 - log_range.first_index).to_string() })
-                    style=("--column", move || format!("{}px", column_width.get()))
+                    style=("--column-width", move || format!("{}px", column_width.get()))
                     on:mouseover=move |event: MouseEvent| on_hover(event.into())
                     on:focusin=move |event| on_hover(event.into())
                     on:click=move |event: MouseEvent| select_entry(&event)
@@ -185,12 +185,12 @@ pub fn Logs(
                     </For>
                 </div>
             </div>
-            <p class="logs-told" data-role="cell-told">
+            <p class="logs-detail" data-role="cell-detail">
                 {move || match hovered_description.get() {
                     Some(text) => Either::Left(view! { <span>{text}". "</span> }),
                     None => Either::Right(legend()),
                 }}
-                <span class="quiet">{window_caption}</span>
+                <span class="muted">{window_caption}</span>
             </p>
         </div></Show>
     }
@@ -202,10 +202,10 @@ fn legend() -> impl IntoView {
         ("cell committed", "committed"),
         ("cell", "uncommitted"),
         ("cell differs", "differs from leader"),
-        ("log-known", "leader's matchIndex"),
+        ("log-match-index", "leader's matchIndex"),
     ];
     let entry = |(class, text): (&'static str, &'static str)| {
-        view! { <span class="log-key"><i class=class></i>{text}</span> }
+        view! { <span class="log-legend"><i class=class></i>{text}</span> }
     };
     LEGEND.into_iter().map(entry).collect_view()
 }
@@ -290,7 +290,7 @@ fn LogCell(
     view! {
         <span
             role="gridcell"
-            class=move || cell.read().class.clone() + if selected_index.get() == Some(index) { " chosen" } else { "" }
+            class=move || cell.read().class.clone() + if selected_index.get() == Some(index) { " selected" } else { "" }
             tabindex=move || if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
             style:grid-column=move || grid_column(index, first_index.get()).to_string()
             style=("--hue", move || term_hue(cell.read().term))
@@ -327,10 +327,10 @@ fn snapshot_block(snapshot: u64, first_index: u64) -> impl IntoView {
 /// The leader's view of a follower: a line up to `matchIndex` and a marker at `nextIndex`.
 fn progress_marks(match_index: u64, next_index: u64, first_index: u64) -> impl IntoView {
     let line = (match_index >= first_index).then(|| {
-        view! { <i class="log-known" style:grid-column=columns_through(match_index, first_index) aria-hidden="true"></i> }
+        view! { <i class="log-match-index" style:grid-column=columns_through(match_index, first_index) aria-hidden="true"></i> }
     });
     let marker = (next_index >= first_index && next_index > match_index + 1).then(|| {
-        view! { <i class="log-next" style:grid-column=grid_column(next_index, first_index).to_string() aria-hidden="true"></i> }
+        view! { <i class="log-next-index" style:grid-column=grid_column(next_index, first_index).to_string() aria-hidden="true"></i> }
     });
     (line, marker)
 }

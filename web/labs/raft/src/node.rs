@@ -160,7 +160,7 @@ pub fn ReplicaMark(
     };
     view! {
         <g
-            class=move || format!("node replica {} {}{}", state.get().dom_name(), state.get().css_class(), if is_selected.get() { " chosen" } else { "" }) + if removed.get() { " out" } else { "" }
+            class=move || format!("node replica {} {}{}", state.get().dom_name(), state.get().css_class(), if is_selected.get() { " selected" } else { "" }) + if removed.get() { " out" } else { "" }
             data-node=move || name.get()
             data-role="replica"
             data-state=move || state.get().dom_name()
@@ -176,7 +176,7 @@ pub fn ReplicaMark(
             <title>{move || display.with(|display| display.as_ref().map(|display| display.accessible_label.clone()).unwrap_or_default())}</title>
             <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
-            <path class="replica-wait" d=timer_arc></path>
+            <path class="replica-election-timer" d=timer_arc></path>
             <path class="replica-lease" d=lease_arc></path>
             <path class="replica-vote" d=vote_arrow></path>
             <Show when=move || state.get() == ReplicaState::Leader><path class="replica-crown" d=move || crown(radius.get())></path></Show>
@@ -190,15 +190,15 @@ pub fn ReplicaMark(
             }) />
             <Show when=move || has_labels.get()>
                 <text
-                    class="node-figure"
+                    class="node-metric"
                     text-anchor=move || node_position.get().map_or("start", |node_position| node_position.anchor)
                     x=move || format_px(label_offset().x)
                     y=move || format_px(label_offset().y)
                 >
                     <tspan>{move || format!("term {}", term.get())}</tspan>
-                    <tspan class="node-doing" x=move || format_px(label_offset().x) dy="1.25em">{status}</tspan>
-                    <tspan class="node-doing" x=move || format_px(label_offset().x) dy=move || clock_offset_label().map(|_| "1.25em")>{clock_offset_label}</tspan>
-                    <tspan class="node-ails" x=move || format_px(label_offset().x) dy="1.25em">{faults}</tspan>
+                    <tspan class="node-status" x=move || format_px(label_offset().x) dy="1.25em">{status}</tspan>
+                    <tspan class="node-status" x=move || format_px(label_offset().x) dy=move || clock_offset_label().map(|_| "1.25em")>{clock_offset_label}</tspan>
+                    <tspan class="node-degraded" x=move || format_px(label_offset().x) dy="1.25em">{faults}</tspan>
                 </text>
             </Show>
         </g>

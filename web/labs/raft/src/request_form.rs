@@ -66,25 +66,25 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     };
     let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
     view! {
-        <form class="ask" data-role="ask" on:submit=submit>
-            <Select label="Client" role_name="ask-client" options=clients value=client set_value=dropdown_client.write_only() />
-            <Select label="Operation" role_name="ask-verb" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
-            {field("Key", "ask-key", key)}
-            <Show when=move || verb_is_one_of(&["cas"])>{field("Expected value", "ask-expected", expected)}</Show>
-            <Show when=move || verb_is_one_of(&["put", "cas", "append"])>{field("Value", "ask-value", value)}</Show>
+        <form class="request-form" data-role="request-form" on:submit=submit>
+            <Select label="Client" role_name="request-client" options=clients value=client set_value=dropdown_client.write_only() />
+            <Select label="Operation" role_name="request-operation" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
+            {field("Key", "request-key", key)}
+            <Show when=move || verb_is_one_of(&["cas"])>{field("Expected value", "request-expected", expected)}</Show>
+            <Show when=move || verb_is_one_of(&["put", "cas", "append"])>{field("Value", "request-value", value)}</Show>
             <Show when=move || verb_is_one_of(&["get"])>
-                <Select label="Read mode" role_name="ask-reading" options=read_modes() value=read_mode set_value=read_mode.write_only() />
+                <Select label="Read mode" role_name="request-read-mode" options=read_modes() value=read_mode set_value=read_mode.write_only() />
             </Show>
-            <button type="submit" class="button small main" data-role="ask-send">"Send"</button>
+            <button type="submit" class="button small main" data-role="request-send">"Send"</button>
         </form>
         <Show when=move || !responses.with(Vec::is_empty)>
-            <div class="ask-answers" data-role="ask-answers">
+            <div class="request-responses" data-role="request-responses">
                 <h3>{move || format!("Requests and responses of {}", client.get())}</h3>
                 <EventList player=player events=responses />
             </div>
         </Show>
         <Show when=waiting>
-            <p class="quiet" data-role="ask-waits">"Resume playback to receive the response."</p>
+            <p class="muted" data-role="request-pending">"Resume playback to receive the response."</p>
         </Show>
     }
 }

@@ -11,7 +11,7 @@ use shardlab_layout::point::format_px;
 use shardlab_ui::export::overlay::{escaped_text, query_all};
 
 const EXPORTED_SELECTOR: &str =
-    ".log-row > *, .log-key, .log-key > i, .logs-told > span:not(.log-key)";
+    ".log-row > *, .log-legend, .log-legend > i, .logs-detail > span:not(.log-legend)";
 
 pub(super) fn logs_svg(stage: &Element) -> String {
     let origin = stage.get_bounding_client_rect();
@@ -25,7 +25,7 @@ pub(super) fn logs_svg(stage: &Element) -> String {
             let in_row =
                 element.parent_element().is_some_and(|row| row.class_list().contains("log-row"));
             // The `matchIndex` line starts at the first entry, so clip it to the viewport.
-            let (left, right) = match in_row && element.class_list().contains("log-known") {
+            let (left, right) = match in_row && element.class_list().contains("log-match-index") {
                 true => (rect.left().max(name_column_right), rect.right().min(viewport.right())),
                 false => (rect.left(), rect.right()),
             };
@@ -70,7 +70,7 @@ fn write_element(
         if length.is_finite() { length } else { fallback }
     };
     let class = element.class_name();
-    if class.contains("log-next") {
+    if class.contains("log-next-index") {
         // The `nextIndex` mark is a triangle, which CSS draws as a bottom border.
         let (bottom, middle) = (y + height, x + width / 2.0);
         let color = css_value("border-bottom-color");
@@ -87,7 +87,8 @@ fn write_element(
     }
     let border_width = css_length("border-top-width", 0.0);
     let background = css_value("background-color");
-    if class.contains("cell") || class.contains("log-snapshot") || class.contains("log-known") {
+    if class.contains("cell") || class.contains("log-snapshot") || class.contains("log-match-index")
+    {
         let dashes =
             if css_value("border-top-style") == "dashed" { ";stroke-dasharray:5 3" } else { "" };
         let stroke =
@@ -120,7 +121,7 @@ fn write_element(
     // A legend label starts 18 px in, after its color swatch.
     let (left, anchor) = match () {
         () if class.contains("log-name") => (x, "start"),
-        () if class.contains("log-key") => (x + 18.0, "start"),
+        () if class.contains("log-legend") => (x + 18.0, "start"),
         () => (x + width / 2.0, "middle"),
     };
     let _ = write!(

@@ -81,7 +81,7 @@ fn term_bar(
             style=("--hue", term_hue(term.term))
             on:click=seek
         >
-            <span class=if label_fits { "" } else { "hidden-words" }>{text}</span>
+            <span class=if label_fits { "" } else { "visually-hidden" }>{text}</span>
         </button>
     })
 }

@@ -154,7 +154,7 @@ fn StoreHeat(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> im
     });
     let selection = HeatSelection::new(player, cluster, map, zoom);
     let label = |row: &HeatRow| view! { <li>{row.name.clone()}</li> };
-    let fallback = || view! { <p class="quiet">"No reads or writes yet."</p> };
+    let fallback = || view! { <p class="muted">"No reads or writes yet."</p> };
     view! {
         <Show when=move || map.read().is_some() fallback>
             <figure class="heat" data-role="heat">

@@ -106,7 +106,7 @@ fn migration_row(
             player.inject(&command);
         };
         let accessible_label = format!("{label} migration of {}", migration.shard);
-        view! { " "<button type="button" class="button small" data-role="move-order" aria-label=accessible_label on:click=on_click>{label}</button> }
+        view! { " "<button type="button" class="button small" data-role="move-command" aria-label=accessible_label on:click=on_click>{label}</button> }
     });
     view! {
         <tr class=class data-role="shard-move">

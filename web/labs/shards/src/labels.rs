@@ -73,9 +73,9 @@ pub fn tile(tile: &ShardTile) -> (&'static str, String) {
     let other = tile.peer_group.as_deref().unwrap_or("another group");
     match tile.role {
         ShardRole::Served => ("served", "served here".to_owned()),
-        ShardRole::Awaited => ("awaited", format!("incoming from {other}")),
+        ShardRole::Awaited => ("pending", format!("incoming from {other}")),
         ShardRole::HandedOff => {
-            ("given", format!("handed off to {other}, retained until installed there"))
+            ("handed-off", format!("handed off to {other}, retained until installed there"))
         }
     }
 }

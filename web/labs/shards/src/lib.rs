@@ -110,7 +110,7 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
                 <ul class="hosts" aria-label="Machines with their replicas">
                     {move || machines.read().iter().map(|it| machine(player, it)).collect_view()}
                 </ul>
-                <p class="quiet">"Filled replicas are group leaders. Select a "{noun}" to move it."</p>
+                <p class="muted">"Filled replicas are group leaders. Select a "{noun}" to move it."</p>
                 <network::NetworkDiagram player cluster />
             })}
         </section>
@@ -239,7 +239,7 @@ fn group_view(
     let button = action.map(|action| action.button(player, &group.name, selected_shard));
     let tiles = group.tiles.iter().map(|it| tile(it, selected_shard, is_thumbnail));
     view! {
-        <li data-role="shard-group" data-group=group.name.clone() class:gone=!group.is_member>
+        <li data-role="shard-group" data-group=group.name.clone() class:removed=!group.is_member>
             <b>{group.name.clone()}</b>
             {(!is_thumbnail).then(|| view! { <small>{labels::group(group)}</small> })}
             <span class="tiles">{tiles.collect_view()}{button}</span>
@@ -263,7 +263,7 @@ fn tile(
             <small data-role="region">{keys}<br/>{size_and_load}</small>
         })}
         {labels::locks(tile).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
-        <span class="hidden-words">{label.clone()}</span>
+        <span class="visually-hidden">{label.clone()}</span>
     };
     if is_thumbnail {
         return Either::Left(view! { <span class=class title=label>{content}</span> });
@@ -290,7 +290,7 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
     };
     let replicas = machine.replicas.iter().map(|replica| {
         let group = if machine.is_controller { "controller".to_owned() } else { replica.group.clone() };
-        view! { <span class="replica" class:leads=replica.is_leader>{group}{replica.is_leader.then(|| view! { <span class="hidden-words">" leader"</span> })}</span> }
+        view! { <span class="replica" class:is-leader=replica.is_leader>{group}{replica.is_leader.then(|| view! { <span class="visually-hidden">" leader"</span> })}</span> }
     });
     // `is_drained` is `None` if replicas cannot move, in which case there is no button.
     let drain = machine.is_drained.map(|is_drained| {

@@ -26,7 +26,7 @@ pub(crate) fn Monitor(player: Player) -> impl IntoView {
 fn Gauges(player: Player, cluster: usize) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let samples = player.watch(move |session| view_model::gauge_samples(session, cluster));
-    let fallback = || view! { <p class="quiet">"Gauges are sampled once per second."</p> };
+    let fallback = || view! { <p class="muted">"Gauges are sampled once per second."</p> };
     view! {
         <Show when=move || !samples.read().is_empty() fallback>
             {move || name.get().map(|name| view! { <b>{name}</b> })}

@@ -28,7 +28,7 @@ pub(crate) fn NetworkDiagram(player: Player, cluster: usize) -> impl IntoView {
     });
     let layout = ClusterLayout::watch(player, cluster, frame, /* thumbnail */ true);
     view! {
-        <div class="wires-place" node_ref=container><svg class="wires" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines and messages in flight" data-role="wires">
+        <div class="network-container" node_ref=container><svg class="network" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines and messages in flight" data-role="network">
             <PartitionLines player=player layout=layout />
             <InnerNodes player=player layout=layout thumbnail=false />
             <MessageMarks without_canvas=true player=player layout=layout thumbnail=false />
@@ -75,8 +75,8 @@ fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoVie
         <g
             class="node"
             class:fault=move || !is_up()
-            class:chosen=is_selected
-            data-wire=name
+            class:selected=is_selected
+            data-network-node=name
             role="button"
             tabindex="0"
             aria-label=label

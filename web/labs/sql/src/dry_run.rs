@@ -78,7 +78,7 @@ fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
     // The total is unknown, so the bar fills up to the per-node limit and then starts over.
     Either::Right(view! {
         <progress aria-label="Rows processed" max=DEFAULT_WORK_LIMIT value=rows % DEFAULT_WORK_LIMIT></progress>
-        <p class="quiet" data-role="sql-gone">{format!("{done} rows processed in {time}. The limit is {limit} per node.")}</p>
+        <p class="muted" data-role="sql-rows-processed">{format!("{done} rows processed in {time}. The limit is {limit} per node.")}</p>
     })
 }
 
@@ -125,14 +125,14 @@ pub fn panel(
     };
     let can_undo = halted_at.is_some() && player.read(Session::can_undo);
     view! {
-        <div class="sql-long" data-role="sql-long">
+        <div class="sql-long-running" data-role="sql-long-running">
             <p role="status">{move || final_message.get().unwrap_or_else(|| running_text.to_owned())}</p>
             {move || worker.is_running().then(|| progress(latest.read().as_ref()))}
             <div class="button-row">
                 <button type="button" class="button small" title=halted_at.is_none().then_some("Cancel (Escape)") data-role="sql-cancel"
                     aria-disabled=move || (halted_at.is_some() && final_message.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
                 {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| on_decision.run(false)>"Undo the last edit"</button> })}
-                <button type="button" class="button small" data-role="sql-anyway" on:click=move |_| on_decision.run(true)>{confirm_label}</button>
+                <button type="button" class="button small" data-role="sql-run-anyway" on:click=move |_| on_decision.run(true)>{confirm_label}</button>
             </div>
         </div>
     }

@@ -215,9 +215,9 @@ pub(crate) fn QueryForm(
         }),
     };
     view! {
-        <form class="sql-ask" on:submit=submit>
+        <form class="sql-editor" on:submit=submit>
             <label>
-                <span class="hidden-words">"SQL"</span>
+                <span class="visually-hidden">"SQL"</span>
                 <textarea class="field" rows="2" spellcheck="false" autocapitalize="off" data-role="sql-text" node_ref=textarea
                     placeholder="select count(*) from orders" on:keydown=on_keydown on:input=suggest></textarea>
             </label>
@@ -225,13 +225,13 @@ pub(crate) fn QueryForm(
                 {CLIENTS.iter().map(|it| view! { <option value=*it>{format!("Session: {it}")}</option> }).collect_view()}
             </select>
             <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
-            <p class="quiet" data-role="sql-example" aria-live="polite">{hint}</p>
+            <p class="muted" data-role="sql-example" aria-live="polite">{hint}</p>
             {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_decision))))}
-            <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-wrong">{error}</pre> })}</div>
+            <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-error">{error}</pre> })}</div>
             <div role="status">{move || {
                 let warnings = warnings.get();
                 (!warnings.is_empty()).then(|| view! {
-                    <details open=true data-role="sql-left">
+                    <details open=true data-role="sql-import-warnings">
                         <summary>"Imported with warnings:"</summary>
                         <ul>{warnings.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}</ul>
                     </details>

@@ -53,7 +53,7 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
             <PlanTable player title=Signal::derive(move || format!("Plan of {}", name())) statement=other other=statement />
         </Show>
         <Show when=move || !baselines.read().is_empty()>
-            <select class="field" aria-label="Compare with" data-role="sql-beside" on:change=on_change>
+            <select class="field" aria-label="Compare with" data-role="sql-baseline" on:change=on_change>
                 <option value="" prop:selected=move || baseline_seq().is_none()>"Compare with…"</option>
                 <For each=move || baselines.get() key=Baseline::clone let:option>
                     <option value=option.seq prop:selected=move || baseline_seq() == Some(option.seq)>
@@ -156,7 +156,7 @@ fn plan_rows(
         };
         let (depth, transfer_percent) =
             (line.depth.min(MAX_INDENT_DEPTH).to_string(), format!("{transfer_percent}%"));
-        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--flow", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
+        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--transfer-share", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
     };
     statement.plan.iter().map(line).collect_view()
 }

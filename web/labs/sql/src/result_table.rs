@@ -73,10 +73,10 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
             .map(|it| unit::with_commas(it as u64));
         let text = format!("Rows {from} to {to} of {total}");
         (row_count() > VISIBLE_ROWS)
-            .then(|| view! { <p class="quiet" data-role="sql-place">{text}</p> })
+            .then(|| view! { <p class="muted" data-role="sql-row-range">{text}</p> })
     };
     view! {
-        <div class="sql-answer" tabindex="0" role="region" aria-label="Query result" data-role="sql-answer"
+        <div class="sql-result" tabindex="0" role="region" aria-label="Query result" data-role="sql-result"
             node_ref=viewport on:scroll=on_scroll on:keydown=on_keydown>
             <div style:height=move || format!("{}px", ((row_count() + 1) * ROW_HEIGHT_PX).min(MAX_HEIGHT_PX))>
                 <table aria-rowcount=move || row_count() + 1>

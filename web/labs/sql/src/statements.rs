@@ -116,7 +116,7 @@ fn StatementDetails(
     is_thumbnail: bool,
 ) -> impl IntoView {
     view! {
-        <div class="sql-one" data-role="sql-one">
+        <div class="sql-statement" data-role="sql-statement">
             {is_thumbnail.then(|| view! { <code>{move || statement.read().as_ref().map(|it| it.text.clone())}</code> })}
             {move || statement.read().as_ref().map(status)}
             <Show when=move || !is_thumbnail && statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>
@@ -133,14 +133,14 @@ fn StatementDetails(
 
 fn status(statement: &StatementView) -> impl IntoView + use<> {
     if statement.status == CompletionStatus::Failed {
-        return Either::Left(view! { <pre class="sql-wrong">{statement.message.clone()}</pre> });
+        return Either::Left(view! { <pre class="sql-error">{statement.message.clone()}</pre> });
     }
     let preposition = if statement.status == CompletionStatus::TimedOut { "after" } else { "in" };
     let latency = unit::time(statement.latency.0 as f64);
     let straggler = straggler(&statement.shards).unwrap_or_default();
     let text = format!("{} {preposition} {latency}{straggler}", statement.message);
     Either::Right(
-        view! { <p class=format!("state {}", status_class(statement.status)) data-role="sql-said">{text}</p> },
+        view! { <p class=format!("state {}", status_class(statement.status)) data-role="sql-status">{text}</p> },
     )
 }
 
@@ -215,5 +215,5 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
     // Labels that list several nodes need a wider column.
     let name_len = shards.iter().map(|shard| shard.name.len()).max().unwrap_or(0);
     let name_width = (name_len > 3).then(|| format!("{}ch", name_len + 1));
-    view! { <ul class="sql-lanes" style=("--names", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(bar).collect_view()}</ul> }
+    view! { <ul class="sql-lanes" style=("--name-width", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(bar).collect_view()}</ul> }
 }

@@ -23,7 +23,7 @@ pub fn nodes(player: Player, cluster_view: &SqlClusterView) -> impl IntoView + u
     let node_button = |name: &str, is_up: bool, activity: &str| {
         let class = match (is_up, activity.is_empty()) {
             (false, _) => "fault",
-            (true, true) => "rest",
+            (true, true) => "neutral",
             (true, false) => "good",
         };
         // The heading already shows the cluster name.
@@ -48,7 +48,7 @@ pub fn nodes(player: Player, cluster_view: &SqlClusterView) -> impl IntoView + u
         <ul class="sql-nodes" aria-label="Nodes" data-role="sql-nodes">
             {node_button(gateway, *is_up, gateway_activity)}{shards.collect_view()}
         </ul>
-        {(!cluster_view.open_transactions.is_empty()).then(|| view! { <p data-role="sql-open">{format!("{}.", cluster_view.open_transactions.join(", "))}</p> })}
+        {(!cluster_view.open_transactions.is_empty()).then(|| view! { <p data-role="sql-open-transactions">{format!("{}.", cluster_view.open_transactions.join(", "))}</p> })}
     }
 }
 
@@ -58,7 +58,7 @@ pub fn tables(
     cluster_view: &SqlClusterView,
 ) -> impl IntoView + use<> {
     if cluster_view.tables.is_empty() {
-        return Either::Left(view! { <p class="quiet">"No tables yet."</p> });
+        return Either::Left(view! { <p class="muted">"No tables yet."</p> });
     }
     let tables = cluster_view.tables.iter().map(|table_view| {
         let shard_key_buttons = (!table_view.shard_key_candidates.is_empty())

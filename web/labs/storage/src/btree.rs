@@ -40,11 +40,11 @@ pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
             if pages.len() == 1 { "1 page".to_owned() } else { format!("{} pages", pages.len()) };
         levels.push(view! {
             <text x="0" y=y + 18>{name}</text>
-            <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height=LEVEL_HEIGHT - 6></rect>
+            <rect class="engine-track" x=BAR_LEFT y=y width=BAR_WIDTH height=LEVEL_HEIGHT - 6></rect>
             {[PageState::Cold, PageState::Cached, PageState::Dirty].map(|state| {
                 view! { <path class=css_class(state) d=bars(pages, state, y)></path> }
             }).collect_view()}
-            <text class="said" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 18>{label}</text>
+            <text class="annotation" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 18>{label}</text>
         });
         y += LEVEL_HEIGHT;
     }

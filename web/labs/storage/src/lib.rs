@@ -64,7 +64,7 @@ fn overview(engine: &EngineView, is_thumbnail: bool) -> impl IntoView + use<> {
         {engine.versions.filter(|_| !is_thumbnail).map(|(retained, above_watermark)| view! {
             <p data-role="engine-versions">{format!("Versions retained: {retained}. Writes above the GC watermark: {above_watermark}.")}</p>
         })}
-        {(!is_thumbnail).then(|| view! { <ul class="engine-key" aria-label="Legend">{legend.collect_view()}</ul> })}
+        {(!is_thumbnail).then(|| view! { <ul class="engine-legend" aria-label="Legend">{legend.collect_view()}</ul> })}
     }
 }
 
@@ -87,9 +87,9 @@ pub(crate) fn bar(
     let width = labels::scaled_width(part, total, BAR_WIDTH);
     view! {
         <text x="0" y=y + 13>{name.to_owned()}</text>
-        <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height="18" rx="2"></rect>
+        <rect class="engine-track" x=BAR_LEFT y=y width=BAR_WIDTH height="18" rx="2"></rect>
         <rect class=class.to_owned() x=BAR_LEFT y=y width=width height="18" rx="2"></rect>
-        <text class="said" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
+        <text class="annotation" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
     }
 }
 

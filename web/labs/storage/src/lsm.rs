@@ -89,8 +89,8 @@ fn level(y: u32, number: usize, level: &LsmLevelView) -> impl IntoView + use<> {
     };
     view! {
         <text x="0" y=y + 13>{format!("level {number}")}</text>
-        <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height=(runs as u32 * RUN_HEIGHT).max(MIN_LEVEL_HEIGHT)></rect>
+        <rect class="engine-track" x=BAR_LEFT y=y width=BAR_WIDTH height=(runs as u32 * RUN_HEIGHT).max(MIN_LEVEL_HEIGHT)></rect>
         {tables}
-        <text class="said" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
+        <text class="annotation" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
     }
 }

@@ -80,7 +80,7 @@ fn status_class(txn_status: TransactionStatus) -> &'static str {
     match txn_status {
         TransactionStatus::Open => "open",
         TransactionStatus::Committed => "kept",
-        TransactionStatus::Aborted => "gone",
+        TransactionStatus::Aborted => "removed",
     }
 }
 
@@ -162,9 +162,9 @@ fn step_mark(
     }
     let line_class = if step.writes.is_empty() { "line" } else { "line writes" };
     let class = match &step.result {
-        StepResult::Blocked(_) => "sign waiting",
-        StepResult::Failed(_) | StepResult::Ended { committed: false } => "sign fault",
-        _ => "sign",
+        StepResult::Blocked(_) => "symbol waiting",
+        StepResult::Failed(_) | StepResult::Ended { committed: false } => "symbol fault",
+        _ => "symbol",
     };
     view! {
         {wait_line}

@@ -138,7 +138,7 @@ fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl I
     let boxes = nodes.iter().enumerate().map(|(index, (name, session))| {
         view! {
             <rect class="span" style=("--hue", chart::hue(*session)) x=center_x(index) - NODE_WIDTH / 2 y="9" width=NODE_WIDTH height="22" rx="11"></rect>
-            <text class="sign" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), 8.0)}</text>
+            <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), 8.0)}</text>
         }
     });
     let (mut detour_y, mut description) = (34_usize, title.to_owned());
@@ -151,7 +151,7 @@ fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl I
             (format!("M{} 31V{detour_y}H{}V32m-4 6l4-6l4 6", from + 8, to - 8), detour_y - 5)
         };
         description.extend(["; ", nodes[edge.from].0, " to ", nodes[edge.to].0, ", ", &edge.label]);
-        let class = if edge.highlighted { "depends lit" } else { "depends" };
+        let class = if edge.highlighted { "dependency highlighted" } else { "dependency" };
         let (x, label) = (from.min(to) + NODE_PITCH / 2, unit::truncate(edge.label.clone(), 11.0));
         view! { <path class=class d=path></path><text text-anchor="middle" x=x y=y>{label}</text> }
     });

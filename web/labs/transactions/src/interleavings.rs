@@ -113,9 +113,9 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
         })
     };
     view! {
-        <section class="sheet interleaving" data-sheet="orders">
+        <section class="sheet interleaving" data-sheet="interleavings">
             <Show when=move || total.get().is_some()>
-                <button type="button" class="button small" data-role="orders-start" on:click=start>{label}</button>
+                <button type="button" class="button small" data-role="interleavings-start" on:click=start>{label}</button>
             </Show>
             <Show when=has_results>
                 <progress
@@ -124,7 +124,7 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
                     value=move || results.with(|exploration| exploration.completed.to_string())
                 ></progress>
                 <Tables title="Interleavings">
-                    <table class="metrics" data-role="orders">
+                    <table class="metrics" data-role="interleavings">
                         <tbody>{move || outcome_rows(labs, &results.read())}</tbody>
                     </table>
                 </Tables>
@@ -178,7 +178,7 @@ fn outcome_grid(exploration: &Exploration, database: usize) -> impl IntoView + u
     view! {
         <tr><td colspan="2"><details>
             <summary>"Outcome of each interleaving"</summary>
-            <div class="order-map" data-role="order-map">{cells.collect_view()}</div>
+            <div class="interleaving-map" data-role="interleaving-map">{cells.collect_view()}</div>
         </details></td></tr>
     }
 }

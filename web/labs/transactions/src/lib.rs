@@ -77,7 +77,7 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
 fn replica_list(player: Player, replicas: &[DatabaseReplicaView]) -> impl IntoView + use<> {
     let item = |replica: &DatabaseReplicaView| {
         let (class, role) = match replica.role {
-            Some(Role::Leader) => ("leads", "is leader"),
+            Some(Role::Leader) => ("is-leader", "is leader"),
             Some(Role::Follower) => ("", "is follower"),
             Some(Role::Candidate | Role::PreCandidate) => ("waiting", "is candidate"),
             None => ("off", "is down"),

@@ -47,7 +47,7 @@ pub(crate) fn StepTable(player: Player) -> impl IntoView {
                 <table class="metrics" data-role="interleaving">
                     <thead>
                         <tr><th scope="col">"Step"</th>{headers}</tr>
-                        <tr data-role="found"><th scope="row">"Verdict"</th>{verdicts}</tr>
+                        <tr data-role="level-verdicts"><th scope="row">"Verdict"</th>{verdicts}</tr>
                     </thead>
                     <tbody>{rows}</tbody>
                 </table>

@@ -40,7 +40,7 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
     view! {
         <g class="arcs" aria-hidden="true">
             <circle
-                class="arcs-ground"
+                class="arcs-background"
                 cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
                 cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
                 r=move || layout.with(|layout| format_px(layout.geometry.radius))

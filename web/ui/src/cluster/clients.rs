@@ -21,7 +21,7 @@ pub fn InnerNodes(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) 
         layout.with(|layout| layout.client_group.as_ref().map(|(ids, _)| (ids[0], ids.len())))
     });
     view! {
-        <g class="inside">
+        <g class="clients">
             <For
                 each=move || layout.with(|layout| layout.inner_nodes.iter().map(|(id, _)| *id).collect::<Vec<_>>())
                 key=|id| *id
@@ -91,7 +91,7 @@ fn InnerMark(
         <g
             class=move || {
                 let status = state.with(|state| state.as_ref().map_or("", display::status_class));
-                format!("inner {status}{}", if selected.get() { " chosen" } else { "" })
+                format!("client {status}{}", if selected.get() { " selected" } else { "" })
             }
             data-node=move || name.get()
             data-role=move || if is_controller.get() { "controller" } else { "client" }
@@ -109,17 +109,17 @@ fn InnerMark(
                 let r = radius();
                 if is_controller.get() {
                     let (shape_extent, symbol_extent) = (format_px(r), format_px(r * 0.62));
-                    Either::Left(view! { <path class="inner-shape" d=format!("M0 -{shape_extent}L{shape_extent} 0L0 {shape_extent}L-{shape_extent} 0Z")></path><path class="inner-mark" d=format!("M-{symbol_extent} 0H{symbol_extent}")></path> })
+                    Either::Left(view! { <path class="client-shape" d=format!("M0 -{shape_extent}L{shape_extent} 0L0 {shape_extent}L-{shape_extent} 0Z")></path><path class="client-mark" d=format!("M-{symbol_extent} 0H{symbol_extent}")></path> })
                 } else {
                     let (shape_extent, symbol_extent) = (format_px(r * 0.86), format_px(r * 0.36));
                     Either::Right(view! {
-                        <rect class="inner-shape" x=format!("-{shape_extent}") y=format!("-{shape_extent}") width=format_px(r * 1.72) height=format_px(r * 1.72) rx="3"></rect>
-                        <path class="inner-mark" d=format!("M-{symbol_extent} -{symbol_extent}L{symbol_extent} 0L-{symbol_extent} {symbol_extent}")></path>
+                        <rect class="client-shape" x=format!("-{shape_extent}") y=format!("-{shape_extent}") width=format_px(r * 1.72) height=format_px(r * 1.72) rx="3"></rect>
+                        <path class="client-mark" d=format!("M-{symbol_extent} -{symbol_extent}L{symbol_extent} 0L-{symbol_extent} {symbol_extent}")></path>
                     })
                 }
             }}
             <Show when=move || !thumbnail && layout.with(|layout| layout.geometry.show_labels && (layout.is_replica_group || layout.geometry.radius > MAX_UNLABELLED_RING_RADIUS))>
-                <text class="inner-name" text-anchor="middle" y=move || format_px(radius() + 14.0)>{label}</text>
+                <text class="client-name" text-anchor="middle" y=move || format_px(radius() + 14.0)>{label}</text>
             </Show>
         </g>
     }

@@ -71,7 +71,7 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                     }
                 })
                 .collect_view()}
-            <path class="key-marks gone" d=move || marks.with(|(_, unowned)| unowned.clone())></path>
+            <path class="key-marks removed" d=move || marks.with(|(_, unowned)| unowned.clone())></path>
         </g>
     }
 }

@@ -20,7 +20,7 @@ pub const MAX_NODE_MARKS: usize = 150;
 const BAR_LEVELS: u64 = 24;
 /// The CSS classes that [`display::status_class`] returns. In order, they mean: serving; not a
 /// member; paused or suspected; transferring data; down.
-const STATUS_CLASSES: [&str; 5] = ["good", "rest", "waiting", "moved", "fault"];
+const STATUS_CLASSES: [&str; 5] = ["good", "neutral", "waiting", "moved", "fault"];
 
 #[component]
 pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
@@ -142,20 +142,20 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
         )
     };
     view! {
-        <g class="crowd" data-role="crowd" data-count=move || layout.with(|layout| layout.storage_ids.len().to_string())>
+        <g class="load-chart" data-role="load-chart" data-count=move || layout.with(|layout| layout.storage_ids.len().to_string())>
             {STATUS_CLASSES
                 .into_iter()
                 .enumerate()
                 .map(|(index, status)| view! {
-                    <path class=format!("crowd-bars {status}") d=move || paths.with(|paths| paths[index].clone()) stroke-width=width></path>
+                    <path class=format!("load-bars {status}") d=move || paths.with(|paths| paths[index].clone()) stroke-width=width></path>
                 })
                 .collect_view()}
-            <path class="crowd-chosen" d=selection_path></path>
+            <path class="load-selection" d=selection_path></path>
             {label}
             // This circle receives the clicks and key presses for all bars.
             {(!thumbnail).then(|| view! {
                 <circle
-                    class="crowd-reach"
+                    class="load-hit-area"
                     role="slider"
                     tabindex="0"
                     aria-label="Nodes"
@@ -207,8 +207,11 @@ fn bars_path(
         .filter(|(index, _)| include(*index))
     {
         let (status, level) = bars[index];
-        let fraction =
-            if matches!(status, "good" | "rest") { level as f64 / BAR_LEVELS as f64 } else { 1.0 };
+        let fraction = if matches!(status, "good" | "neutral") {
+            level as f64 / BAR_LEVELS as f64
+        } else {
+            1.0
+        };
         ring::push_spoke(
             &mut path,
             layout.geometry.center,

@@ -52,7 +52,7 @@ pub fn MessageMarks(
         })
     });
     view! {
-        <g class="flights">
+        <g class="messages">
             <For each=move || messages.get() key=message_key let:message>
                 <MessageMark player=player layout=layout message=message thumbnail=thumbnail />
             </For>
@@ -130,11 +130,11 @@ fn MessageMark(
     };
     view! {
         <g
-            class=format!("flight {}", message_class.css_class())
-            class:chosen=move || selected.get()
-            data-flight=seq
+            class=format!("message {}", message_class.css_class())
+            class:selected=move || selected.get()
+            data-message=seq
             data-kind=message.kind
-            data-role="flight"
+            data-role="message"
             role=(!thumbnail).then_some("button")
             tabindex=move || (!thumbnail).then(|| if player.playing.get() { "-1" } else { "0" })
             aria-label=(!thumbnail).then_some(label)
@@ -143,8 +143,8 @@ fn MessageMark(
             on:keydown=on_keydown
         >
             <title>{title}</title>
-            <circle class="flight-reach" r="12"></circle>
-            <path class="flight-shape" d=move || glyph_path(message_class, radius()) transform=rotation></path>
+            <circle class="message-hit-area" r="12"></circle>
+            <path class="message-shape" d=move || glyph_path(message_class, radius()) transform=rotation></path>
         </g>
     }
 }

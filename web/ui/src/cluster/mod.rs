@@ -125,7 +125,7 @@ pub fn RingView(
     let subtitle = move || {
         let (keys, moved, unavailable, lost) = key_counts.get().unwrap_or_default();
         // Each part is a CSS class and its text.
-        let mut parts = vec![("rest", unit::format_value(keys as f64, "keys"))];
+        let mut parts = vec![("neutral", unit::format_value(keys as f64, "keys"))];
         let mut push_count = |count: u64, class: &'static str, label: &str| {
             if count > 0 {
                 parts.push((class, format!(" · {} {label}", unit::count(count as f64))));
@@ -162,12 +162,12 @@ pub fn RingView(
                     text-anchor="middle"
                 >
                     {caption}
-                    <tspan class="ring-doing" class:busy=move || activity().is_some()>
+                    <tspan class="ring-activity" class:busy=move || activity().is_some()>
                         {move || activity().or_else(|| (!narrow.get()).then(|| "steady".to_owned())).map(|activity| format!("  {activity}"))}
                     </tspan>
                 </text>
                 <text
-                    class="ring-second"
+                    class="ring-subtitle"
                     display=move || compact.get().then_some("none")
                     x=move || format_px(layout.read().geometry.center.x)
                     y=move || format_px(layout.read().geometry.top - 10.0)

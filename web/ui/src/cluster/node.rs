@@ -85,7 +85,7 @@ pub fn NodeMark(
         format!(
             "node {}{}{}",
             node_text(display::status_class),
-            if selected.get() { " chosen" } else { "" },
+            if selected.get() { " selected" } else { "" },
             if is_non_member { " outside" } else { "" }
         )
     };
@@ -149,13 +149,13 @@ pub fn NodeMark(
             <Badge radius=radius symbol=Memo::new(move |_| node_text(display::status_symbol)) />
             <Show when=move || show_labels.get()>
                 <text
-                    class="node-figure"
+                    class="node-metric"
                     text-anchor=anchor
                     x=move || format_px(label_offset().x)
                     y=move || format_px(label_offset().y)
                 >
                     <tspan>{move || state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))}</tspan>
-                    <tspan class="node-doing" class:node-ails=is_degraded x=move || format_px(label_offset().x) dy="1.25em">
+                    <tspan class="node-status" class:node-degraded=is_degraded x=move || format_px(label_offset().x) dy="1.25em">
                         {move || {
                             let status = node_text(display::status_label);
                             let annotation_text = faults_and_badges();

@@ -46,7 +46,7 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
         })
     });
     view! {
-        <g class="cuts" data-role="cuts" aria-hidden="true">
+        <g class="partitions" data-role="partitions" aria-hidden="true">
             {move || {
                 pairs
                     .get()
@@ -60,10 +60,10 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                             let rotation = chord.angle_degrees();
                             Some(
                                 view! {
-                                    <g class="cut" class:one-way=one_way>
-                                        <path class="cut-line" d=chord.path()></path>
+                                    <g class="partition" class:one-way=one_way>
+                                        <path class="partition-line" d=chord.path()></path>
                                         <g transform=format!("translate({},{}) rotate({})", format_px(middle.x), format_px(middle.y), format_px(rotation))>
-                                            <path class="cut-mark" d=if one_way { "M-4 -6L4 0L-4 6M7 -7V7" } else { "M-3 -7V7M3 -7V7" }></path>
+                                            <path class="partition-mark" d=if one_way { "M-4 -6L4 0L-4 6M7 -7V7" } else { "M-3 -7V7M3 -7V7" }></path>
                                         </g>
                                     </g>
                                 },

@@ -124,8 +124,8 @@ fn StreamMark(
             tabindex=(!thumbnail).then_some("0")
             aria-label=move || (!thumbnail).then(description) on:click=on_click on:keydown=on_keydown>
             <title>{description}</title>
-            <path class="stream-reach" d=path></path>
-            <path class="stream-bed" d=path style:stroke-width=move || format!("{}px", format_px(width()))></path>
+            <path class="stream-hit-area" d=path></path>
+            <path class="stream-track" d=path style:stroke-width=move || format!("{}px", format_px(width()))></path>
             <path class="stream-flow" d=path style:stroke-width=move || format!("{}px", format_px((width() * 0.45).clamp(1.5, 3.5))) style:stroke-dashoffset=dash_offset></path>
         </g>
     }

@@ -28,7 +28,7 @@ pub fn text_rows(root: &Element) -> Vec<Vec<String>> {
             .trim()
             .to_owned()
     };
-    let cells = |row: &Element| match &query_all(row, "th, td:not(.bar-room)")[..] {
+    let cells = |row: &Element| match &query_all(row, "th, td:not(.bar-track)")[..] {
         [] => vec![text(row)],
         cells => cells.iter().map(text).collect(),
     };
@@ -99,7 +99,7 @@ impl SvgImage {
                 );
                 x_chars += cell.chars().count().max(*width);
             }
-            if let parts @ [_, ..] = &query_all(row, ".bar-room > *")[..] {
+            if let parts @ [_, ..] = &query_all(row, ".bar-track > *")[..] {
                 for part in parts {
                     // Offset and width are percentages of the cell.
                     let [left, length] = ["left", "width"].map(|side| {

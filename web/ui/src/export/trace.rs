@@ -28,7 +28,7 @@ pub fn trace_json(session: &Session) -> String {
 fn event_json(event: &EventView) -> String {
     let cause = event.cause.map_or_else(|| "null".to_owned(), |cause| cause.to_string());
     format!(
-        "{{\"seq\":{},\"at_us\":{},\"place\":{},\"cause\":{cause},\"kind\":{},\"text\":{}}}",
+        "{{\"seq\":{},\"at_us\":{},\"location\":{},\"cause\":{cause},\"kind\":{},\"text\":{}}}",
         event.seq,
         event.at.0,
         json_string(&event.node_name),

@@ -130,7 +130,9 @@ impl TrailPainter {
         }
         self.colors_read_at_ms = now;
         let Ok(Some(style)) = window().get_computed_style(&self.canvas) else { return };
-        for (index, name) in ["--ink-2", "--good", "--moved", "--waiting"].into_iter().enumerate() {
+        for (index, name) in
+            ["--text-secondary", "--good", "--moved", "--waiting"].into_iter().enumerate()
+        {
             self.colors[index] = resolve_color(&style, name);
         }
     }

@@ -182,11 +182,11 @@ fn ChartFrame(
                 <h3>{move || title.get()}</h3>
                 <ExportMenu title=title drawing=node table=table />
             </figcaption>
-            <p class="chart-read" aria-hidden="true" title=move || readout.get()>{move || readout.get()}</p>
+            <p class="chart-readout" aria-hidden="true" title=move || readout.get()>{move || readout.get()}</p>
             <div class="chart-drawing" node_ref=node style:height=move || format!("{}px", format_px(height.get()))>
                 {children()}
                 <div
-                    class="chart-hand"
+                    class="chart-hit-area"
                     role="slider"
                     tabindex="0"
                     aria-label=move || title.get()
@@ -294,14 +294,14 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
             Some(view! { <path class=format!("{class} edge") d=path></path> })
         });
         view! {
-            <rect class="course-band" x=format_px(left) width=format_px(right - left) y=format_px(y) height=format_px((end - y).max(2.0))></rect>
+            <rect class="series-band" x=format_px(left) width=format_px(right - left) y=format_px(y) height=format_px((end - y).max(2.0))></rect>
             {edges.collect_view()}
         }
     });
     let grid_lines = y_axis.ticks(MIN_Y_TICK_GAP_PX).into_iter().map(|value| {
         let y = format_px(y_axis.to_pixel(value));
         view! {
-            <line class="chart-rung" x1=format_px(left) x2=format_px(right) y1=y.clone() y2=y.clone()></line>
+            <line class="chart-gridline" x1=format_px(left) x2=format_px(right) y1=y.clone() y2=y.clone()></line>
             <text class="chart-tick" x=format_px(left - 6.0) y=y text-anchor="end" dominant-baseline="middle">{plot.y_axis.format_value(value)}</text>
         }
     });
@@ -311,8 +311,8 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
         let modifier = match plot.overlap_count(index) {
             _ if is_scatter => " dot",
             0 => "",
-            1 => " broad",
-            _ => " broader",
+            1 => " thick",
+            _ => " thicker",
         };
         view! { <path class=format!("{}{modifier}", line_class(line.color)) d=line_path(&line.points, x_axis, y_axis)></path> }
     });

@@ -37,7 +37,7 @@ pub fn status_class(node: &NodeSnapshot) -> &'static str {
             "moved"
         }
         (PowerState::Up, MemberStatus::Serving) => "good",
-        (PowerState::Up, MemberStatus::NonMember) => "rest",
+        (PowerState::Up, MemberStatus::NonMember) => "neutral",
     }
 }
 

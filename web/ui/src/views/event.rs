@@ -29,11 +29,11 @@ pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
     };
     let is_reached_by_playback = move || player.clock.get() >= at;
     view! {
-        <li class=format!("event {class}") class:ahead=move || !is_reached_by_playback() data-event=seq>
+        <li class=format!("event {class}") class:upcoming=move || !is_reached_by_playback() data-event=seq>
             <button type="button" on:click=on_click>
-                <span class="event-at">{unit::timestamp(at)}</span>
-                <span class="event-sign" aria-hidden="true">{symbol}</span>
-                <span class="event-place">{event.node_name}</span>
+                <span class="event-time">{unit::timestamp(at)}</span>
+                <span class="event-symbol" aria-hidden="true">{symbol}</span>
+                <span class="event-location">{event.node_name}</span>
                 <span class="event-text">{event.text}</span>
             </button>
         </li>
@@ -89,8 +89,8 @@ pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
         })
     };
     view! {
-        <div class="why" data-role="why">
-            <h3>"Causal chain " <span class="quiet">{summary}</span></h3>
+        <div class="causes" data-role="causes">
+            <h3>"Causal chain " <span class="muted">{summary}</span></h3>
             <div class="chain"><EventList player=player events=Signal::derive(move || collapse_repeats(chain.get())) /></div>
         </div>
     }

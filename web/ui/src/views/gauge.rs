@@ -46,7 +46,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     view! {
         <Show when=move || load.with(Option::is_some)>
             <g class="node-gauge" data-role="gauge" data-busy=move || load.get().map(|load| load.utilization_percent.to_string())>
-                <path class="gauge-bed" d=move || bar_path(100)></path>
+                <path class="gauge-track" d=move || bar_path(100)></path>
                 <path class="gauge-busy" d=move || bar_path(load.get().map_or(0, |load| load.utilization_percent))></path>
                 <path class="gauge-queue" d=queue_path></path>
             </g>

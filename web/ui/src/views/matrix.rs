@@ -48,7 +48,7 @@ fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
         .iter()
         .map(|destination| view! { <th scope="col">{destination.clone()}</th> });
     let omitted_note = (matrix.omitted > 0)
-        .then(|| view! { <p class="quiet">{format!("{} more keys moved between other nodes.", unit::with_commas(u64::from(matrix.omitted)))}</p> });
+        .then(|| view! { <p class="muted">{format!("{} more keys moved between other nodes.", unit::with_commas(u64::from(matrix.omitted)))}</p> });
     let table = view! {
         <div class="compare-scroll" use:focusable role="group" aria-label=title.to_owned()><table class="matrix" data-role="moves">
             <caption>{title.to_owned()}</caption>

@@ -43,7 +43,7 @@ impl TableSort {
         view! {
             <th scope="col" aria-sort=aria_sort>
                 {content}
-                <button type="button" class="sorts" data-role="metrics-sort" aria-label=format!("Sort by {name}")
+                <button type="button" class="sort-button" data-role="metrics-sort" aria-label=format!("Sort by {name}")
                     on:click=move |_| self.0.update(|sort| *sort = Some((column, *sort == Some((column, false)))))>{arrow}</button>
             </th>
         }

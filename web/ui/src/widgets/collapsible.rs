@@ -24,18 +24,18 @@ pub fn Collapsible(
     let toggle =
         move |_| set_state.set(if open.get_untracked() { "closed" } else { "open" }.to_owned());
     view! {
-        <section class="fold" data-role=format!("section-{name}")>
-            <h2 class="fold-head">
+        <section class="collapsible" data-role=format!("section-{name}")>
+            <h2 class="collapsible-head">
                 <button type="button" aria-expanded=move || open.get().to_string() on:click=toggle>
-                    <svg class="fold-arrow" class:open=move || open.get() viewBox="0 0 16 16" aria-hidden="true">
+                    <svg class="collapsible-arrow" class:open=move || open.get() viewBox="0 0 16 16" aria-hidden="true">
                         <path d="M6 4l4 4-4 4"></path>
                     </svg>
-                    <span class="fold-title">{move || title.get()}</span>
-                    <span class="fold-note">{move || note.get()}</span>
+                    <span class="collapsible-title">{move || title.get()}</span>
+                    <span class="collapsible-note">{move || note.get()}</span>
                 </button>
             </h2>
             <Show when=move || open.get()>
-                <div class="fold-body">{untrack(|| children())}</div>
+                <div class="collapsible-body">{untrack(|| children())}</div>
             </Show>
         </section>
     }

@@ -65,7 +65,7 @@ fn fill_path(name: &str) -> &'static str {
 #[component]
 pub fn Icon(#[prop(into)] name: Signal<String>) -> impl IntoView {
     view! {
-        <svg class="icon-drawing" viewBox="0 0 16 16" aria-hidden="true">
+        <svg class="icon-svg" viewBox="0 0 16 16" aria-hidden="true">
             <path d=move || stroke_path(&name.get())></path>
             <path class="solid" d=move || fill_path(&name.get())></path>
         </svg>

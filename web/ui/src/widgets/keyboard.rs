@@ -13,8 +13,8 @@ pub fn ShortcutHelp(
 ) -> impl IntoView {
     view! {
         <Show when=move || open.get()>
-            <aside class="keys" aria-label="Keyboard shortcuts" data-role="keys">
-                <div class="keys-head">
+            <aside class="shortcuts" aria-label="Keyboard shortcuts" data-role="shortcuts">
+                <div class="shortcuts-head">
                     <h2>"Keyboard shortcuts"</h2>
                     <button
                         type="button"

@@ -28,5 +28,5 @@ pub fn LiveRegion(#[prop(into)] announcement: Signal<String>) -> impl IntoView {
             Duration::from_millis(2000),
         );
     });
-    view! { <div class="hidden-words" role="log" aria-live="polite" data-role="narration">{move || announced.get()}</div> }
+    view! { <div class="visually-hidden" role="log" aria-live="polite" data-role="narration">{move || announced.get()}</div> }
 }

@@ -29,7 +29,7 @@ impl Notice {
 #[component]
 pub fn NoticeBar(notice: RwSignal<Option<Notice>>) -> impl IntoView {
     view! {
-        <div class="notice-place" role="status" data-role="notice">
+        <div class="notice-region" role="status" data-role="notice">
             {move || {
                 notice
                     .get()

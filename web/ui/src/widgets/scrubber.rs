@@ -84,7 +84,7 @@ pub fn Scrubber(
     view! {
         <div
             class="scrubber"
-            class:held=move || dragging.get()
+            class:dragging=move || dragging.get()
             node_ref=node
             data-role="scrubber"
             on:pointerdown=on_pointer_down

@@ -80,8 +80,8 @@ pub fn Splitter(
     };
     view! {
         <div
-            class="border"
-            class:held=move || drag_start.get().is_some()
+            class="splitter"
+            class:dragging=move || drag_start.get().is_some()
             node_ref=node
             role="separator"
             tabindex="0"

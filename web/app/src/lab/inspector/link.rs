@@ -42,8 +42,8 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
     ];
     let endpoints = [from, to];
     view! {
-        <article class="panel-part" data-role="link-panel">
-            <header class="panel-part-head"><h3>{title}</h3></header>
+        <article class="panel-section" data-role="link-panel">
+            <header class="panel-section-head"><h3>{title}</h3></header>
             <Actions player=player actions=actions />
             <Rows rows=rows />
             <div class="button-row">

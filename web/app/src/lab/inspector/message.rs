@@ -88,11 +88,11 @@ pub fn MessagePanel(
         })
     };
     view! {
-        <article class="panel-part" data-role="flight-panel">
-            <header class="panel-part-head">
+        <article class="panel-section" data-role="message-panel">
+            <header class="panel-section-head">
                 <h3>{move || message.with(|message| message.as_ref().map_or_else(|| format!("Message {seq}"), |(_, _, in_flight)| in_flight.kind.to_owned()))}</h3>
             </header>
-            <p class="mono flight-says">{description}</p>
+            <p class="mono message-payload">{description}</p>
             <Actions player=player actions=actions />
             {crash_controls}
             <Rows rows=rows />

@@ -28,7 +28,7 @@ pub fn Inspector(player: Player) -> impl IntoView {
                 when=move || !player.selection.with(Vec::is_empty)
                 fallback=|| {
                     view! {
-                        <p class="quiet">
+                        <p class="muted">
                             "Select a node, link or message on the stage to inspect it or inject \
                              a fault. Hold Shift to compare two."
                         </p>
@@ -84,13 +84,13 @@ fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoV
         .filter(|event| matches!(event.category, EventCategory::Delivered | EventCategory::Lost));
     let send_event = player.read(|session| session.event(arrival?.cause?));
     view! {
-        <article class="panel-part" data-role="event-panel">
+        <article class="panel-section" data-role="event-panel">
             <h3>{format!("Event {seq}")}</h3>
             {event.as_ref().filter(|event| event.category == EventCategory::Explained).map(|event| view! {
                 <pre class="explain" data-role="explain" tabindex="0">{event.text.clone()}</pre>
             })}
             {(!stale_read_events.is_empty()).then(|| view! {
-                <div class="why" data-role="stale-why">
+                <div class="causes" data-role="stale-causes">
                     <h3>"Why was this read stale?"</h3>
                     <div class="chain"><EventList player=player events=stale_read_events /></div>
                 </div>

@@ -59,7 +59,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
                         .map(|node| (display::status_class(node), display::status_label(node)))
                 })
             })
-            .unwrap_or(("rest", "not present at this time"))
+            .unwrap_or(("neutral", "not present at this time"))
     });
     let show_causes = RwSignal::new(false);
     let recent_events = Memo::new(move |_| {
@@ -83,8 +83,8 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             .filter(|_| show_causes.get())
     });
     view! {
-        <article class="panel-part" data-role="node-panel" data-node=name.clone()>
-            <header class="panel-part-head">
+        <article class="panel-section" data-role="node-panel" data-node=name.clone()>
+            <header class="panel-section-head">
                 <h3>{name.clone()}</h3>
                 <span class=move || format!("state {}", status_badge.get().0)>{move || status_badge.get().1}</span>
             </header>
@@ -97,7 +97,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             <Show when=move || !recent_events.with(Vec::is_empty)>
                 <h4>"Recent events"</h4>
                 <EventList player=player events=recent_events />
-                <button type="button" class="link" data-role="why" on:click=move |_| show_causes.update(|show_causes| *show_causes = !*show_causes)>
+                <button type="button" class="link" data-role="causes" on:click=move |_| show_causes.update(|show_causes| *show_causes = !*show_causes)>
                     {move || if show_causes.get() { "Hide causes" } else { "Show causes of the latest event" }}
                 </button>
                 {move || explained_seq.get().map(|seq| view! { <CausalChain player=player seq=seq /> })}

@@ -104,7 +104,7 @@ fn operation_bar(
     let mut class = String::from("operation");
     for (enabled, name) in [
         (bar.is_unlinearizable, " culprit"),
-        (bar.in_counterexample, " proves"),
+        (bar.in_counterexample, " counterexample"),
         (bar.returned_at.is_none(), " open"),
         (bar.is_read, " reads"),
     ] {
@@ -152,9 +152,9 @@ fn operation_bar(
             on:keydown=move_focus
         >
             <title>{description.clone()}</title>
-            <rect class="operation-reach" x=format_px(x) y=format_px(y - 14.0) width=format_px(width.max(24.0)) height="34"></rect>
+            <rect class="operation-hit-area" x=format_px(x) y=format_px(y - 14.0) width=format_px(width.max(24.0)) height="34"></rect>
             <path class="operation-bar" d=path></path>
-            <text class="operation-words" x=format_px(if geometry.align_end { end } else { x }) y=format_px(y - 5.0)
+            <text class="operation-label" x=format_px(if geometry.align_end { end } else { x }) y=format_px(y - 5.0)
                 text-anchor=geometry.align_end.then_some("end")>{label}</text>
             {bar.is_unlinearizable.then(|| view! {
                 <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=format!("translate({},{})", format_px(x + width / 2.0), format_px(y + BAR_HEIGHT / 2.0))></path>

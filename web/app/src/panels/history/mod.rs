@@ -128,7 +128,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                             prop:value=move || state.import.progress.get().0.to_string()></progress>
                         <Button label="Cancel" class="small" data_role="history-cancel" on_press=move |()| state.close_import() />
                     </Show>
-                    <span class="quiet" data-role="history-took">{move || {
+                    <span class="muted" data-role="history-elapsed">{move || {
                         let elapsed = unit::time(state.import.elapsed_ms.get()? * 1000.0);
                         Some(format!("parsed and checked in {elapsed}"))
                     }}</span>
@@ -149,7 +149,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             </Show>
             <Show when=move || report.with(Option::is_some)>{untrack(|| history_diagram(state, report))}</Show>
             <Show when=move || report.with(Option::is_none) && !state.is_imported() && !state.is_awaiting_import.get()>
-                <p class="quiet history-empty" data-role="history-empty">{move || if is_checked.get() {
+                <p class="muted history-empty" data-role="history-empty">{move || if is_checked.get() {
                     "This run has no client operations. Add a statement such as “traffic” or \
                      “c1: put \"x\" 1”, or import a history."
                 } else {
@@ -169,7 +169,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
 
 fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl IntoView {
     view! {
-        <div class="history-wrong" role="alert" data-role="history-wrong">
+        <div class="history-error" role="alert" data-role="history-error">
             <p class="state fault">{if line > 0 { format!("Line {line}: {message}.") } else { format!("Cannot check this history: {message}.") }}</p>
             {(!excerpt.is_empty()).then(|| view! { <pre><b>{line.to_string()}</b><mark>{excerpt}</mark></pre> })}
         </div>
@@ -210,7 +210,7 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
         <div class="history-head">
             <p><span class=class data-role="history-verdict">{format!("{symbol} {}", history.verdict)}</span>
                 " "<span data-role="history-reason">{history.reason.clone()}</span></p>
-            <p class="quiet" data-role="history-drawn">{format!("{count_label}. {multi_key_note}{}.", totals_label(history))}</p>
+            <p class="muted" data-role="history-summary">{format!("{count_label}. {multi_key_note}{}.", totals_label(history))}</p>
             <div class="button-row">
                 {(history.busiest_keys.len() > 1).then(|| view! {
                     <label class="history-key">"Key "<select class="field" data-role="history-key"
@@ -269,7 +269,7 @@ fn operation_details(
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
         {(!is_imported).then(|| view! {
-            <Button label="Show causes" class="small" data_role="history-why" on_press=move |()| state.player.select(SelectedItem::Event(seq), extend_selection) />
+            <Button label="Show causes" class="small" data_role="history-causes" on_press=move |()| state.player.select(SelectedItem::Event(seq), extend_selection) />
         })}
     }
 }
@@ -283,12 +283,12 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
         state.import.open_text(&field.value());
     };
     view! {
-        <details class="history-intake" data-role="history-intake" open=state.is_awaiting_import.get_untracked()>
+        <details class="history-import" data-role="history-import" open=state.is_awaiting_import.get_untracked()>
             <summary on:click=move |_| state.is_awaiting_import.set(false)>"Check your own history"</summary>
-            <p class="quiet">"Accepts Jepsen logs, Porcupine or Knossos EDN, and Jepsen or Elle \
+            <p class="muted">"Accepts Jepsen logs, Porcupine or Knossos EDN, and Jepsen or Elle \
              JSON. Transactions are checked for isolation anomalies. Nothing is uploaded."</p>
             <div class="button-row">
-                <label class="button small">"Choose a file"<input class="hidden-words" type="file" data-role="history-input"
+                <label class="button small">"Choose a file"<input class="visually-hidden" type="file" data-role="history-input"
                     on:change=move |event: Event| {
                         let Some(input) = event.target().and_then(|it| it.dyn_into::<HtmlInputElement>().ok()) else { return };
                         if let Some(file) = input.files().and_then(|files| files.get(0)) {
@@ -298,11 +298,11 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
                         input.set_value("");
                     } /></label>
             </div>
-            <label class="where-field">"Or paste it"
+            <label class="lookup-field">"Or paste it"
                 <textarea class="field pasted" rows="4" spellcheck="false" data-role="history-pasted" node_ref=pasted
                     disabled=move || state.import.is_checking()></textarea>
             </label>
-            <Button label="Check" class="small" data_role="history-judge" on_press=check />
+            <Button label="Check" class="small" data_role="history-check" on_press=check />
         </details>
     }
 }

@@ -24,10 +24,10 @@ pub fn CompletionList(
     view! {
         <Show when=move || anchor.get().is_some()>
             <ul
-                class="editor-offers"
+                class="editor-completions"
                 role="listbox"
                 aria-label="Completions"
-                data-role="offers"
+                data-role="completions"
                 style:left=move || format!("calc(var(--gutter) + {}ch)", anchor.get().unwrap_or_default().1)
                 style:top=move || format!("calc({} * var(--line-height) + 8px)", anchor.get().unwrap_or_default().0 + 1)
             >

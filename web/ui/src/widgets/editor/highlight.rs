@@ -76,7 +76,7 @@ fn highlight_lines(
                 .iter()
                 .any(|it| it.start <= start && end <= it.end.max(it.start + 1))
             {
-                class.push_str(" wrong");
+                class.push_str(" invalid");
             }
             Segment { text: text[start..end].to_owned(), class }
         });
@@ -116,7 +116,7 @@ pub fn HighlightedText(
         }
     });
     view! {
-        <pre class="editor-print" aria-hidden="true" node_ref=node>
+        <pre class="editor-highlight" aria-hidden="true" node_ref=node>
             <For each=move || with_occurrence_numbers(highlighted.get()) key=Clone::clone let((line, _))>
                 {render_line(&line)}
             </For>
@@ -137,7 +137,7 @@ fn with_occurrence_numbers(lines: Vec<Arc<Line>>) -> Vec<(Arc<Line>, usize)> {
 
 fn render_line(line: &Line) -> impl IntoView + use<> {
     let class = match &line.diagnostic {
-        Some((_, true)) => "editor-line mild",
+        Some((_, true)) => "editor-line warning",
         Some((_, false)) => "editor-line bad",
         None => "editor-line",
     };
@@ -146,7 +146,8 @@ fn render_line(line: &Line) -> impl IntoView + use<> {
         segments.map(|segment| view! { <span class=segment.class>{segment.text}</span> });
     let segments = segments.collect_view();
     let diagnostic = line.diagnostic.clone();
-    let diagnostic = diagnostic.map(|(text, _)| view! { <span class="editor-said">{text}</span> });
+    let diagnostic =
+        diagnostic.map(|(text, _)| view! { <span class="editor-diagnostic">{text}</span> });
     view! { <div class=class>{segments}{diagnostic}</div> }
 }
 
@@ -182,7 +183,7 @@ mod tests {
         assert_eq!(result.len(), 3);
         assert_eq!(
             result[1].segments[0],
-            Segment { text: "crsh".to_owned(), class: " wrong".to_owned() }
+            Segment { text: "crsh".to_owned(), class: " invalid".to_owned() }
         );
         assert_eq!(result[1].segments[1].class, "");
         assert!(

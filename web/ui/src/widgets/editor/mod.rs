@@ -186,7 +186,7 @@ pub fn Editor(
     view! {
         <div class="editor" data-role="editor">
             <div class="editor-scroll" tabindex="-1">
-                <div class="editor-sheet">
+                <div class="editor-content">
                     <HighlightedText draft=draft compute_highlights=compute_highlights diagnostics=diagnostics current_line=current_line />
                     <textarea
                         class="editor-field"
