@@ -261,7 +261,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         engine,
         txn_ids,
         waiting,
-        transcript: transcript,
+        transcript,
         outcome: TrialOutcome::Same,
         scripts: vec![Vec::new(); count],
         committed: Vec::new(),

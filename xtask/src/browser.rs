@@ -162,7 +162,6 @@ fn download_chrome() -> Result<()> {
 }
 
 /// Finds `MiniBrowser`, the browser that ships with WebKitGTK.
-
 fn find_mini_browser() -> Option<PathBuf> {
     let dirs = [&format!("/usr/lib/{ARCH}-linux-gnu"), "/usr/lib", "/usr/libexec"];
     let in_dirs = |version| dirs.map(|dir| format!("{dir}/{version}/MiniBrowser"));

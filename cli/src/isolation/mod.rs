@@ -164,9 +164,9 @@ pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usiz
                 let postgres_also_aborted =
                     permutation.events.iter().any(|(_, outcome)| is_serialization_failure(outcome));
                 if postgres_also_aborted {
-                    results.different_abort += 1
+                    results.different_abort += 1;
                 } else {
-                    results.extra_abort += 1
+                    results.extra_abort += 1;
                 }
             }
             Ok(Some(mismatch)) => {

@@ -152,7 +152,7 @@ impl Service for Sharded {
         let (_, ClusterLayout { initial_config, controllers, .. }) = self.layout(node_count);
         let router_config = RouterConfig {
             controllers,
-            initial_config: initial_config,
+            initial_config,
             breaker_threshold: None,
             read_staleness: None,
             txn_ppm: 0,

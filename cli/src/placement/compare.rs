@@ -72,7 +72,6 @@ pub struct PlaceArgs {
 }
 
 /// Prints the comparison. Returns true (success), since the command has no check that could fail.
-
 pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
     let mut files = Files::new();
     if let Some(path) = &args.keys {
@@ -159,7 +158,7 @@ fn analyze(
         })
         .collect();
     if !diagnostics.is_empty() {
-        return Err(PlaceError::InvalidOptions { diagnostics: diagnostics });
+        return Err(PlaceError::InvalidOptions { diagnostics });
     }
     let unsupported = || PlaceError::UnsupportedStrategy(strategy.into());
     let before =

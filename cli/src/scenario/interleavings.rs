@@ -69,7 +69,6 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
 }
 
 /// Prints the outcome counts. No outcome counts as a failure, so this never returns `Ok(false)`.
-
 pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
     let report = explore(&fs::read(&args.file)?, args.limit)?;
     let is_sampled = report.is_sampled();

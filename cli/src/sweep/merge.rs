@@ -79,7 +79,7 @@ fn merge_files(files: Vec<(String, Vec<SweepSummary>)>) -> Result<SweepSummary, 
                         file: name.clone(),
                         earlier: earlier_files.clone(),
                         source,
-                    })?
+                    })?;
                 }
             }
         }

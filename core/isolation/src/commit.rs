@@ -148,7 +148,7 @@ impl Engine {
         }
         for row_id in self.transactions[id.index()].touched_rows.clone() {
             self.rows.update(&row_id, |row| {
-                row.locked_by = row.locked_by.filter(|(holder, _)| *holder != id)
+                row.locked_by = row.locked_by.filter(|(holder, _)| *holder != id);
             });
         }
     }

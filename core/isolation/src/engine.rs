@@ -187,11 +187,8 @@ impl Engine {
             && (!takes_locks || rules.write_policy == WritePolicy::FirstUpdaterWins);
         let read_versions =
             if logs_reads { self.visible_versions(id, statement) } else { Vec::new() };
-        let active_statement = ActiveStatement {
-            rows,
-            read_versions: read_versions,
-            ..ActiveStatement::new(statement)
-        };
+        let active_statement =
+            ActiveStatement { rows, read_versions, ..ActiveStatement::new(statement) };
         match self.track_statement(id, statement) {
             true => self.run_statement(id, active_statement),
             false => self.fail(id, TxnError::SerializationFailure),

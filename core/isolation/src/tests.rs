@@ -409,7 +409,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
         if remaining_steps[index] == 0 {
             match engine.commit(txns[index]) {
                 StatementStatus::Done(StatementOutput::Ended { committed: true }) => {
-                    committed.push(index)
+                    committed.push(index);
                 }
                 outcome => aborted |= is_conflict_abort(&outcome),
             }

@@ -126,7 +126,7 @@ impl Engine {
         match filter {
             Filter::All => self.scan(&mut scan, self.rows.len()),
             Filter::Range { count, .. } => {
-                self.scan(&mut scan, self.rows.len().min(count as usize))
+                self.scan(&mut scan, self.rows.len().min(count as usize));
             }
             Filter::Value(wanted) => self.scan_filtered(&mut scan, |_, value| value == wanted),
             Filter::Keys(_) | Filter::MultipleOf(_) => {

@@ -304,7 +304,7 @@ impl<P: Payload> Node<P> {
             }
             Body::Appended { upto } => self.on_appended(from, upto, ctx),
             Body::Rejected { prev, hint, prev_acked } => {
-                self.on_rejected(from, prev, hint, prev_acked, ctx)
+                self.on_rejected(from, prev, hint, prev_acked, ctx);
             }
             Body::DataLost => self.on_data_loss_notice(from, ctx),
             Body::HeartbeatReply { round } => self.on_heartbeat_reply(from, replica, round, ctx),

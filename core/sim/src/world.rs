@@ -287,7 +287,7 @@ impl<M: Machine> World<M> {
                 }
             }
             ScheduledEvent::CpuDone { node, generation } => {
-                self.finish_processing(node, generation, out)
+                self.finish_processing(node, generation, out);
             }
             ScheduledEvent::Request { node, id, request, cause } => {
                 self.dispatch(node, cause, Input::Request { id, request: *request }, out);

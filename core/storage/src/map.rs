@@ -179,7 +179,7 @@ impl<T: Keyed> CowMap<T> {
             for entry in group {
                 match Self::find(&merged, entry.key()) {
                     Ok(offset) if should_replace(&merged[offset], entry) => {
-                        merged[offset] = entry.clone()
+                        merged[offset] = entry.clone();
                     }
                     Ok(_) => {}
                     Err(offset) => merged.insert(offset, entry.clone()),

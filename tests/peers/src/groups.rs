@@ -57,9 +57,9 @@ fn cpu_time() -> std::time::Duration {
     std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
+
 /// A group quiesces after `quiesce_after` idle heartbeats, or never if that is zero. Hosts batch
 /// writes and messages for `linger`.
-
 fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
     let mut world = World::new(1, LinkProfile::default());
     let members = Rc::new(Membership::from_voters((0..HOSTS).map(NodeId)));
@@ -69,8 +69,8 @@ fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
         let seed = Rng::derive(1, u64::from(host)).next_u64();
         let config = Config {
             groups: groups.clone(),
-            seed: seed,
-            quiesce_after: quiesce_after,
+            seed,
+            quiesce_after,
             linger,
             ..Config::default()
         };
@@ -169,8 +169,8 @@ fn measure_load(groups: u32) -> LoadStats {
     best
 }
 
-/// Runs the benchmark and returns whether it met all targets.
 
+/// Runs the benchmark and returns whether it met all targets.
 pub(crate) fn groups() -> bool {
     let quiesce_after = Config::default().quiesce_after;
     let (one_group, unquiesced_100) = (idle_event_rate(1, 0), idle_event_rate(100, 0));

@@ -61,7 +61,7 @@ impl RaftRsCluster {
                     max_size_per_msg: 1 << 20,
                     check_quorum: true,
                     pre_vote: true,
-                    batch_append: batch_append,
+                    batch_append,
                     ..raft::Config::default()
                 };
                 let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));

@@ -18,9 +18,9 @@ at 2s move s3 to g7
 end 60s
 ";
 
+
 /// Prints the measurements and returns whether seeks to random times met their latency target.
 /// The page takes checkpoints of the simulation so that it can seek; the CLI does not.
-
 pub(crate) fn shards() -> bool {
     let mut session = run_events(LABS, SCENARIO, u32::MAX);
     // `frontier_time` is the furthest time simulated.

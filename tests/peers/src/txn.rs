@@ -37,8 +37,8 @@ const ACCESSES_PER_TXN: u32 = 4;
 /// In parts per million.
 const FIFTY_PERCENT: u32 = 500_000;
 
-/// Runs the benchmarks and returns whether they met all targets.
 
+/// Runs the benchmarks and returns whether they met all targets.
 pub(crate) fn txn() -> bool {
     println!("txn: {ROWS} rows in memory; {STATEMENTS_PER_TXN} statements in each transaction");
     let mut passed = true;
@@ -306,8 +306,8 @@ fn time_checker(count: u32) -> f64 {
         Transaction {
             client,
             call_time: txn_index,
-            return_time: return_time,
-            outcome: outcome,
+            return_time,
+            outcome,
             accesses: Vec::new(),
             display_id: txn_index + 1,
         }

@@ -32,8 +32,8 @@ place    a: rendezvous, 300 nodes
 load     60000 keys \"user:{n}\"
 every    100ms from 1s until 5s weight n1 2
 ";
-/// Drags the element `from` onto the element `to`, or to the point `x`, `y` if `to` is empty.
 
+/// Drags the element `from` onto the element `to`, or to the point `x`, `y` if `to` is empty.
 const DRAG: &str = "
     const [from, to, x, y] = arguments;
     const middle = (box) => [box.left + box.width / 2, box.top + box.height / 2];

@@ -218,8 +218,8 @@ mod tests {
         // Two clusters tie.
         assert_eq!(ranks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
     }
-    /// Metric name, cluster index, formatted value and raw value.
 
+    /// Metric name, cluster index, formatted value and raw value.
     const METRICS: [(&str, usize, &str, i64); 11] = [
         ("failed", 0, "0", 0),
         ("keys", 0, "4", 4),

@@ -96,12 +96,7 @@ pub fn fit(
             let is_on_right = angle.sin() > -0.01;
             let offset = if is_on_right { node_radius + 13.0 } else { -(node_radius + 13.0) };
             let label = Point::new(center.x + offset, center.y - 3.0);
-            NodePosition {
-                center,
-                angle,
-                label: label,
-                anchor: if is_on_right { "start" } else { "end" },
-            }
+            NodePosition { center, angle, label, anchor: if is_on_right { "start" } else { "end" } }
         })
         .collect();
     let show_labels = show_labels && !labels_overlap(&nodes, node_radius);

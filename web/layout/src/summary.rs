@@ -373,10 +373,8 @@ mod tests {
             "Write cost: 7 with a and 4 with b. Keys moved: from 9 % with a to 89 % with c."
         );
         let summarize = |values: [(i64, Option<Rank>); 4]| {
-            let cell = |(value, rank): (i64, _)| MetricCell {
-                rank: rank,
-                ..cell((&value.to_string(), value))
-            };
+            let cell =
+                |(value, rank): (i64, _)| MetricCell { rank, ..cell((&value.to_string(), value)) };
             let moved =
                 ComparedMetric { cells: values.map(cell).into(), ..metric("moved", Vec::new()) };
             summarize_expected(&[moved], &names, &expected)

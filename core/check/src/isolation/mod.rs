@@ -88,7 +88,7 @@ impl DependencyEdge {
         let edge = |to, kind| Self {
             from,
             to,
-            kind: kind,
+            kind,
             key: self.key.clone(),
             value: String::new(),
             premise_txn: None,

@@ -164,7 +164,7 @@ impl<'h> Analyzer<'h> {
                 self.check_future_read(txn_index, access, &transaction.accesses[index + 1..]);
                 match access {
                     MicroOp::Append { key, value } => {
-                        expected_by_key.entry(*key).or_default().1.push(*value)
+                        expected_by_key.entry(*key).or_default().1.push(*value);
                     }
                     MicroOp::Write { key, value } => {
                         expected_by_key.insert(*key, (true, Vec::from([*value])));

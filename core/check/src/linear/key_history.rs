@@ -389,7 +389,7 @@ impl KeyHistory {
             self.produced_offsets.push(self.produced_states.len() as u32);
             match self.class_effects[class] {
                 Effect::Set(to) | Effect::CompareAndSwap { to, .. } => {
-                    self.produced_states.push(to)
+                    self.produced_states.push(to);
                 }
                 Effect::PutIfVersion { version, value } => {
                     let to = self.space.versioned_state(version.saturating_add(1), value);

@@ -62,7 +62,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
                     key,
                     number: *version_id,
                     value,
-                    is_retained: is_retained,
+                    is_retained,
                 });
             }
             AccessKind::Read(filter, seen) => {
@@ -225,12 +225,12 @@ fn reused_timestamp_is_caught() {
         let committed = Vec::from([first, retry]);
         let run = RandomRun {
             committed,
-            histories: histories,
+            histories,
             txn_count: 3,
             rows,
             aborted: true,
             accesses,
-            initial_versions: initial_versions,
+            initial_versions,
         };
         assert_eq!(check_run(&run).allows("serializable"), bugs == Bugs::default(), "{bugs:?}");
     }

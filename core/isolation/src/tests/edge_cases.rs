@@ -180,7 +180,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
         rows,
         aborted: false,
         accesses,
-        initial_versions: initial_versions,
+        initial_versions,
     }
 }
 

@@ -99,7 +99,7 @@ impl Machine for Process {
             }
             (Self::Clients(clients), Input::Timer(timer)) => clients.on_timer(timer, ctx),
             (Self::Clients(clients), Input::Request { request, .. }) => {
-                clients.on_request(&request, ctx)
+                clients.on_request(&request, ctx);
             }
             (Self::Clients(_), Input::WriteFailed(_)) => {}
         }

@@ -388,7 +388,7 @@ impl BankNode {
             Message::Read(query) => self.on_audit_read(from, *query, ctx),
             Message::Execute(sequenced) => self.enqueue(sequenced, ctx),
             Message::ReadResult { txn, has_funds } => {
-                self.on_read_result(from, txn, has_funds, ctx)
+                self.on_read_result(from, txn, has_funds, ctx);
             }
             Message::QueryReadResult(txn) => self.resend_read_result(from, txn, ctx),
             Message::Counters(counters) => self.reconcile(from, *counters, ctx),

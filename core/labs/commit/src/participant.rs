@@ -152,8 +152,7 @@ impl BankNode {
             self.log_unforced(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);
             return Some(BankEventKind::Aborted);
         }
-        let commit_record =
-            WalRecord::Committed { txn, commit_ts: commit_ts, keep_outcome: keeps_outcome };
+        let commit_record = WalRecord::Committed { txn, commit_ts, keep_outcome: keeps_outcome };
         let is_secondary = self.settings.protocol == Protocol::Percolator && !keeps_outcome;
         if is_secondary || matches!(self.settings.protocol, Protocol::Parallel | Protocol::Calvin) {
             // No forced write is needed: the prepare record stands until this one is durable.

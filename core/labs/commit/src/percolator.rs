@@ -212,7 +212,7 @@ impl BankNode {
             // The primary may have committed, so aborting is unsafe.
             CoordinatorPhase::CommittingPrimary => self.send_commit(txn, Recipients::Primary, ctx),
             CoordinatorPhase::CommittingSecondaries => {
-                self.send_commit(txn, Recipients::Secondaries, ctx)
+                self.send_commit(txn, Recipients::Secondaries, ctx);
             }
             _ => return self.abort(txn, TransferOutcome::Expired, ctx),
         }

@@ -173,7 +173,7 @@ impl BankNode {
         let (txn, _) = step;
         match active.phase {
             CoordinatorPhase::Compensating { step_index: 0, reason } => {
-                self.end_saga(txn, reason, ctx)
+                self.end_saga(txn, reason, ctx);
             }
             CoordinatorPhase::Compensating { step_index: index, reason } => {
                 self.advance_saga(

@@ -21,7 +21,6 @@ use shardlab_base::NodeId;
 pub const LATEST: u64 = u64::MAX;
 
 /// One shard's part of an *audit*, a read-only transaction that sums all accounts.
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AuditRead {
     pub audit: AttemptId,

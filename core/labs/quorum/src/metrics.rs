@@ -137,16 +137,16 @@ impl MetricsCollector for QuorumMetrics {
             | QuorumEvent::Coordinated(_) => {}
         }
     }
-    /// Sequence number of the trace event that best explains the metric `name`.
 
+    /// Sequence number of the trace event that best explains the metric `name`.
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         match name {
             "missed-reads" => self.checker.first_stale_read(),
             _ => None,
         }
     }
-    /// Explains why the run never exercised the metric `name`, if it did not.
 
+    /// Explains why the run never exercised the metric `name`, if it did not.
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "missed-reads" => {

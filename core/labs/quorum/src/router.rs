@@ -203,7 +203,7 @@ impl Router for QuorumRouter {
         let nonce = ctx.rng.next_u64();
         let actor = Actor(StableHasher::of(&(ctx.id, nonce)));
         let (config, observed, last_version) = (config.clone(), CowMap::default(), Version(0));
-        (Self { config, observed: observed, last_version, actor, write_count: 0 }, nonce as u32)
+        (Self { config, observed, last_version, actor, write_count: 0 }, nonce as u32)
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
@@ -285,15 +285,7 @@ impl Router for QuorumRouter {
         }
         let first_replica = ctx.rng.below(replica_count.max(1)) as u32;
         let cell = op.value.clone().map(|value| (Cell { version, value }, dot));
-        QuorumRouteState {
-            level,
-            cell,
-            context: context,
-            needs_read,
-            attempts: 0,
-            first_replica,
-            scan,
-        }
+        QuorumRouteState { level, cell, context, needs_read, attempts: 0, first_replica, scan }
     }
 
     /// Tries coordinators in rotation: local replicas, remote replicas, then fallback nodes for
@@ -338,7 +330,7 @@ impl Router for QuorumRouter {
             }
             Some((cell, dot)) => {
                 let (cell, dot, context) = (cell.clone(), *dot, route.context.clone());
-                Message::Put(Box::new(PutRequest { op, key, cell, dot, context: context, level }))
+                Message::Put(Box::new(PutRequest { op, key, cell, dot, context, level }))
             }
         };
         ctx.send(coordinator, message);

@@ -269,7 +269,7 @@ fn read_then_write_resolves_siblings_after_partition() {
     let left = NodeSelector::Only(Vec::from([isolated, second_client]));
     let right = NodeSelector::AllExcept(Vec::from([isolated, second_client]));
     cluster.with_world(|world, out| {
-        world.partition(NetworkPartition { left, right, one_way: false }, out)
+        world.partition(NetworkPartition { left, right, one_way: false }, out);
     });
     cluster.put(0, "x", "majority");
     cluster.put(1, "x", "minority");

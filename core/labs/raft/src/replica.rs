@@ -308,7 +308,7 @@ impl Replica {
                 self.reads.push(read);
                 let use_lease = read_mode == ReadMode::Lease;
                 ctx.run_embedded(|raft_ctx| {
-                    self.raft_mut().read(read_id, client_id, use_lease, raft_ctx)
+                    self.raft_mut().read(read_id, client_id, use_lease, raft_ctx);
                 });
                 return;
             }
@@ -359,7 +359,7 @@ impl Replica {
         }
         self.serve_reads(ctx);
         ctx.run_embedded(|raft_ctx| {
-            self.state_machine.maybe_compact(self.config.max_log_bytes, raft_ctx)
+            self.state_machine.maybe_compact(self.config.max_log_bytes, raft_ctx);
         });
         if self.raft().role() == Role::Leader {
             self.run_leader_commands(ctx);

@@ -513,7 +513,7 @@ impl Controller {
                 );
             }
             MigrationPhase::Idle | MigrationPhase::Settled => {
-                self.start_next_task(&cluster_map, ctx)
+                self.start_next_task(&cluster_map, ctx);
             }
             MigrationPhase::Streaming | MigrationPhase::Draining => {}
         }

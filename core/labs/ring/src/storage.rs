@@ -260,7 +260,7 @@ impl Storage {
                 }
             }
             Message::Rejected { cluster_map, .. } | Message::ClusterMap(cluster_map) => {
-                self.adopt_cluster_map(me, cluster_map, ctx)
+                self.adopt_cluster_map(me, cluster_map, ctx);
             }
             Message::Batch { request_id, epoch, batch } => {
                 self.observe_epoch(epoch);
@@ -306,12 +306,7 @@ impl Storage {
                 let local_epoch = self.cluster_map.epoch.min(epoch);
                 ctx.send(
                     from,
-                    Message::HeartbeatAck {
-                        epoch: local_epoch,
-                        incarnation,
-                        first_boot: first_boot,
-                        disk_id,
-                    },
+                    Message::HeartbeatAck { epoch: local_epoch, incarnation, first_boot, disk_id },
                 );
                 self.resend_phase_report(me, epoch, ctx);
             }

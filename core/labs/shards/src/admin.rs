@@ -9,7 +9,6 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_storage::Key;
 
 /// `Pause`, `Resume` and `Cancel` act on the migration of a shard, given by name, index or key.
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShardAdminCommand {
     Pause(Rc<str>),
@@ -25,7 +24,6 @@ pub enum ShardAdminCommand {
 }
 
 /// Parses a shard name such as `s3`.
-
 pub fn parse_shard(target: &str) -> Option<ShardId> {
     target.strip_prefix('s')?.parse().ok().map(ShardId)
 }

@@ -292,7 +292,6 @@ impl CommandHooks for Spec {
     }
 
     /// The command's node arguments, and whether each name must resolve to exactly one node.
-
     fn referenced_nodes(command: &ShardAdminCommand) -> (Vec<&str>, bool) {
         match command {
             ShardAdminCommand::Drain { node: name, .. } => (Vec::from([&**name]), true),

@@ -403,8 +403,7 @@ impl Controller {
             }
         };
         let epoch = latest_config.epoch + 1;
-        let next =
-            Rc::new(Configuration { epoch: epoch, reason, owners, groups, regions, topology });
+        let next = Rc::new(Configuration { epoch, reason, owners, groups, regions, topology });
         self.configurations.push(next.clone());
         Ok(next)
     }

@@ -176,7 +176,7 @@ impl HeatMap {
             match metrics.is_range_sharded() {
                 true => keys.record_wait(now, &pending_op.key.text().into(), pending_op.latency),
                 false => {
-                    shards.record_wait(now, &latest.shard(&pending_op.key), pending_op.latency)
+                    shards.record_wait(now, &latest.shard(&pending_op.key), pending_op.latency);
                 }
             }
         }

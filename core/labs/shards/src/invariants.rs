@@ -102,7 +102,7 @@ impl ShardCheckers {
                 self.snapshots.iter_mut().for_each(|it| it.record_write(item, seq));
             }
             ApplyResult::Read(read) => {
-                self.snapshots.iter_mut().for_each(|it| it.check_read(read, seq))
+                self.snapshots.iter_mut().for_each(|it| it.check_read(read, seq));
             }
             ApplyResult::TxnStep(step) => {
                 if let Some((snapshots, (item, at))) = self.snapshots.as_mut().zip(step.written()) {
@@ -122,10 +122,10 @@ impl ShardCheckers {
                 self.start_serving(installed.chunk.shard, group, seq);
             }
             ApplyResult::Released { outgoing, was_serving: true } => {
-                self.stop_serving(outgoing.shard, group)
+                self.stop_serving(outgoing.shard, group);
             }
             ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
-                self.start_serving(*shard, group, seq)
+                self.start_serving(*shard, group, seq);
             }
             _ => {}
         }

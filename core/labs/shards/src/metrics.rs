@@ -519,10 +519,10 @@ impl MetricsCollector for ShardMetrics {
                 }
             }
             ApplyResult::Collected { dropped_versions: count, .. } => {
-                self.collected_versions += count
+                self.collected_versions += count;
             }
             ApplyResult::NotServed(_) => {
-                self.rejected += u64::from(!self.features.forward_requests)
+                self.rejected += u64::from(!self.features.forward_requests);
             }
             ApplyResult::Adopted(transition) => self.on_adopted(group, transition, at),
             ApplyResult::Installed(installed) => self.on_installed(installed, at, seq, common),

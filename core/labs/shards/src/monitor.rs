@@ -228,11 +228,7 @@ pub fn alerts(readings: &[GaugeSample]) -> Vec<Alert> {
                         format!("alert: {name} {value}, above {}", format_value(gauge.threshold))
                     }
                 };
-                alerts.push(Alert {
-                    at: Time(second * SAMPLE_INTERVAL.0),
-                    text,
-                    is_resolved: is_resolved,
-                });
+                alerts.push(Alert { at: Time(second * SAMPLE_INTERVAL.0), text, is_resolved });
             }
         }
         previous = *reading;

@@ -93,7 +93,7 @@ fn lag_within(data: &ShardData, cursor: &CopyCursor, max_bytes: u64) -> bool {
 /// Attaches the handoff state if this is the final batch.
 fn finish_batch(data: &ShardData, items: Vec<Item>, end: CopyCursor, stopped: bool) -> CopyBatch {
     let is_final = stopped && end.covers(data);
-    CopyBatch { items, end: end, handoff: is_final.then(|| Rc::new(data.handoff())), is_final }
+    CopyBatch { items, end, handoff: is_final.then(|| Rc::new(data.handoff())), is_final }
 }
 
 fn scan_batch(
@@ -170,7 +170,7 @@ impl MigrationProtocol for OnDemand {
             (true, 0) => {
                 let end = CopyCursor { round: 1, ..CopyCursor::default() };
                 let handoff = Some(Rc::new(data.handoff()));
-                Some(CopyBatch { items: Vec::new(), end: end, handoff, is_final: false })
+                Some(CopyBatch { items: Vec::new(), end, handoff, is_final: false })
             }
             (true, _) => {
                 Some(CopyBatch { handoff: None, ..scan_batch(data, cursor, stopped, max_bytes)? })
@@ -200,7 +200,7 @@ impl MigrationProtocol for DualWrite {
         if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_delta_dual_written {
             // Nothing to send; probe the target's cursor.
             let (items, end) = (Vec::new(), cursor.clone());
-            return Some(CopyBatch { items, end: end, handoff: None, is_final: false });
+            return Some(CopyBatch { items, end, handoff: None, is_final: false });
         }
         scan_batch(source.data, cursor, stopped, max_bytes)
     }

@@ -192,7 +192,7 @@ impl Hash for StatementOutcome {
             StatementResult::TimedOut(shards) => (2_u8, shards).hash(state),
             StatementResult::Pending(shards) => (3_u8, shards).hash(state),
             StatementResult::Partial { reply, unresponsive: shards } => {
-                (4_u8, &reply.rows, shards).hash(state)
+                (4_u8, &reply.rows, shards).hash(state);
             }
         }
     }

@@ -123,7 +123,7 @@ impl Shard {
                 }
             }
             ShardRequest::Commit { .. } => {
-                ctx.persist(SqlWalRecord::Commit(request.payload.clone()))
+                ctx.persist(SqlWalRecord::Commit(request.payload.clone()));
             }
             _ => {}
         }
@@ -188,8 +188,8 @@ impl Shard {
         });
         self.scan_next_batch(self.reads.len() - 1, ctx);
     }
-    /// Simulates scan time with a message to this node, whose cost depends on its row count.
 
+    /// Simulates scan time with a message to this node, whose cost depends on its row count.
     fn scan_next_batch(&mut self, index: usize, ctx: Ctx<'_, '_>) {
         let PendingRead { response, remaining_rows, .. } = &mut self.reads[index];
         let rows =

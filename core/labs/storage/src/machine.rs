@@ -173,7 +173,7 @@ impl Process {
                 cost,
                 bytes_written,
                 bytes_read,
-                file_bytes: file_bytes,
+                file_bytes,
                 mvcc: mvcc_info,
             };
             ctx.trace(EngineEvent::Completed(Rc::new(completed)));

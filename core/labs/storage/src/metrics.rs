@@ -160,7 +160,7 @@ impl MetricsCollector for EngineMetrics {
             }
             EngineEvent::Completed(completed) => self.record_op(at, seq, completed, common),
             EngineEvent::Snapshot(snapshot_ts) => {
-                self.model.set_snapshot_open(snapshot_ts.is_some())
+                self.model.set_snapshot_open(snapshot_ts.is_some());
             }
             EngineEvent::Background { event: background, compaction_debt: debt } => {
                 self.compaction_debt = *debt;
@@ -203,8 +203,8 @@ impl MetricsCollector for EngineMetrics {
             }
         }
     }
-    /// Sequence number of the trace event that best explains the metric `name`.
 
+    /// Sequence number of the trace event that best explains the metric `name`.
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         match name {
             "lost-writes" => self.lost_writes.first_event_seq,

@@ -94,10 +94,10 @@ impl Spec {
             }
             (EngineConfig::Lsm(lsm), "cache") => lsm.cache_bytes = parse_size("a cache size", 0)?,
             (EngineConfig::Btree(tree), "cache") => {
-                tree.cache_bytes = parse_size("a cache size", 0)?
+                tree.cache_bytes = parse_size("a cache size", 0)?;
             }
             (EngineConfig::Btree(tree), "log") => {
-                tree.max_wal_bytes = parse_size("a WAL size", 1_000)?
+                tree.max_wal_bytes = parse_size("a WAL size", 1_000)?;
             }
             (EngineConfig::Btree(tree), "page") => {
                 let page = parse_size("a page size", 256)?;

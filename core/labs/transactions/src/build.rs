@@ -58,8 +58,8 @@ impl Capabilities for Spec {
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         self.hybrid_clock
     }
-    /// The initial rows, which metrics can refer to by name.
 
+    /// The initial rows, which metrics can refer to by name.
     fn objects(&self) -> Vec<&str> {
         self.rows.iter().map(|(name, _)| &**name).collect()
     }

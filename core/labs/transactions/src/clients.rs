@@ -230,7 +230,7 @@ impl WorkloadClients {
                 self.send(client_id, ctx);
             }
             WorkloadReply::Ended(outcome) => {
-                self.end_attempt(client_id, outcome, conflict.clone(), ctx)
+                self.end_attempt(client_id, outcome, conflict.clone(), ctx);
             }
             WorkloadReply::Redirect(leader) => self.on_redirect(client_id, leader, ctx),
         }
@@ -282,15 +282,8 @@ impl WorkloadClients {
             outcome
         };
         ctx.trace(DatabaseEvent::AttemptEnded(
-            TxnAttempt {
-                client: client_id,
-                latency,
-                statements: statements,
-                is_retry,
-                outcome: outcome,
-                conflict: conflict,
-            }
-            .into(),
+            TxnAttempt { client: client_id, latency, statements, is_retry, outcome, conflict }
+                .into(),
         ));
         // Never retry a commit with an unknown outcome: it could apply twice.
         if matches!(outcome, TxnAttemptOutcome::Committed | TxnAttemptOutcome::Unknown) {

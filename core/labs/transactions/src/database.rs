@@ -511,7 +511,7 @@ impl Database {
             step,
             result,
             aborts_txn,
-            examined: examined,
+            examined,
             writes,
             conflict,
         };

@@ -233,7 +233,6 @@ impl MetricsCollector for DatabaseMetrics {
     }
 
     /// The sequence number of the trace event that explains a metric's value.
-
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
             "anomalies" => self.violations.first().map(|(_, seq)| *seq),
@@ -244,7 +243,6 @@ impl MetricsCollector for DatabaseMetrics {
     }
 
     /// A metric of the row or session called `name`.
-
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         match keyword {
             "value" => {

@@ -170,11 +170,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             visible,
         });
     }
-    let report = check_exact(
-        &TxnHistory { transactions: transactions, symbols },
-        &versions,
-        &predicate_reads,
-    );
+    let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &predicate_reads);
     let (weakest, stronger) = report.violated_levels();
     let violated_levels = weakest.into_iter().chain(stronger).collect();
     let has_writes =

@@ -159,7 +159,6 @@ mod tests {
     /// If `unconstrained`, 7 single-replica shards on 3 equal hosts. Otherwise, 8 shards of 3
     /// consecutive replicas on 6 hosts, with random capacities, zones and exclusions. A replica may
     /// start unassigned or on a host that does not exist.
-
     fn random_case(rng: &mut Rng, unconstrained: bool) -> (Vec<Replica>, Vec<Host>) {
         let host = |_| match unconstrained {
             true => Host { capacity: 1, zone: 0 },

@@ -75,7 +75,7 @@ pub fn parse_queries(text: &str, column_names: &[String]) -> Result<Vec<QueryPat
             };
             if ranged { &mut range_columns } else { &mut equality_columns }.push(column);
         }
-        queries.push(QueryPattern { equality_columns, range_columns: range_columns, share });
+        queries.push(QueryPattern { equality_columns, range_columns, share });
     }
     let mut total: f64 = queries.iter().map(|query| query.share).sum();
     // Tolerate rounding, as in three times 33%.

@@ -11,7 +11,7 @@ fn table() -> impl Strategy<Value = Table> {
     let bytes = prop_oneof![0..100_u64, 1_000..100_000_u64, Just(u64::MAX)];
     (prop::collection::vec(bytes, 0..12), 0..1_000_000_u64, 0..70_000_u64, 0..100_u64).prop_map(
         |(column_bytes, rows, page, header)| Table {
-            column_bytes: column_bytes,
+            column_bytes,
             rows,
             page_bytes: page,
             header_bytes: header,

@@ -255,8 +255,7 @@ impl RaftChecker {
             self.violations.iter().filter(|recorded| recorded.invariant == invariant).count();
         if recorded < MAX_VIOLATIONS {
             let EventOrigin { at, seq, node } = origin;
-            let violation =
-                Violation { invariant, at, seq, conflicting_seq: conflicting_seq, node, message };
+            let violation = Violation { invariant, at, seq, conflicting_seq, node, message };
             Rc::make_mut(&mut self.violations).push(violation);
         }
     }
@@ -449,7 +448,7 @@ impl RaftChecker {
                     self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);
                 }
                 Some(recorded) => {
-                    self.coverage.replicated_entries += u64::from(recorded.seq != seq)
+                    self.coverage.replicated_entries += u64::from(recorded.seq != seq);
                 }
                 None => {
                     if let Some(prev_term) = prev_term {

@@ -335,7 +335,7 @@ fn messages_to_old_replica_are_ignored() {
             commit: last.index,
             prev_acked: false,
         },
-        Body::Append { prev: last, entries: entries, commit: last.index, prev_acked: true },
+        Body::Append { prev: last, entries, commit: last.index, prev_acked: true },
         Body::InstallSnapshot { last_included, offset: 0, bytes: 9, snapshot: Some(snapshot) },
         Body::DataLost,
         Body::TimeoutNow,

@@ -78,7 +78,6 @@ pub trait Router: Clone + Debug + Sized {
     fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> (Self, u32);
 
     /// Extracts the client's timer from the lab's timer type; `None` for any other timer.
-
     fn client_timer(timer: TimerOf<Self>) -> Option<ClientTimer>;
 
     fn client_command(request: RequestOf<Self>) -> ClientCommand<Self>;
@@ -162,7 +161,6 @@ pub trait Router: Clone + Debug + Sized {
     }
 
     /// Called when the client abandons an operation or runs out of time to retry it.
-
     fn give_up(&mut self, _op_id: u32, _ctx: &mut RouterContext<'_, Self>) {}
 
     /// Called for each operation of a completed batch.

@@ -337,13 +337,11 @@ pub trait Capabilities {
     }
 
     /// Copies stored of each preloaded key, for estimating a scenario's size.
-
     fn preloaded_replicas(&self, _common: &CommonConfig) -> u32 {
         0
     }
 
     /// Estimated work of the placement strategy, for rejecting oversized scenarios.
-
     fn placement_cost(&self, _common: &CommonConfig) -> Option<PlacementCost> {
         None
     }

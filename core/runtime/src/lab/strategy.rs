@@ -288,10 +288,10 @@ fn parse_numeric_option(
         ) => {
             match (count, *hash_space) {
                 (32, HashSpace::Hash64(hash_function)) => {
-                    *hash_space = HashSpace::Hash32(hash_function)
+                    *hash_space = HashSpace::Hash32(hash_function);
                 }
                 (64, HashSpace::Hash32(hash_function)) => {
-                    *hash_space = HashSpace::Hash64(hash_function)
+                    *hash_space = HashSpace::Hash64(hash_function);
                 }
                 (32 | 64, _) => {}
                 _ => return reader.fail(format!("expected 32 or 64 bits, found {count}")),

@@ -205,7 +205,7 @@ impl ReplicaLedger {
         match self.unavailable {
             0 => self.unavailability.end(0, now),
             _ if self.unavailability.unavailable_since.is_empty() => {
-                self.unavailability.begin(0, now)
+                self.unavailability.begin(0, now);
             }
             _ => {}
         }

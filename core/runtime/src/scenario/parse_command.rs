@@ -251,7 +251,7 @@ fn session_step(
     }
     command.set_session(subject);
     let cluster = cluster.map(String::from);
-    Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword: keyword, command }))
+    Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword, command }))
 }
 
 fn parse_operation(
@@ -350,7 +350,7 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
             }
             "full" => change.size = Some(Some(0)),
             "fails" => {
-                change.failure_rate = Some(parse_fraction(reader, "a percentage of writes")?)
+                change.failure_rate = Some(parse_fraction(reader, "a percentage of writes")?);
             }
             other => return reader.fail_not_one_of(other, &options),
         }
@@ -401,7 +401,7 @@ fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, No
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {
             "message" => {
-                change.per_message = Some(parse_cost(reader, "a processing time per message")?)
+                change.per_message = Some(parse_cost(reader, "a processing time per message")?);
             }
             "entry" => change.per_entry = Some(parse_cost(reader, "a processing time per entry")?),
             "nic" => change.nic_rate = Some(parse_bandwidth(reader, "a NIC bandwidth")?),
@@ -444,10 +444,10 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
             "loss" => change.loss_ppm = Some(parse_fraction(reader, "a percentage of messages")?),
             "duplicate" => {
-                change.duplicate_ppm = Some(parse_fraction(reader, "a percentage of messages")?)
+                change.duplicate_ppm = Some(parse_fraction(reader, "a percentage of messages")?);
             }
             "reorder" => {
-                change.reorder_ppm = Some(parse_fraction(reader, "a percentage of messages")?)
+                change.reorder_ppm = Some(parse_fraction(reader, "a percentage of messages")?);
             }
             "slow" => change.slowdown_percent = Some(parse_factor(reader)?),
             other => return reader.fail_not_one_of(other, &options),

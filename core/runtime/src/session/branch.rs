@@ -98,8 +98,8 @@ impl TraceDiff {
                     let (ours, theirs) = (session.event(seq), other.event(seq));
                     return TraceDiffStatus::Diverged(Box::new(TraceDivergence {
                         seq,
-                        ours: ours,
-                        theirs: theirs,
+                        ours,
+                        theirs,
                     }));
                 }
             }

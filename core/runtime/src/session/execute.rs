@@ -64,12 +64,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         Command::Join { nodes: names, weight } => {
             let join = |short_name: Rc<str>, name: &str| {
                 let (weight, name) = (*weight, name.into());
-                TopologyChange::Join(JoiningNode {
-                    short_name: short_name,
-                    name,
-                    weight,
-                    is_voter: true,
-                })
+                TopologyChange::Join(JoiningNode { short_name, name, weight, is_voter: true })
             };
             change_topology(run, script, names, join, out);
         }
@@ -101,7 +96,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         Command::AddLearner(names) => {
             let join_as_learner = |short_name: Rc<str>, name: &str| {
                 TopologyChange::Join(JoiningNode {
-                    short_name: short_name,
+                    short_name,
                     name: name.into(),
                     // The default weight of 1, in hundredths.
                     weight: 100,

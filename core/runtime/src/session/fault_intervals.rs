@@ -42,7 +42,7 @@ impl FaultTracker {
             Fault::Partitioned { .. } => self.partitioned = true,
             Fault::Healed => self.partitioned = false,
             Fault::LinkRuleAdded { rule_index } if now == Time::ZERO => {
-                self.initial_rules = rule_index.0 + 1
+                self.initial_rules = rule_index.0 + 1;
             }
             Fault::LinkRuleAdded { rule_index } => self.apply_link_rule(world, rule_index.0),
             Fault::NodeCostChanged { before: previous, after: current }

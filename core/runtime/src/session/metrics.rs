@@ -65,7 +65,7 @@ impl Session {
                             subject: metric.subject,
                             formatted: number.format(),
                             value: number.millionths,
-                            description: description,
+                            description,
                         });
                     }
                 }
@@ -88,7 +88,7 @@ impl Session {
                     subject,
                     formatted: number.format(),
                     value: number.millionths,
-                    description: description,
+                    description,
                 });
             }
         }

@@ -41,7 +41,7 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
             .collect(),
         nodes: node_snapshots(run, &placements),
         in_flight: messages,
-        in_flight_count: in_flight_count,
+        in_flight_count,
         streams: placements.into_iter().flatten().flat_map(|placement| placement.streams).collect(),
         partitions: partitions(run),
         caption: run

@@ -132,7 +132,7 @@ impl<M: Machine> World<M> {
             self.preset_costs(node, change);
             self.record_fault(
                 node,
-                Fault::NodeCostChanged { before: before, after: self.severity(node) },
+                Fault::NodeCostChanged { before, after: self.severity(node) },
                 out,
             );
         }
@@ -194,7 +194,7 @@ impl<M: Machine> World<M> {
             cpu.busy_at_start = cpu.busy_time;
         }
         let generation = cpu.generation;
-        self.queue.push(end, ScheduledEvent::CpuDone { node, generation: generation });
+        self.queue.push(end, ScheduledEvent::CpuDone { node, generation });
     }
 
     /// Delivers the front message and starts on the next.

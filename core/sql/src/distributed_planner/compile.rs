@@ -81,7 +81,6 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
     }
 
     /// Replaces nothing; this hook only notes an IN before its subquery is compiled.
-
     fn replace_subtree(&mut self, child: &PlanExpr) -> Option<PhysicalExpr> {
         self.builds_hash_set |= matches!(child, Expr::InSubquery { .. });
         None

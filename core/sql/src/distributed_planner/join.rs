@@ -190,7 +190,7 @@ impl Planner<'_> {
             left: left.physical_plan,
             right: right.physical_plan,
             keys,
-            residual: residual,
+            residual,
             join_type,
         };
         Ok(Fragment {
@@ -593,7 +593,7 @@ impl Planner<'_> {
         Fragment {
             physical_plan: PhysicalPlan::StageOutput(stage),
             location,
-            exchanges: vec![Exchange { stage, repartition: repartition }],
+            exchanges: vec![Exchange { stage, repartition }],
             explain,
             ..input
         }

@@ -117,7 +117,7 @@ impl Planner<'_> {
             let stage = self.stages.len() - 1;
             let (columns, rule) = ((1..required.len()).collect(), table.sharding.rule.clone());
             let repartition = Some((Sharding { columns, rule }, self.shard_count));
-            scan.exchanges.push(Exchange { stage, repartition: repartition });
+            scan.exchanges.push(Exchange { stage, repartition });
             scan.physical_plan = PhysicalPlan::Scan(
                 table.name.clone(),
                 AccessPath::Batch { index: pos, stage, key_positions: vec![0] },

@@ -47,12 +47,12 @@ impl Planner<'_> {
         let RecursiveCte { union_all, limit, .. } = *cte;
         let kind = StageKind::Iterate {
             physical_plan: recursive_term.physical_plan,
-            work_table: work_table,
+            work_table,
             loop_invariant,
-            union_all: union_all,
+            union_all,
             limit,
         };
-        self.stages.push(Stage { kind: kind, builds_hash_set: false });
+        self.stages.push(Stage { kind, builds_hash_set: false });
         self.outer_scopes = outer_scopes;
         self.in_shard_subquery = was_in_shard_subquery;
         let iteration = self.explain_node(

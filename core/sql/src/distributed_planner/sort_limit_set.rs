@@ -210,7 +210,6 @@ impl Planner<'_> {
 
 /// A single node that can produce all fragments, if any. An `Anywhere` fragment can run on any node,
 /// and a `Replicated` one on any shard.
-
 fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
     let mut location = Location::Anywhere;
     for fragment in fragments {
@@ -240,7 +239,6 @@ fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
 }
 
 /// The fragments' shards, if all fragments run on exactly the same ones.
-
 fn common_shards(fragments: &[Fragment]) -> Option<Vec<usize>> {
     let shards = |fragment: &Fragment| match &fragment.location {
         Location::Shards(shards, _) => Some(shards.clone()),

@@ -93,7 +93,6 @@ impl<'b> Batch<'b> {
     }
 
     /// Maps a column of the batch to the input that holds it and its position in that input.
-
     fn locate_column(&self, mut pos: usize) -> Option<(&ChunkSelection<'b>, usize)> {
         for input in &self.inputs {
             if pos < input.width {

@@ -51,7 +51,7 @@ impl Executor<'_> {
         Ok(scratch)
     }
 
-    fn to_truth_value(&self, value: &Value) -> SqlResult<Option<bool>> {
+    fn truth_value_of(&self, value: &Value) -> SqlResult<Option<bool>> {
         match value {
             Value::Null => Ok(None),
             Value::Boolean(truth) => Ok(Some(*truth)),
@@ -181,7 +181,7 @@ impl Executor<'_> {
             }),
             _ => {
                 let value = self.evaluate_ref(expr, row, &mut scratch1)?;
-                return self.to_truth_value(value);
+                return self.truth_value_of(value);
             }
         })
     }
@@ -326,10 +326,10 @@ impl Executor<'_> {
     fn charge_value(&self, value: Value) -> SqlResult<Value> {
         match &value {
             Value::Text(text) if text.len() > LONG_STRING_BYTES => {
-                self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?
+                self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?;
             }
             Value::Bytes(bytes) if bytes.len() > LONG_STRING_BYTES => {
-                self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?
+                self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?;
             }
             _ => {}
         }

@@ -201,7 +201,7 @@ impl ResourceMeter {
 
     #[must_use]
     pub fn with_budget(self, budget: BudgetRef) -> Self {
-        Self { budget: budget, ..self }
+        Self { budget, ..self }
     }
 
     #[must_use]

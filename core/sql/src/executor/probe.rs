@@ -23,7 +23,6 @@ pub struct SubqueryProbe {
 }
 
 /// Each probe with the hash table built for it.
-
 pub(super) type ProbeTables = Vec<(Rc<SubqueryProbe>, ProbeTable)>;
 
 #[derive(Clone, Debug)]

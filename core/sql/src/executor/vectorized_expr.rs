@@ -94,12 +94,7 @@ impl PrimitiveVector<'_> {
         }
         let len = self.nulls.len().max(other.nulls.len());
         let nulls = (0..len).map(|pos| is_null(&self.nulls, pos) || is_null(&other.nulls, pos));
-        Some(PrimitiveVector {
-            data_type: data_type,
-            max_abs,
-            values: values.into(),
-            nulls: nulls.collect(),
-        })
+        Some(PrimitiveVector { data_type, max_abs, values: values.into(), nulls: nulls.collect() })
     }
 
     fn compare(

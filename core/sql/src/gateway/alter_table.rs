@@ -132,7 +132,7 @@ impl Gateway {
         let (mut new, mut catalog) = ((*old).clone(), self.catalog.clone());
         match alteration {
             AlterTableAction::Shard(shard_by) => {
-                new.sharding = self.resolve_sharding(&new, Some(shard_by))?
+                new.sharding = self.resolve_sharding(&new, Some(shard_by))?;
             }
             AlterTableAction::DropColumn(column) => drop_column(&mut catalog, &mut new, column)?,
             AlterTableAction::Add(additions) => {

@@ -238,7 +238,7 @@ impl Gateway {
         // as SERIAL) always accepts NULL, which is replaced by the next ID.
         if primary && !self.settings.dialect.is_sqlite() {
             columns.iter().for_each(|position| {
-                table.columns[*position].not_null = table.rowid_alias != Some(*position)
+                table.columns[*position].not_null = table.rowid_alias != Some(*position);
             });
         }
         let column_names: Vec<&str> = names.iter().map(|it| it.text.as_str()).collect();

@@ -236,7 +236,7 @@ impl Gateway {
                 return Ok(JobState::Done(Reply {
                     columns,
                     rows,
-                    command_tag: command_tag,
+                    command_tag,
                     ..Reply::default()
                 }));
             }

@@ -116,7 +116,7 @@ fn select_for_key_share(
         order_by: Vec::new(),
         limit: limit.map(|limit| expr(ExprKind::Literal(Value::Integer(limit)))),
         offset: None,
-        locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy: wait_policy }],
+        locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy }],
     })
 }
 
@@ -125,7 +125,7 @@ fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> State
         with: Vec::new(),
         table: ident(&table.name),
         alias: None,
-        assignments: assignments,
+        assignments,
         from: Vec::new(),
         filter: Some(filter),
         conflict: crate::parse::statement::ConflictResolution::Fail,

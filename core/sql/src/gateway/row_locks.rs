@@ -86,7 +86,7 @@ impl RowLocker {
     ) -> Result<Self, Continuation> {
         let target = |table: &Table, row_id_position: usize, strength| RowLockTarget {
             table: table.name.as_str().into(),
-            row_id_position: row_id_position,
+            row_id_position,
             strength,
         };
         let (targets, wait_policy, purpose, limit, sort_by_row_id) = match &continuation {

@@ -212,7 +212,7 @@ impl WriteExecution {
                 }
                 if let Some(requests) = rounds.pop() {
                     self.phase = WritePhase::Apply {
-                        row_count_deltas: row_count_deltas,
+                        row_count_deltas,
                         index_rounds: rounds,
                         async_index_deltas,
                     };
@@ -490,11 +490,8 @@ impl WriteExecution {
             .iter()
             .map(|ShardWrite { deleted, inserted }| inserted.len() as i64 - deleted.len() as i64)
             .collect();
-        self.phase = WritePhase::Apply {
-            row_count_deltas: row_count_deltas,
-            index_rounds: rounds,
-            async_index_deltas,
-        };
+        self.phase =
+            WritePhase::Apply { row_count_deltas, index_rounds: rounds, async_index_deltas };
         write_round(&self.table, per_shard)
     }
 }

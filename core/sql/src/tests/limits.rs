@@ -111,8 +111,7 @@ fn infinite_recursion_is_stopped() {
     let infinite_query =
         "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
     let run_with_limit = |work_limit: u64| {
-        let mut cluster =
-            Cluster::new(Settings { shards: 2, work_limit: work_limit, ..Settings::default() });
+        let mut cluster = Cluster::new(Settings { shards: 2, work_limit, ..Settings::default() });
         query_rows(&mut cluster, infinite_query).concat()
     };
     assert!(run_with_limit(1 << 30).contains("limit of 100000 iterations"));

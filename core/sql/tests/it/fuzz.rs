@@ -204,7 +204,7 @@ fn mutated_ddl_does_not_panic() {
                 Ok(_) => accepted += 1,
                 Err(error) => {
                     // "... on this shard" would mean that a shard's tables differ from the catalog.
-                    assert!(!error.message.contains("does not exist on this"), "{text:?}")
+                    assert!(!error.message.contains("does not exist on this"), "{text:?}");
                 }
             }
         }

@@ -95,9 +95,9 @@ pub fn compare_metrics(
         Some(Measurement {
             name: keyword,
             cluster: cluster_index(entry, cluster_names)?,
-            formatted: formatted,
+            formatted,
             value,
-            description: description,
+            description,
         })
     });
     compare_clusters(metrics, cluster_names.len(), profile, expected)

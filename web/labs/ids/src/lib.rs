@@ -57,7 +57,6 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
 const MAX_LATEST_IDS: usize = 8;
 
 /// Lists (node name, latest ID) pairs.
-
 fn latest_id_list(latest_ids: Memo<Vec<(String, String)>>) -> impl IntoView {
     view! {
         <ul class="latest">

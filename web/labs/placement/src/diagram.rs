@@ -50,8 +50,8 @@ pub(super) fn draw(
         DiagramKind::Bars => EitherOf4::D(drop_target(geometry.frame)),
     }
 }
-/// The background of a diagram, which receives pointer gestures and dragged nodes.
 
+/// The background of a diagram, which receives pointer gestures and dragged nodes.
 fn drop_target(frame: Rect) -> impl IntoView {
     view! {
         <rect class="placement-background" data-role="placement-background" x=format_px(frame.x + 8.0) y=format_px(frame.y + 4.0)

@@ -102,7 +102,7 @@ fn NodeMark(
     }
     let name = move || appearance.with(NodeAppearance::selection).encode();
     let select_node = move |extend_selection| {
-        player.select(appearance.with_untracked(NodeAppearance::selection), extend_selection)
+        player.select(appearance.with_untracked(NodeAppearance::selection), extend_selection);
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();

@@ -88,7 +88,7 @@ pub fn ReplicaMark(
     let is_selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let select_node = move |extend_selection: bool| {
-        player.select(SelectedItem::Node(name.get_untracked()), extend_selection)
+        player.select(SelectedItem::Node(name.get_untracked()), extend_selection);
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();

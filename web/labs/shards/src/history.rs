@@ -31,7 +31,6 @@ pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
 }
 
 /// One configuration of the sharded store at index `store` in `stores`.
-
 #[component]
 fn Configuration(
     player: Player,

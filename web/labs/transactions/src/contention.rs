@@ -25,7 +25,7 @@ const ROWS: SliderSpec = SliderSpec {
             keyword: "database",
             option: "rows",
             value: rows,
-        })
+        });
     },
 };
 
@@ -40,7 +40,7 @@ const ZIPF: SliderSpec = SliderSpec {
             keyword: "database",
             option: "zipf",
             value: &format_exponent(zipf),
-        })
+        });
     },
 };
 

@@ -99,8 +99,8 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
     }
     graph("Deadlock", &nodes, &edges)
 }
-/// Each edge comes with whether it is part of an anomaly, and therefore highlighted.
 
+/// Each edge comes with whether it is part of an anomaly, and therefore highlighted.
 fn dependency_graph(
     db: &DatabaseView,
     dependency_edges: &[(DependencyEdge, bool)],

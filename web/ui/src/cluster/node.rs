@@ -65,7 +65,7 @@ pub fn NodeMark(
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let select = move |add_to_selection: bool| {
-        player.select(SelectedItem::Node(name.get_untracked()), add_to_selection)
+        player.select(SelectedItem::Node(name.get_untracked()), add_to_selection);
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();

@@ -21,7 +21,7 @@ pub fn ThemeSwitch() -> impl IntoView {
     let label = Signal::derive(move || format!("Theme: {}", THEMES[theme_index.get()].name));
     let icon = Signal::derive(move || THEMES[theme_index.get()].icon.to_owned());
     let cycle = move |()| {
-        set_stored.set(THEMES[(theme_index.get_untracked() + 1) % THEMES.len()].name.to_owned())
+        set_stored.set(THEMES[(theme_index.get_untracked() + 1) % THEMES.len()].name.to_owned());
     };
     view! { <Button label=label icon=icon icon_only=true class="plain" data_role="theme" on_press=cycle /> }
 }

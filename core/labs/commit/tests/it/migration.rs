@@ -69,7 +69,6 @@ pub(crate) fn balances_from_trace(
 }
 
 /// Account `i` starts on shard `i` with a balance of 100.
-
 const BANK: &str = "network latency 1ms\ntransfers 3 shards, 3 accounts = 100, two-phase";
 
 #[test]

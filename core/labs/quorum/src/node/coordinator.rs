@@ -323,10 +323,7 @@ impl Node {
             let (record, reason, hint_target) =
                 (record.clone(), ReplicationReason::Write, NO_HINT_TARGET);
             let record = Box::new(record);
-            ctx.send(
-                replica,
-                Message::Replicate { token, record, reason, hint_target: hint_target },
-            );
+            ctx.send(replica, Message::Replicate { token, record, reason, hint_target });
         }
         if is_replica {
             match is_duplicate {
@@ -410,7 +407,7 @@ impl Node {
             match has_hints_as_replicas_bug {
                 true => {
                     (put.replica_acks, put.eligible_acks) =
-                        (put.replica_acks + 1, put.eligible_acks + 1)
+                        (put.replica_acks + 1, put.eligible_acks + 1);
                 }
                 false if put.waiting.contains(&replica) => put.hinted_replicas.push(replica),
                 false => {}

@@ -155,10 +155,7 @@ impl Node {
                 }
                 let (reason, hint_target) = (ReplicationReason::Handoff, NO_HINT_TARGET);
                 let record = Box::new(record);
-                ctx.send(
-                    replica,
-                    Message::Replicate { token, record, reason, hint_target: hint_target },
-                );
+                ctx.send(replica, Message::Replicate { token, record, reason, hint_target });
             }
         }
         self.schedule_handoff(ctx);

@@ -90,8 +90,8 @@ impl Node {
             Message::RebuildReply(Box::new(RebuildPage { token, after, until, records })),
         );
     }
-    /// Merges the page of ring positions in `(after, until]`. The last page ends at `u64::MAX`.
 
+    /// Merges the page of ring positions in `(after, until]`. The last page ends at `u64::MAX`.
     pub(super) fn on_rebuild_page(
         &mut self,
         from: NodeId,

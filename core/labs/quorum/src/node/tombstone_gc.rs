@@ -78,10 +78,7 @@ impl Node {
                 let (record, reason, hint_target) =
                     (record.clone(), ReplicationReason::ConfirmTombstone, NO_HINT_TARGET);
                 let record = Box::new(record);
-                ctx.send(
-                    peer,
-                    Message::Replicate { token, record, reason, hint_target: hint_target },
-                );
+                ctx.send(peer, Message::Replicate { token, record, reason, hint_target });
             }
             let has_no_peers = waiting.is_empty();
             self.pending_purges.insert(token, PendingPurge { record, waiting });

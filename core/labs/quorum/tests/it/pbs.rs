@@ -207,7 +207,7 @@ impl TestCluster {
         };
         let (op, key, context) = (version as u32, key.clone(), VersionVector::default());
         let dot = Dot { actor: Actor(1), counter: version };
-        let put = PutRequest { op, key, cell, dot, context: context, level: None };
+        let put = PutRequest { op, key, cell, dot, context, level: None };
         let (acked_at, _) = self.execute(coordinator, Message::Put(Box::new(put)));
         acked_at
     }

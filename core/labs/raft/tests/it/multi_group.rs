@@ -220,7 +220,7 @@ impl<A: TestApp> FaultRun<A> {
                     self.checkers.iter_mut().for_each(|checker| checker.on_wiped(node));
                 }
                 SimEventKind::Fault(Fault::WritesTorn { torn, .. }) => {
-                    self.coverage.torn_writes += torn
+                    self.coverage.torn_writes += torn;
                 }
                 _ => {}
             }

@@ -107,7 +107,6 @@ impl Controller {
 
 /// The first argument of `Controller::execute` is the command ID. Operator commands are numbered in
 /// the order of issue, so one that arrives after a higher ID was delayed.
-
 #[cfg(test)]
 mod tests {
     use super::*;

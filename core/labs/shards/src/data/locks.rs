@@ -266,7 +266,7 @@ impl ShardData {
             key: request.operation.key.clone(),
             primary: primary.clone(),
             value: request.operation.new_value(None).unwrap_or(Value::Tombstone),
-            min_commit_ts: min_commit_ts,
+            min_commit_ts,
         });
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();

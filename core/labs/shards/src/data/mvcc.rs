@@ -292,7 +292,7 @@ mod tests {
             // A new client ID for each write avoids deduplication.
             client: data.version,
             op: 1,
-            operation: operation,
+            operation,
             region: None,
             timestamp: Some(MvccTimestamp(at)),
             step: None,

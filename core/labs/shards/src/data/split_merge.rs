@@ -79,14 +79,7 @@ mod tests {
     fn append_request(client: u64, op: u32, key: &str) -> ClientRequest {
         let value = Some(Value::Text("a".into()));
         let operation = Op { kind: OpKind::Append, key: Key::new(key), value, expected: None };
-        ClientRequest {
-            client,
-            op,
-            operation: operation,
-            region: None,
-            timestamp: None,
-            step: None,
-        }
+        ClientRequest { client, op, operation, region: None, timestamp: None, step: None }
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl HeatMap {
         };
         let column_start = |column: usize| Time(self.from.0 + column as u64 * self.bucket_width.0);
         Some(HeatArea {
-            range: range,
+            range,
             from: column_start(corner[0].min(opposite[0])),
             until: column_start(corner[0].max(opposite[0]) + 1),
         })

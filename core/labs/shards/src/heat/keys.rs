@@ -111,7 +111,7 @@ impl HeatMap {
             in_range(&key).then(|| RegionBoundary {
                 position: (position(&key) * 1_000 / keys_per_row) as u32,
                 from,
-                until: until,
+                until,
             })
         };
         self.boundaries = boundaries(metrics).into_iter().filter_map(to_boundary).collect();

@@ -199,7 +199,7 @@ fn add_group(
     let selector = GroupSelector::Group((1..=MAX_GROUPS as u32).map(GroupId).find(is_free)?);
     let replicas = config.groups.first()?.machines.len();
     (live.len() >= replicas).then(|| ControllerCommand::Join {
-        selector: selector,
+        selector,
         capacity: 100,
         replicas: replicas as u32,
         machines: live.into(),
@@ -230,7 +230,7 @@ fn balance_nodes(
             let followers = group.machines.iter().copied().filter(|it| *it != owner).collect();
             // `load` falls on the leader only, and `replica_load` on every replica.
             let (load, replica_load) = if balance_leaders { (load(id), 0) } else { (0, load(id)) };
-            Some(RegionLoad { id, load, replica_load: replica_load, owner, followers: followers })
+            Some(RegionLoad { id, load, replica_load, owner, followers })
         };
         let regions: Vec<_> = config.groups.iter().map(region).collect::<Option<_>>()?;
         let total_load: u64 = regions

@@ -95,7 +95,7 @@ impl Server {
             request,
             epoch: config.epoch,
             may_redirect: true,
-            via: via,
+            via,
             hops_left: None,
         };
         // Hold the request if this group owns the shard, or has not reached the sender's epoch.

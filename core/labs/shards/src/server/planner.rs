@@ -81,7 +81,7 @@ impl Planner {
             changed_at,
             last_change: now,
             hold_reasons,
-            last_command: last_command,
+            last_command,
         }
     }
 

@@ -120,7 +120,7 @@ impl Server {
             let features = self.config.features;
             Rc::new(GroupBootstrap {
                 group,
-                initial_config: initial_config,
+                initial_config,
                 shards: Vec::new(),
                 preload_node,
                 bugs,

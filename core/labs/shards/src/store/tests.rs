@@ -16,7 +16,7 @@ fn target_awaiting_shard() -> GroupStore {
     let configuration = |epoch, owner| {
         let (owners, groups) = (Rc::from([Some(GroupId(owner))]), Rc::default());
         Rc::new(Configuration {
-            epoch: epoch,
+            epoch,
             reason: ConfigChange::Initial,
             owners,
             groups,
@@ -28,7 +28,7 @@ fn target_awaiting_shard() -> GroupStore {
     let mut store = GroupStore::default();
     store.init(&GroupBootstrap {
         group: GroupId(2),
-        initial_config: initial_config,
+        initial_config,
         shards,
         preload_node: NodeId(0),
         bugs,
@@ -67,7 +67,7 @@ fn next_chunk(
         epoch: MIGRATION_EPOCH,
         from: GroupId(1),
         to: GroupId(2),
-        start: start,
+        start,
         end: batch.end,
         items: batch.items.into(),
         txn_commit_timestamps: Vec::new(),
@@ -90,14 +90,8 @@ fn client_state_is_chunked_idempotently() {
         let prewrite = TxnStep::Prewrite { primary: key.clone(), unresolved: Rc::default() };
         let operation =
             Op { kind: OpKind::Put, key, value: Some(Value::Text("v".into())), expected: None };
-        let request = ClientRequest {
-            client,
-            op: 1,
-            operation: operation,
-            region: None,
-            timestamp: None,
-            step: None,
-        };
+        let request =
+            ClientRequest { client, op: 1, operation, region: None, timestamp: None, step: None };
         // Create each kind of client state: a deduplication entry, a lock or a rollback record.
         match client % 3 {
             0 => drop(data.apply(&request)),

@@ -242,7 +242,6 @@ const BANK: &str = "end 2s\nnetwork latency 1ms\n\
     nemesis crash pause lose slow, every 100ms..500ms, lasting 20ms..200ms, from 200ms, until 1500ms\n";
 
 /// A metric's final value, converted from millionths.
-
 fn metric_value(session: &Session, name: &str) -> i64 {
     let metrics = session.final_metrics();
     let found = metrics.iter().find(|metric| metric.name == name);

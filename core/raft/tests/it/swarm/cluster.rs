@@ -109,7 +109,7 @@ impl SwarmRun {
             let durability_lag = Some(Duration::millis(50));
             world.set_disk(
                 lying_disk,
-                DiskProfile { durability_lag: durability_lag, ..DiskProfile::default() },
+                DiskProfile { durability_lag, ..DiskProfile::default() },
                 &mut events,
             );
         }
@@ -123,11 +123,7 @@ impl SwarmRun {
             let durability_lag = world.disk(slow).durability_lag;
             world.set_disk(
                 slow,
-                DiskProfile {
-                    sync_latency,
-                    durability_lag: durability_lag,
-                    ..DiskProfile::default()
-                },
+                DiskProfile { sync_latency, durability_lag, ..DiskProfile::default() },
                 &mut events,
             );
         }

@@ -40,10 +40,10 @@ pub(super) fn inject(
     // Remember the skew and drift for nodes that join later under one of these names.
     match command {
         Command::Skew { offset_micros: offset, .. } => {
-            run.record_clock_override(names, *offset, None)
+            run.record_clock_override(names, *offset, None);
         }
         Command::Drift { drift_ppm: drift, .. } => {
-            run.record_clock_override(names, 0, Some(*drift))
+            run.record_clock_override(names, 0, Some(*drift));
         }
         _ => {}
     }

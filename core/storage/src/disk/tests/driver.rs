@@ -70,7 +70,6 @@ impl Driver {
     }
 
     /// Completes the oldest in-flight write; returns false if there is none.
-
     pub(super) fn complete_write(&mut self) -> bool {
         let Some(changes) = self.in_flight_writes.pop_front() else { return false };
         changes.into_iter().for_each(|change| self.durable.apply(change));
@@ -81,7 +80,6 @@ impl Driver {
     }
 
     /// Completes a random in-flight read; returns false if there is none.
-
     pub(super) fn complete_read(&mut self, rng: &mut Rng) -> bool {
         if self.in_flight_reads.is_empty() {
             return false;

@@ -135,11 +135,11 @@ impl SwarmRun {
                 let offset_micros = self.rng.below(10_000_000) as i64 - 5_000_000;
                 match kind {
                     ExtraFault::ClockSkew => {
-                        self.with_world(|world, out| world.skew(target, offset_micros, out))
+                        self.with_world(|world, out| world.skew(target, offset_micros, out));
                     }
                     _ => self.with_world(|world, out| {
                         let drift_ppm = (offset_micros / 100) as i32;
-                        world.drift(target, drift_ppm, out)
+                        world.drift(target, drift_ppm, out);
                     }),
                 }
             }

@@ -14,7 +14,7 @@ fn request(client: u64, key: &str, now: u64) -> ClientRequest {
     ClientRequest {
         client,
         op: 1,
-        operation: operation,
+        operation,
         region: None,
         timestamp: Some(MvccTimestamp(now)),
         step: None,

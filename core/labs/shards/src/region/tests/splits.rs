@@ -143,9 +143,8 @@ fn reports_why_no_split_helps() {
         panic!()
     };
     assert!((38..=62).contains(&key), "{key}");
-    let no_split = |hot_key, sequential| {
-        SplitDecision::NoSplit(NoSplitReason { hot_key: hot_key, sequential: sequential })
-    };
+    let no_split =
+        |hot_key, sequential| SplitDecision::NoSplit(NoSplitReason { hot_key, sequential });
     // One key gets 90% of requests.
     let hot = (0..2_000).map(|_| if random_below(10) > 0 { 50 } else { random_below(100) });
     assert_eq!(decision(hot), no_split(true, false));

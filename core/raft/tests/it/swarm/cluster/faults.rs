@@ -64,11 +64,7 @@ impl SwarmRun {
                     high: Duration::millis(self.rng.between(1, 60)),
                 };
                 let durability_lag = self.world.disk(node).durability_lag;
-                let slow = DiskProfile {
-                    sync_latency,
-                    durability_lag: durability_lag,
-                    ..DiskProfile::default()
-                };
+                let slow = DiskProfile { sync_latency, durability_lag, ..DiskProfile::default() };
                 self.world.set_disk(node, slow, &mut self.events);
             }
             13 | 14 => {
