@@ -123,10 +123,10 @@ impl<S: Service> Host<S> {
             .map(|(node, timer, _)| (node, timer))
             .collect();
         for (node, timer) in due {
-            // An earlier timer in this batch may have cancelled this one.
-            let armed =
-                self.machines.get_mut(&node).and_then(|hosted| hosted.timers.remove(&timer));
-            if armed.is_some_and(|deadline| deadline <= now) {
+            // An earlier timer in this batch may have cancelled or rescheduled this one.
+            let Some(hosted) = self.machines.get_mut(&node) else { continue };
+            if hosted.timers.get(&timer).is_some_and(|deadline| *deadline <= now) {
+                hosted.timers.remove(&timer);
                 self.step(node, Input::Timer(timer));
             }
         }

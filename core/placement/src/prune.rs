@@ -197,6 +197,9 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
         };
         let negated = operator == "not";
         let operator = if negated { tokens.next().unwrap_or("") } else { operator };
+        if negated && operator != "in" {
+            return Err(format!("expected `in` after `not`, found `{operator}`; {example}"));
+        }
         let mut value = |operator: &str| {
             tokens.next().map(Rc::<str>::from).ok_or_else(|| {
                 format!("expected a value after `{operator}`, found end of line; {example}")
@@ -312,9 +315,15 @@ mod tests {
 
     #[test]
     fn invalid_conditions_are_rejected() {
-        for text in
-            ["region", "region =", "region in eu", "region in (eu", "a = b or c = d", "a ~ b"]
-        {
+        for text in [
+            "region",
+            "region =",
+            "region in eu",
+            "region in (eu",
+            "a = b or c = d",
+            "a ~ b",
+            "a not = b",
+        ] {
             assert!(parse_conditions(text).is_err(), "{text}");
         }
     }

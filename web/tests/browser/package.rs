@@ -93,3 +93,15 @@ async fn invalid_arguments_throw() {
     let report = api::run(&"rng 3 nodes".into()).expect("`run` should succeed");
     assert_eq!(field(&report, "ok").as_bool(), Some(false));
 }
+
+/// Without a length, `substr` takes more characters than a 32-bit `usize` can count.
+#[wasm_bindgen_test]
+async fn substr_without_length_returns_the_suffix() {
+    load_labs().await;
+    let scenario = "sql 2 shards
+at 1s ann: run \"select length(substr('abcde', 3))\"
+end 2s
+expect result(ann) = 3";
+    let report = api::run(&scenario.into()).expect("`run` should succeed");
+    assert_eq!(field(&report, "ok").as_bool(), Some(true));
+}

@@ -225,7 +225,7 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
     }
     let end = count.map_or(i64::MAX, |it| start.saturating_add(it));
     let (skip, end) = (start.max(1) - 1, end.max(1) - 1);
-    let count = usize::try_from(end - skip).unwrap_or(0);
+    let count = usize::try_from((end - skip).max(0)).unwrap_or(usize::MAX);
     let skip = usize::try_from(skip).unwrap_or(usize::MAX);
     Ok(Value::Text(text.chars().skip(skip).take(count).collect::<String>().into()))
 }

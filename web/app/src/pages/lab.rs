@@ -31,6 +31,7 @@ use crate::panels::sweep::SweepPanel;
 use crate::panels::trace::Trace;
 use crate::panels::verdicts::{Verdicts, mask_unrevealed, summary};
 use shardlab_layout::unit;
+use shardlab_runtime::session::Session;
 use shardlab_ui::export;
 use shardlab_ui::lab::{LabUi, Labs, Panel};
 use shardlab_ui::player::session::{MarkerView, Outcome, Session};
@@ -89,8 +90,8 @@ pub fn Lab(
     let variance = SeedVariance::new(player);
     let selected_series =
         RwSignal::new(player.read(|session| default_series(player.labs, session)));
-    let scenario_title = player.watch_text(|session| session.title());
-    let scenario_summary = player.watch_text(|session| session.summary());
+    let scenario_title = player.watch_text(Session::title);
+    let scenario_summary = player.watch_text(Session::summary);
     let share = move || {
         let url_state = url_state_of(player, false);
         let text = url::absolute(&url_state);
