@@ -31,7 +31,6 @@ use crate::panels::sweep::SweepPanel;
 use crate::panels::trace::Trace;
 use crate::panels::verdicts::{Verdicts, mask_unrevealed, summary};
 use shardlab_layout::unit;
-use shardlab_runtime::session::Session;
 use shardlab_ui::export;
 use shardlab_ui::lab::{LabUi, Labs, Panel};
 use shardlab_ui::player::session::{MarkerView, Outcome, Session};
