@@ -40,7 +40,7 @@ enum Command {
     /// Recommend a shard key for a CSV table.
     #[command(alias = "key")]
     ShardKey(shard_key::ShardKeyArgs),
-    /// Plan the shard moves that balance a set of groups.
+    /// Plan the shard moves that balance a set of replica groups.
     Rebalance(rebalance::RebalanceArgs),
     /// Run every interleaving of a scenario's transactions and count anomalies and aborts.
     Interleavings(interleavings::InterleavingsArgs),
@@ -74,7 +74,7 @@ enum Command {
     Sql(sql::SqlArgs),
     /// Run sqllogictest files on any number of shards.
     ///
-    /// Exits with 1 if a record fails.
+    /// Exits with 1 if a statement or query does not give the expected result.
     Slt(sql::SltArgs),
     /// Run the 22 TPC-H queries and report data movement and time.
     ///
@@ -87,7 +87,7 @@ enum Command {
     Workload(workload::WorkloadArgs),
     /// Run etcd's data-driven Raft tests of quorums and membership changes.
     ///
-    /// Exits with 1 if an entry fails.
+    /// Exits with 1 if a test case fails.
     #[command(alias = "tables")]
     RaftTests(raft_tests::RaftTestArgs),
     /// Check hash functions, placement and ID formats against test vectors.

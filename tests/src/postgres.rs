@@ -46,6 +46,7 @@ impl Server {
             other => return Err(format!("initdb: {other:?}")),
         }
         let mut server = command("postgres");
+        // Listen only on a Unix socket in `dir`, not on TCP.
         server.arg("-D").arg(&data).args(["-h", "", "-k"]).arg(&dir);
         for setting in [
             "fsync=off",
@@ -103,6 +104,7 @@ impl Client {
     #[must_use]
     pub fn open(server: &Server) -> Self {
         let mut shell = Command::new("sh");
+        // Print bare rows (no psqlrc, notices of success, alignment or headers) and errors.
         let psql = "exec psql -X -q -A -t -v VERBOSITY=terse -U postgres -d postgres 2>&1";
         shell.args(["-c", psql]).env("PGHOST", server.dir());
         shell.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -187,7 +189,8 @@ impl Drop for Client {
     }
 }
 
-/// Reduces output to sorted `key=value` rows or a short error name.
+/// Reduces output to its sorted rows or a short error name. Only lines containing `=` count as
+/// rows, so queries must format each row as `key=value`.
 #[must_use]
 pub fn normalize_response(lines: &[String]) -> String {
     let error = lines.iter().find(|line| line.starts_with("ERROR"));
@@ -197,6 +200,7 @@ pub fn normalize_response(lines: &[String]) -> String {
         rows.sort_unstable();
         return rows.join(",");
     };
+    // Pairs of a fragment of PostgreSQL's error message and the short name.
     let labels = [
         ("due to concurrent", "concurrent-update"),
         ("due to read/write", "serialization-failure"),

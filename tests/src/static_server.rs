@@ -1,4 +1,4 @@
-//! A static file server with fault injection.
+//! A static file server with fault injection. `dist` is the directory of the built page.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::File;
@@ -171,7 +171,8 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
             // wasm-bindgen prefixes the names of its imports with `__wbg_`.
             body = String::from_utf8_lossy(&body).replace("__wbg_", "__old_").into_bytes();
         } else if redeployed {
-            // Scripts and the import section at the start of a wasm file also name hashed files.
+            // Rewrite the hashes in file contents too. A wasm file names hashed files only in its
+            // import section, near the start, so only the first MiB of a file is searched.
             let head = ..body.len().min(1 << 20);
             body.splice(head, reverse_build_hashes(&body[head], dist));
         }
@@ -255,7 +256,8 @@ fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
     Some((if file.is_dir() { file.join("index.html") } else { file }, fault))
 }
 
-/// Simulates another build by reversing every build ID and file hash. This is its own inverse.
+/// Simulates another build by spelling every build ID and file hash backward. This is its own
+/// inverse. The hashes are taken from the service worker, `offline.js`.
 fn reverse_build_hashes(bytes: &[u8], dist: &Path) -> Vec<u8> {
     let is_hash = |hash: &&str| hash.len() == 16 && hash.bytes().all(|it| it.is_ascii_hexdigit());
     let service_worker = std::fs::read_to_string(dist.join("offline.js")).unwrap_or_default();

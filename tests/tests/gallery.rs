@@ -1,6 +1,8 @@
 //! Every gallery scenario meets its expectations and has a pinned, reproducible trace.
 //!
 //! `scale::step(quick, full)` is a sampling stride: one for quick test runs, one for full runs.
+//! A *verdict* is the result of one `expect` line. `run_headless` runs a scenario to its end
+//! without keeping the checkpoints that seeking needs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -81,6 +83,7 @@ fn previews_are_up_to_date() {
     );
 }
 
+/// A lab's *pinned cases* are checked-in scenarios, each of which exposes a planted bug.
 #[test]
 fn planted_bug_scenarios_have_descriptions() {
     for lab in DIRECTORIES {

@@ -1,4 +1,7 @@
 //! Compares the isolation engine with PostgreSQL on random interleavings of sessions.
+//!
+//! A *trial* runs one interleaving on both engines, with one transaction per session.
+//! `rng.bernoulli` takes a probability in parts per million.
 
 use std::time::Duration;
 
@@ -116,7 +119,7 @@ enum SessionOp {
     Savepoint(SavepointOp),
 }
 
-/// A transaction's operations with our results; `None` for a failed operation.
+/// A transaction's operations with our engine's results; `None` if one failed or is still blocked.
 type Script = Vec<(SessionOp, Option<StatementOutput>)>;
 
 /// Whether some serial order reproduces the transactions' results and the final rows.
@@ -128,7 +131,8 @@ fn has_serial_order(engine: &Engine, remaining: &[Script], rows: &[(i64, i64)]) 
         let (mut engine, mut remaining) = (engine.clone(), remaining.to_vec());
         let id = engine.begin(IsolationLevel::ReadCommitted);
         let is_same = remaining.remove(first).into_iter().all(|step| match step {
-            // Skipping locked rows is not serializable, by design.
+            // A failed operation has no result to reproduce. Skipping locked rows is not
+            // serializable, by design.
             (_, None) | (SessionOp::Statement(Statement::Lock(_, WaitPolicy::Skip)), _) => true,
             (SessionOp::Statement(it), Some(output)) => {
                 engine.execute(id, it) == StatementStatus::Done(output)
@@ -159,6 +163,8 @@ struct Trial<'c> {
 }
 
 impl Trial<'_> {
+    /// Returns `None` if the results agree, or else the tolerated reason why they differ. Panics on
+    /// any other difference.
     fn compare(
         &mut self,
         session: usize,
@@ -351,6 +357,7 @@ fn interleavings_match_postgres() {
             return;
         }
     };
+    // A quick test run samples 30 of these seeds.
     let seeds = scale::seeds(30, 0..=299);
     let trials = seeds.len();
     let mut clients: Vec<Client> = (0..4).map(|_| Client::open(&server)).collect();
@@ -382,5 +389,6 @@ fn interleavings_match_postgres() {
         rate(failed_only_here),
         rate(false_positives)
     );
+    // Most trials must be compared to their end, unless a single seed is being replayed.
     assert!(scale::is_replay() || same > trials * 7 / 10, "{same} of {trials}");
 }

@@ -18,13 +18,14 @@ use shardlab_testkit_sql::concurrent::{
 fn format_reply(reply: &Result<Reply, SqlError>) -> String {
     match reply {
         Ok(reply) => {
+            // The test queries return a single column of the form `key=value`.
             let rows = reply.rows.iter().filter_map(|row| row.first());
             let mut rows: Vec<String> = rows.map(|it| it.to_text(Dialect::Postgres)).collect();
             rows.sort_unstable();
             rows.join(",")
         }
-        // Transaction errors use PostgreSQL's wording, which tells apart the two kinds of
-        // serialization failure that share a SQLSTATE.
+        // Errors are classified by their text, which follows PostgreSQL's. SQLSTATE would not tell
+        // a concurrent update from an SSI `serialization-failure`.
         Err(error) => normalize_response(&[format!("ERROR:  {error}")]),
     }
 }
@@ -36,7 +37,8 @@ enum TrialOutcome {
     Deadlock,
     /// Several sessions were unblocked at once, so their order depends on timing.
     Race,
-    /// Only one engine reported a serialization failure at this step.
+    /// Only one engine reported an SSI failure at this step. This is tolerated, because the engines
+    /// track reads at different granularities and so have different false positives.
     SerializationMismatch,
     Mismatch,
 }
@@ -97,9 +99,11 @@ fn run_trial(
     seed: u64,
     with_foreign_keys: bool,
 ) -> (TrialOutcome, String) {
-    let mut rng = Rng::derive(seed, 15);
+    const RNG_STREAM: u64 = 15;
+    let mut rng = Rng::derive(seed, RNG_STREAM);
     let levels = ["read committed", "repeatable read", "serializable"];
     let level = levels[(seed % 3) as usize];
+    // `RULES` is the template's placeholder for the foreign key's referential actions.
     let create_child_table =
         CREATE_CHILD_TABLE.replace("RULES", REFERENTIAL_ACTIONS[rng.below(4) as usize]);
     let tables = if with_foreign_keys {
@@ -179,13 +183,13 @@ fn run_trial(
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn sessions_match_postgres() {
-    run_trials("sessions", false);
+    run_trials("sessions", /* with_foreign_keys */ false);
 }
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn sessions_with_foreign_keys_match_postgres() {
-    run_trials("foreign-keys", true);
+    run_trials("foreign-keys", /* with_foreign_keys */ true);
 }
 
 fn run_trials(name: &str, with_foreign_keys: bool) {
@@ -217,5 +221,6 @@ fn run_trials(name: &str, with_foreign_keys: bool) {
     );
     let shown = mismatches.iter().take(12).map(String::as_str).collect::<Vec<_>>().join("\n\n");
     assert!(mismatches.is_empty(), "{} differ:\n{shown}", mismatches.len());
+    // Most trials must be compared to their end, unless a single seed is being replayed.
     assert!(scale::is_replay() || same > trials * 6 / 10, "{same} of {trials}");
 }

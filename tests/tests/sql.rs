@@ -1,4 +1,7 @@
 //! Checks the SQL engine against sqllogictest files and against SQLite.
+//!
+//! `Oracle` is SQLite, run through Python. `reply` runs statements that must succeed.
+//! `scale::seeds(n, range)` yields `n` seeds in a quick test run and the whole range in a full one.
 
 use harness::paths;
 use harness::sqlite::{self, Oracle};
@@ -68,7 +71,7 @@ fn random_queries_match_sqlite() {
             }
         }
         // Force each join strategy in turn, with an index on every column. Clusters 2 and 3 are
-        // those hashed over 3 and 8 shards. `reply` runs statements that must succeed.
+        // those hashed over 3 and 8 shards. Half of the copies also force two optimizations.
         for (index, (strategy, _)) in JoinStrategy::ALL.iter().enumerate() {
             let mut forced = clusters[2 + index % 2].clone();
             let scope = if (seed + index as u64).is_multiple_of(2) { "global" } else { "local" };
@@ -160,6 +163,7 @@ fn global_index_maintenance_matches_sqlite() {
                 }
                 10 => format!("select * from t where a = {a}"),
                 _ => {
+                    // An asynchronous index lags behind its table until it is refreshed.
                     reply(&mut ours, "refresh index b");
                     format!("select * from t where b = {b} order by id")
                 }

@@ -15,19 +15,25 @@ const TABLE: &str =
 /// The result `!` means an error, and `waits` that the statement blocks. `SUM`, `SET` and `BEGIN`
 /// in upper case are abbreviations; see `expand_macros`.
 const SCRIPTS: [&str; 7] = [
+    // A prepared transaction keeps its locks, and any session can commit it, but only once.
     "1 begin; 1 update t set n = 1; 1 prepare transaction 'a'; 1 SUM > 0; 2 update t set n = n + 1 > waits; 1 rollback;
     2 ? > waits; 3 commit prepared 'a'; 2 ?; 1 SUM > 6; 1 commit prepared 'a' > !",
+    // A duplicate name is rejected, as is COMMIT PREPARED inside a transaction.
     "1 begin; 1 delete from t; 1 prepare transaction 'a'; 2 begin; 2 insert into t values (4, 4); 2 prepare transaction 'a' > !;
     2 begin; 2 commit prepared 'a' > !; 2 prepare transaction 'b'; 2 commit prepared 'b' > !; 2 rollback prepared 'a'; 1 SUM > 0",
     // Write skew: the transaction that is prepared wins.
     "1 BEGIN; 2 BEGIN; 1 SUM > 0; 2 SUM > 0; 1 SET 1; 2 SET 2; 1 prepare transaction 'a'; 2 commit > !; 2 commit prepared 'a';
     1 SUM > 1",
-    // The first snapshot turns out to be safe.
+    // A deferrable reader waits for concurrent serializable writers. Session 1 commits without a
+    // conflict, so the reader keeps its original snapshot and does not see the write.
     "1 BEGIN; 1 SET 1; 3 BEGIN read only deferrable; 3 SUM > waits; 1 commit; 3 ? > 0; 3 set transaction read write > !; 3 commit",
-    // The read-only anomaly of Fekete, O'Neil and O'Neil: no serial order gives a sum of 1.
+    // The read-only anomaly of Fekete, O'Neil and O'Neil. Session 1 must precede session 2, yet the
+    // reader's first snapshot has only session 2's write. The reader takes a new one and sees both.
     "1 BEGIN; 1 SUM > 0; 2 BEGIN; 2 SET 2; 2 commit; 3 BEGIN read only deferrable; 3 SUM > waits; 1 SET 1; 1 commit; 3 ? > 2;
     3 commit",
+    // A rollback also ends the wait.
     "1 BEGIN; 1 SET 1; 3 BEGIN read only deferrable; 3 SUM > waits; 1 rollback; 3 ? > 0; 3 commit",
+    // The reader does not wait for read-only or non-serializable transactions.
     "1 BEGIN read only; 1 SUM > 0; 2 begin; 2 SET 1; 3 BEGIN read only deferrable; 3 SUM > 0; 1 commit; 2 commit; 3 commit",
 ];
 
@@ -103,6 +109,7 @@ fn scripts_match_postgres() {
                         "SafeSnapshot" | "transactionid"
                     )
                 };
+                // Poll until the backend waits for a safe snapshot or for another transaction.
                 assert!((0..20_000).any(is_blocked), "{sql} in {script}");
                 continue;
             }

@@ -125,7 +125,7 @@ impl Browser {
 fn find_system_chrome() -> Option<(PathBuf, PathBuf)> {
     let chosen = std::env::var("CHROME_BIN").unwrap_or_default();
     let macos = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
-    // Chrome comes first: Ubuntu's AppArmor policy allows its sandbox.
+    // Prefer Google Chrome to Chromium, because Ubuntu's AppArmor policy allows Chrome's sandbox.
     let names = [&chosen, "google-chrome", "chromium", "chromium-browser", macos];
     which("chromedriver").zip(names.iter().find_map(which))
 }

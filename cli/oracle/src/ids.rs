@@ -2,7 +2,9 @@
 //!
 //! `vector.0` is the vector's JSON object. These functions compute field values, and the caller
 //! compares those that the vector also has. Vectors come from third parties, so one field may have
-//! several names; a numeric suffix, as in `sequence12`, is the field's width.
+//! several names; a numeric suffix is the field's width in bits (`sequence12`) or characters
+//! (`time_prefix10`). A check that has no value to compute passes by echoing one of the vector's
+//! fields, and fails by returning something else for it.
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;
@@ -47,6 +49,8 @@ pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, Vector
         None => Err(VectorError::MissingId),
     }
 }
+/// Whether the vector's ID must fail to decode. In a vector with `prev`, words such as "overflow"
+/// refer to generating the successor instead.
 
 fn expects_rejection(vector: &TestVector<'_>, kind: &str) -> bool {
     let mentions = |field: &str, words: &[&str]| {
@@ -91,7 +95,7 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
     let expected = &vector.0["next"];
     let actual = match next {
         Ok(id) => json!(ulid::encode(id)),
-        // Vectors denote overflow in various ways; accept anything that is not a ULID.
+        // Vectors denote overflow in various ways; accept anything but a 26-character ULID.
         Err(_) if expected.as_str().is_none_or(|text| text.len() != 26) => expected.clone(),
         Err(_) => Value::Null,
     };
@@ -150,7 +154,8 @@ fn decoded_fields(
         // UUIDv7 splits its random bits into 12 and 62.
         ("rand_a".to_owned(), json!(format!("{:03x}", parts.random >> 62))),
         ("rand_b".to_owned(), json!(format!("{:016x}", parts.random as u64 & ((1 << 62) - 1)))),
-        // Snowflake and Discord split the node ID into two 5-bit halves.
+        // Snowflake's node ID is 5 bits of datacenter and worker each; Discord's, worker and
+        // process.
         ("dc_or_worker5".to_owned(), json!(parts.node >> 5)),
         ("worker_or_process5".to_owned(), json!(parts.node & 31)),
         ("machine10".to_owned(), json!(parts.node)),
@@ -163,6 +168,7 @@ fn decoded_fields(
     for field in ["unix_s", "unix_ts_s", "unix_seconds", "taken_at", "known_second"] {
         fields.push((field.to_owned(), json!(timestamp_ms / 1_000)));
     }
+    // Instagram derives the shard from the user ID, and the sequence from a counter modulo 1,024.
     if let (Some(user), Some(shards @ 1..)) =
         (parse_number(&vector.0["user_id"]), parse_number(&vector.0["logical_shards"]))
     {
@@ -204,5 +210,6 @@ fn uuid4_random_bits(random_bytes: &[u8]) -> Result<u128, VectorError> {
         .map_err(|_| VectorError::RandomLength(random_bytes.len()))?;
     let bits = u128::from_be_bytes(bits);
     debug_assert!(decode_hex(&encode_hex(random_bytes)).is_some(), "hex encoding must round-trip");
+    // From the top: 48 random bits, 4 of version, 12 random, 2 of variant and 62 random.
     Ok(bits >> 80 << 74 | (bits >> 64 & 0xfff) << 62 | bits & ((1 << 62) - 1))
 }

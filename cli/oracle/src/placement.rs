@@ -51,6 +51,7 @@ pub(crate) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErro
     Ok(vec![("expect".to_owned(), computed)])
 }
 
+/// Field names follow the Maglev paper: `M` is the table size, and `B0`, `B1`, ... are backends.
 pub(crate) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let size = vector.number("M")?;
     if !(2..=MAX_MAGLEV_SIZE).contains(&size)
@@ -90,6 +91,7 @@ pub(crate) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     Ok(computed)
 }
 
+/// Summarizes ketama's *continuum*, the sorted points of its ring, and looks up the vector's keys.
 pub(crate) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let servers = vector.0["servers"]
         .as_object()

@@ -1,4 +1,4 @@
-//! Compares our model of each DBMS with the results published by Hermitage.
+//! Compares our model of each DBMS with Hermitage, Martin Kleppmann's isolation anomaly tests.
 //!
 //! The anomaly matrix in its `README.md` is compared cell by cell. Its listings, the annotated SQL
 //! transcripts in one Markdown file per DBMS, are compared statement by statement.
@@ -44,15 +44,18 @@ fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
     let mut current_product = "";
     table.lines().filter(|line| line.starts_with("| ")).find_map(|line| {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
+        // Columns: the product (on its first row only), the level's quoted name, the level that it
+        // actually provides, and the marks.
         let [name, level_cell, _, marks @ ..] = cells.as_slice() else { return None };
         current_product = if name.is_empty() { current_product } else { name };
         let (_, rest) = level_cell.split_once('"')?;
         let (keyword, rest) = rest.split_once('"')?;
+        // SQL Server has a locking and a snapshot variant of "read committed".
         let suffix = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
         let is_match = current_product == *product
             && format!("{}{suffix}", keyword.trim_end_matches(" isolation").replace(' ', "-"))
                 == level;
-        // `R/O` means prevented only in read-only transactions.
+        // `R/O` means prevented only in read-only transactions, which our matrix marks as `some`.
         let mark =
             |mark: &&str| if *mark == "R/O" { "some".to_owned() } else { (*mark).to_owned() };
         is_match.then(|| marks.iter().map(mark).collect())

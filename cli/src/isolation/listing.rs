@@ -72,6 +72,8 @@ pub(super) struct Listing {
 
 /// Translates a SQL statement to a scenario step.
 fn translate_sql(sql: &str) -> Result<String, ListingError> {
+    // Normalize the dialects: unqualify the table name, drop `where true`, and rewrite `mod(value,
+    // n) = 0` as `value % n = 0`.
     let words = sql.split_whitespace().map(|it| if it.ends_with(".test") { "test" } else { it });
     let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
     let sql = sql.replace("mod(value, ", "value % ").replace(") = 0", " = 0");
@@ -176,10 +178,12 @@ impl Listing {
                 .level(&level.replace(' ', "-"))
                 .ok_or_else(|| ListingError::UnknownLevel(level.into()))?;
         }
-        // SQL Server enables snapshot reads per database; the qualified table name identifies it.
+        // SQL Server enables READ_COMMITTED_SNAPSHOT per database. Hermitage does so in the
+        // database whose name ends in `_snap1`, which appears in the qualified table name.
         if sql.contains("_snap1.") && self.level == IsolationLevel::SqlServerReadCommitted {
             self.level = IsolationLevel::SqlServerReadCommittedSnapshot;
         }
+        // Some listings open a transaction with SET TRANSACTION alone.
         if sql.starts_with("begin") || sql.starts_with("set ") {
             self.in_transaction.push(session.to_owned());
             return Ok(());
@@ -203,24 +207,25 @@ impl Listing {
         for index in 0..words.len() {
             mentioned_session =
                 if is_session(words[index]) { words[index] } else { mentioned_session };
-            let Some(line) = self.steps.iter_mut().rfind(|line| line.session == mentioned_session)
+            let Some(step) = self.steps.iter_mut().rfind(|step| step.session == mentioned_session)
             else {
                 continue;
             };
             match words[index..] {
-                // "PostgreSQL BLOCKS but YugabyteDB ..." describes another product's behavior.
+                // In "PostgreSQL BLOCKS but YugabyteDB ...", the product that blocks is not the one
+                // under test, so no wait is expected.
                 ["blocks", "but", ..] => {}
-                ["blocks", ..] => line.waits = true,
+                ["blocks", ..] => step.waits = true,
                 // `ora` is the prefix of Oracle's error codes.
-                ["error" | "ora" | "deadlocked", ..] | ["aborted", "due", ..] => line.fails = true,
+                ["error" | "ora" | "deadlocked", ..] | ["aborted", "due", ..] => step.fails = true,
                 // "delete anything" is part of "doesn't delete anything".
                 ["returns", "nothing", ..] | ["delete", "anything", ..] => {
-                    line.rows = Some(Vec::new());
+                    step.rows = Some(Vec::new());
                 }
                 // The "newly inserted" row of the listings is (3, 30).
-                ["newly", "inserted", ..] => line.rows = Some(vec!["k3 = 30".to_owned()]),
+                ["newly", "inserted", ..] => step.rows = Some(vec!["k3 = 30".to_owned()]),
                 [key, "=>", value, ..] => {
-                    line.rows.get_or_insert_default().push(format!("k{key} = {value}"));
+                    step.rows.get_or_insert_default().push(format!("k{key} = {value}"));
                 }
                 _ => {}
             }
@@ -234,6 +239,7 @@ impl Listing {
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
         let mut view = run_scenario(&text).ok_or(ListingError::InvalidScenario(text))?;
         for (line, step) in self.steps.iter().zip(steps) {
+            // Pair the step with its session's earliest replayed step that is still unmatched.
             let Some(index) =
                 view.steps.iter().position(|it| *view.sessions[it.session] == line.session)
             else {
@@ -244,6 +250,7 @@ impl Listing {
                 }));
             };
             let actual = view.steps.remove(index);
+            // Ending a transaction that is already over does not count as a failure.
             let fails = matches!(&actual.result, StepResult::Failed(error) if *error != StepError::NoTransaction);
             let waits = !actual.blocked_by.is_empty();
             let kind = match (&actual.result, &line.rows) {
@@ -273,7 +280,7 @@ impl Listing {
         Ok(None)
     }
 
-    /// The explanation of a known difference.
+    /// Explains a mismatch that is a known difference between our model and the listing.
     pub(super) fn explain(&self, mismatch: &Mismatch) -> Option<&'static str> {
         use MismatchKind::{MissingFailure, Rows, UnexpectedFailure};
         match (self.level, mismatch.step.as_str(), &mismatch.kind) {
@@ -299,6 +306,7 @@ impl Listing {
                  our model aborts the later requester",
             ),
             (IsolationLevel::OracleSerializable, "t1: write k1 = 0", MissingFailure) => {
+                // This listing tests Adya's anomaly G2, a cycle of anti-dependencies.
                 known_difference(self.level, "G2")
             }
             _ => None,

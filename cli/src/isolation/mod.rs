@@ -84,6 +84,7 @@ pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
     let mut passed = true;
     let (mut total, mut matched, mut skipped) = (0, 0, 0);
     for path in &args.paths {
+        // This file identifies a Hermitage checkout.
         if path.join("postgres.md").is_file() {
             passed &= hermitage::run(path)?;
             continue;
@@ -97,6 +98,7 @@ pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
                 for mismatch in results.mismatches.iter().take(args.max_failures) {
                     eprintln!("  {mismatch}");
                 }
+                // Unlike the line per spec, the total accepts a different abort as a match.
                 (total, matched) = (
                     total + permutations.len(),
                     matched + results.matched + results.different_abort,
@@ -327,6 +329,7 @@ impl PermutationRunner {
     }
 
     /// Runs a session's step until it completes, fails or blocks.
+    /// `reply` is the result of the statement on which the step was blocked, if any.
     fn resume(
         &mut self,
         index: usize,

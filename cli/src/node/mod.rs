@@ -1,12 +1,15 @@
 //! `shardlab node`: a Maelstrom node on standard input and output, running the same state machines
 //! as the simulator.
 //!
-//! Each request goes to a local client state machine, which finds the leader and retries with the
-//! same sequence number until it times out. Unknown outcomes map to indefinite errors.
+//! Maelstrom is Jepsen's test harness, which exchanges JSON messages with node processes. Each
+//! request goes to a local client state machine, which finds the leader and retries with the same
+//! sequence number until it times out. The reply is then an *indefinite* error: the operation may
+//! or may not have taken effect.
 //!
-//! With `--shards` the protocol is extended: sending `{"type": "move", "shard": 3, "group": 1}`
-//! with one `msg_id` to all nodes migrates a shard, and the sender receives a `moved` message for
-//! each installed shard.
+//! With `--shards` the protocol is extended: `{"type": "move", "shard": 3, "group": 1}` migrates a
+//! shard. Send it to all nodes, so that it reaches the controller's leader, and with one `msg_id`,
+//! so that it applies once. The sender gets a `moved` message when a shard arrives at its new
+//! group.
 
 mod host;
 mod service;
@@ -124,6 +127,7 @@ struct PendingRequest {
     client: String,
     msg_id: Json,
     is_cas: bool,
+    /// The micro-operations of a `txn` request, which the reply repeats with the reads filled in.
     txn: Option<Json>,
 }
 
@@ -131,6 +135,7 @@ struct MaelstromNode<S: Service> {
     service: S,
     /// Recipient of `moved` notifications.
     move_subscriber: Option<String>,
+    /// Runs this process's state machines and their timers.
     host: Host<S>,
     name: String,
     nodes: Vec<String>,
@@ -309,6 +314,7 @@ impl<S: Service> MaelstromNode<S> {
         for out in self.host.take_output() {
             match out {
                 HostOutput::Send { from, to, message } => {
+                    // Invert the ID scheme described at `CLIENT_ID_STRIDE`.
                     let node_index = if to.0 < CLIENT_ID_STRIDE {
                         to.0 % MAX_NODES
                     } else {
@@ -374,7 +380,7 @@ impl<S: Service> MaelstromNode<S> {
             Outcome::Refused | Outcome::RolledBack => {
                 self.reply_error(&client, &msg_id, UNAVAILABLE, "request rejected");
             }
-            // The operation may have taken effect.
+            // The operation may have taken effect. `Rows` answers scans, which are never submitted.
             Outcome::Unknown | Outcome::Rows(_) => {
                 self.reply_error(&client, &msg_id, TIMEOUT, "request timed out");
             }

@@ -1,4 +1,7 @@
 //! The stores that node processes can run: a single Raft group, or a sharded store.
+//!
+//! A *node process* is an operating system process that runs the simulator's state machines in real
+//! time. In the sharded store, *controllers* form the Raft group that assigns shards to groups.
 
 use std::rc::Rc;
 
@@ -55,7 +58,7 @@ pub(super) trait Service {
         None
     }
 
-    /// The shard and configuration number, if the event completes a migration.
+    /// The shard and the epoch of the configuration that moved it, if the event ends a migration.
     fn installed_shard(_: &Self::TraceEvent) -> Option<(u16, u32)> {
         None
     }
@@ -64,6 +67,7 @@ pub(super) trait Service {
 /// Each process is a replica of one group.
 pub(super) struct Replicated {
     pub(super) read_mode: ReadMode,
+    /// Log size at which a replica takes a snapshot.
     pub(super) snapshot_bytes: u64,
 }
 
@@ -113,17 +117,19 @@ impl Service for Replicated {
 pub(super) struct Sharded(pub(super) Spec);
 
 impl Sharded {
+    /// The spec with its replication factor capped at `node_count`, and the resulting placement.
     fn layout(&self, node_count: u32) -> (Spec, ClusterLayout) {
         let mut spec = self.0;
         spec.replicas = spec.replicas.min(node_count);
         let controllers =
             (0..spec.controllers.min(node_count)).map(|node_index| NodeId(MAX_NODES + node_index));
+        let preloaded_items = &[];
         (
             spec,
             spec.layout(
                 (0..node_count).map(NodeId).collect(),
                 controllers.collect(),
-                &[],
+                preloaded_items,
                 FailureDomains::default(),
             ),
         )
@@ -155,6 +161,7 @@ impl Service for Sharded {
             initial_config,
             breaker_threshold: None,
             read_staleness: None,
+            // No puts are turned into two-key transactions.
             txn_ppm: 0,
         };
         shards::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, router_config)))
@@ -167,7 +174,7 @@ impl Service for Sharded {
 
     fn move_request(&self, command_id: u64, shard: u64, group: u64) -> Option<shards::Request> {
         let shard = ShardId((shard % u64::from(self.0.shards)) as u16);
-        // Group 0 is the controller.
+        // Group 0 consists of the controllers, so data groups are numbered from 1.
         let group = GroupId((group % u64::from(self.0.groups)) as u32 + 1);
         Some(shards::Request::Controller {
             id: command_id,

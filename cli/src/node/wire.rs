@@ -10,6 +10,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 pub(super) fn encode(message: &impl Serialize) -> Json {
+    // Message types have a summary variant that stands in for large messages in simulator traces.
+    // It cannot be serialized, but it is never sent either.
     let bytes = postcard::to_allocvec(message)
         .expect("only the message summaries in traces fail to serialize");
     STANDARD.encode(bytes).into()
@@ -112,7 +114,8 @@ mod tests {
         let mut timeline = Timeline::new(&script);
         let (mut kinds, mut next_unchecked_seq) = (BTreeSet::new(), 0);
         // Inspect in-flight messages after each event, because the trace may keep only summaries.
-        // The frontier is the simulation at the latest computed event.
+        // `extend` simulates one more event and returns true at the end of the run. The frontier
+        // is the simulation state after that event.
         while !timeline.extend(&script, 1) {
             let world = &timeline.frontier().world;
             for (_, message) in
@@ -138,6 +141,7 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         let moves = "at 1500ms move s0 to g2\nat 2s move s1 to g1\nat 2500ms join g3";
+        // Each case lists message kinds that the run must produce.
         for (cluster_declaration, commands, expected) in [
             ("raft 3 nodes", "at 4s join n4", &["snapshot", "append"][..]),
             (

@@ -120,7 +120,8 @@ struct StrategyReport {
     /// The key distribution before and after applying `--add` and `--remove`.
     before: AnalysisView,
     after: AnalysisView,
-    /// The values of the table's columns from `max/mean` to `memory`.
+    /// Six cells: max/mean load, load CV, keys moved if one node joins and if one leaves, nodes per
+    /// range query (fan-out), and memory use.
     row: ComparisonRow,
     lookup_ns: f64,
 }
@@ -240,7 +241,7 @@ fn render_table(reports: &[StrategyReport]) -> String {
             report.strategy.clone(),
             report.after.keys.to_string(),
             percent(report.moved_fraction()),
-            // Explicit assignment has no theoretical expectation.
+            // Zero means no prediction, as for strategies that assign keys explicitly.
             if expected > 0.0 { percent(expected) } else { String::from("–") },
         ];
         row.extend(report.row.cells.iter().map(shardlab::session::metric_source::Number::format));

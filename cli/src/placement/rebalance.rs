@@ -1,7 +1,8 @@
 //! `shardlab rebalance`: plans shard moves from a cluster description.
 //!
-//! A group is anything that can own shards; the cost-based balancer calls it a host. Its capacity
-//! is a relative weight, in percent.
+//! A group is anything that can own shards. Its capacity is a relative weight, in percent. By
+//! default, shard counts are balanced. Any `shard` line selects the cost-based balancer instead,
+//! which calls a group a host and balances the sum of the replicas' costs (their relative loads).
 //!
 //! ```text
 //! group  g1
@@ -9,7 +10,8 @@
 //! shards g1*6 g2*4 -*2 # shard owners in order; `-` means unassigned
 //! ```
 //!
-//! A group may belong to a zone. A `shard` line describes one shard, with one owner per replica:
+//! A group may belong to a zone, a failure domain; a shard's replicas are spread across zones. A
+//! `shard` line describes one shard, with one owner per replica:
 //!
 //! ```text
 //! group g3 100 zone west
@@ -78,7 +80,7 @@ struct ClusterDescription {
     groups: Vec<(String, Host)>,
     /// The zone name of each group. A zone's ID is the index of its first occurrence.
     zones: Vec<String>,
-    /// Owners index into `groups` followed by `removed_groups`.
+    /// A replica's `host` indexes the concatenation of `groups` and `removed_groups`.
     replicas: Vec<Replica>,
     shard_count: u32,
     /// Whether any `shard` line was used, which selects the cost-based balancer.
@@ -287,6 +289,7 @@ mod tests {
         assert!(
             render_plan(replicated).is_ok_and(|output| output.contains("1 of 5 replicas move"))
         );
+        // The total cost is 6 + 12, so each of the three groups should end up with 6.
         let heavy = output("shard a cost 6 not b c\nshards a*12");
         assert_eq!(heavy.matches(", 6 after").count(), 3, "{heavy}");
         assert_eq!(output("shard a not d"), "line 4: unknown group `d`");

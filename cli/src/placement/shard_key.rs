@@ -46,8 +46,8 @@ pub struct ShardKeyArgs {
     json: bool,
 }
 
-/// Evaluates the candidate keys and prints them, best first. The result decides the exit status and
-/// is true even if no candidate is acceptable.
+/// Evaluates the candidate keys and prints them, best first. Like every subcommand, returns whether
+/// to exit successfully; that is true even if no candidate is acceptable.
 pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
     let mut file = fs::open(&args.file)?;
     let (mut sample, mut chunk) = (None::<TableSample>, Vec::with_capacity(CHUNK_BYTES));
@@ -106,6 +106,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
                 "balance": candidate.imbalance,
                 "mean_fan_out": candidate.mean_fan_out,
                 "single_node_share": candidate.single_node_share,
+                // The share of all queries that the fullest node serves.
                 "peak_query_share": candidate.peak_query_share,
                 "moved": candidate.moved_share,
                 "monotonic": candidate.is_monotonic,
@@ -122,6 +123,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
                 "acceptable": advice.is_acceptable,
                 "headline": advice.headline,
                 "reasons": advice.reasons,
+                // Actions needed to adopt the recommended key.
                 "steps": advice.steps,
                 "caveats": advice.caveats,
                 "candidates": ranked,

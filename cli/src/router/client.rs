@@ -1,4 +1,7 @@
-//! Workload clients: generate requests and record the history.
+//! Clients for Jepsen's Maelstrom protocol: they generate requests and record the history.
+//!
+//! Every operation is logged in `history_lines`. Single-key operations also go to `recorder`, which
+//! builds the linearizability checker's input; transactions do not.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +20,7 @@ pub(super) enum Workload {
     TxnRwRegister,
 }
 
-/// Transactions use a window of keys that slides by one after this many writes; lists stay short.
+/// Transactions use a window of keys that slides by one after this many writes, to bound lists.
 const WRITES_PER_KEY: u64 = 32;
 
 #[derive(Clone, Copy)]
@@ -68,11 +71,12 @@ pub(super) struct Clients {
     config: LoadConfig,
     rng: Rng,
     recorder: HistoryRecorder,
+    /// Counts invocations and completions, to order them for `recorder`.
     logical_time: u32,
     history_lines: Vec<String>,
     /// Completions by Jepsen type: ok, fail, info (outcome unknown).
     counts: [u64; 3],
-    /// Counter that makes every written value unique.
+    /// Writes generated in transactions. Also serves as the written value, which is thus unique.
     write_count: u64,
 }
 
@@ -179,7 +183,7 @@ impl Clients {
         json!({ "src": name, "dest": node, "body": body })
     }
 
-    /// Generates a transaction of one to four operations.
+    /// Generates a transaction of one to four operations. `write_function` is `append` or `w`.
     fn txn_request(&mut self, index: usize, now: Instant, write_function: &str) -> Json {
         let micro_ops = (0..self.rng.between(1, 4)).map(|_| {
             let key = self.write_count / WRITES_PER_KEY + self.rng.below(self.config.keys.into());
@@ -222,7 +226,7 @@ impl Clients {
                 Some(KEY_DOES_NOT_EXIST) if request.is_read => {
                     Output::Found(shardlab::check::ABSENT)
                 }
-                // A failed compare-and-set still constrains the state.
+                // Unlike `Failed`, a mismatch shows that the key did not hold the expected value.
                 Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED) => Output::Mismatch,
                 Some(code) if DEFINITE_ERRORS.contains(&code) => Output::Failed,
                 _ => Output::Unknown,
@@ -256,7 +260,7 @@ impl Clients {
         };
         self.counts[slot] += 1;
         self.logical_time += 1;
-        // A reply of the wrong type counts as unknown.
+        // The recorder rejects a reply of the wrong type, such as `read_ok` for a write.
         if self.config.workload == Workload::LinKv
             && self.recorder.complete(&process, output, self.logical_time).is_err()
         {
@@ -268,7 +272,7 @@ impl Clients {
     fn log_event(&mut self, process: &str, kind: &str, body: &Json) {
         let line = match self.config.workload {
             Workload::LinKv => json!({ "process": process, "type": kind, "body": body }),
-            // Elle's format.
+            // The format of Elle, Jepsen's transaction checker.
             _ => json!({ "process": process, "type": kind, "value": body["txn"] }),
         };
         self.history_lines.push(line.to_string());

@@ -1,5 +1,6 @@
-//! `shardlab maelstrom`: a minimal Maelstrom. Starts node processes, routes their messages with
-//! latency, loss and partitions, and checks the client history.
+//! `shardlab maelstrom`: a minimal version of Maelstrom, Jepsen's test harness. Starts node
+//! processes, routes their JSON messages with latency, loss and partitions, and checks the client
+//! history.
 
 mod client;
 mod process;
@@ -133,12 +134,13 @@ impl Network {
         self.sent += 1;
         let partitioned =
             between_nodes && self.partition.contains(&from) != self.partition.contains(&to);
-        let dropped = between_nodes && self.rng.bernoulli((self.loss_percent * 10_000.0) as u32);
+        let loss_ppm = (self.loss_percent * 10_000.0) as u32;
+        let dropped = between_nodes && self.rng.bernoulli(loss_ppm);
         if partitioned || dropped {
             self.lost += 1;
             return;
         }
-        // Exponentially distributed latency, as in Maelstrom.
+        // Exponential latency, as in Maelstrom, from a 53-bit uniform sample in (0, 1].
         let uniform = (self.rng.below(1 << 53) as f64 + 1.0) / (1_u64 << 53) as f64;
         let delay_ms = if between_nodes { -uniform.ln() * self.mean_latency_ms } else { 0.0 };
         let due = Instant::now() + Duration::from_secs_f64(delay_ms.min(10_000.0) / 1_000.0);
@@ -185,6 +187,8 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
                 > args.move_interval.max(0.01) * f64::from(move_requests + 1);
         if is_move_due && now < end && nodes.all_ready() {
             move_requests += 1;
+            // The nodes reduce these numbers modulo their shard and group counts. Every node gets
+            // the request, and the shared `msg_id` makes it take effect once.
             let [shard, group] = [(); 2].map(|()| network.rng.below(1 << 32));
             let body =
                 json!({ "type": "move", "msg_id": move_requests, "shard": shard, "group": group });
@@ -297,6 +301,7 @@ fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, Ro
     let counts = clients.summary();
     let history = std::rc::Rc::new(clients.history());
     let count = history.operations.len();
+    // `ModelKind::Store` is the sequential specification of a key-value store.
     let mut checker = LinearizabilityChecker::new(history, ModelKind::Store, Budget::default())
         .map_err(|_| RouterError::UnsupportedOperation)?;
     let verdict = checker.decide();

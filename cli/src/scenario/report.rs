@@ -1,4 +1,6 @@
 //! The result of one scenario run, as text or JSON.
+//!
+//! A *verdict* is the result of one `expect` line. *Static* diagnostics are found before the run.
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -28,12 +30,13 @@ pub struct RunReport {
     /// Whether the run completed and all expectations hold.
     pub holds: bool,
     pub verdicts: Vec<Verdict>,
-    /// Per verdict: the sub-invariants that were never exercised, with reasons.
+    /// Per verdict: the parts of a composite invariant, such as Raft's `agreement`, that the run
+    /// never exercised, as (name, reason).
     pub untested: Vec<Vec<(&'static str, &'static str)>>,
     pub metrics: Vec<MetricView>,
     /// Faults and captions (the scenario's narration), sorted by time in microseconds.
     pub timeline: Vec<(u64, String)>,
-    /// Rendered non-fatal diagnostics.
+    /// The static warnings, rendered with their source lines.
     pub rendered_warnings: String,
     /// Static diagnostics, followed by run-time ones: ineffective statements and rejected or
     /// pending commands.
@@ -51,7 +54,8 @@ pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> 
     if !errors.is_empty() {
         return Err(ScenarioError::Invalid { diagnostics: errors });
     }
-    // An empty scenario would pass vacuously. Vertically partitioned `tables` need no cluster.
+    // An empty scenario would pass vacuously. One that declares `tables` is not empty: their
+    // vertical partitioning is analyzed without a cluster.
     if session.scenario().cluster_names().next().is_none() && session.tables().is_empty() {
         return Err(ScenarioError::NoCluster { file: file.into() });
     }
@@ -362,7 +366,8 @@ mod tests {
 
     #[test]
     fn warnings_keep_original_line_numbers() {
-        // Lines 4 and 5 cause run-time warnings. Line 6 causes a static one, which is listed first.
+        // Lines 4 and 5 cause run-time warnings. Line 6 causes a static one, which is listed first:
+        // it injects wall-clock jumps, which cannot affect Raft.
         let text = "raft 3 nodes\nend 9s\nat 2s members n1 n2\nat 3s drop n1 -> n3\n\
                     at 4s transfer leader to n3\nnemesis jump, until 9s\n";
         let result = run_scenario("a.lab", text).unwrap();

@@ -53,9 +53,9 @@ fn execute(cluster: &mut Cluster, sql: &str) -> Result<Vec<Reply>, StatementErro
 /// Sharding of tables without a SHARD BY clause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Placement {
-    /// By the primary key's first column, or the first column.
+    /// By hash of the primary key's first column or, without a primary key, of the first column.
     Key,
-    /// By the last column.
+    /// By hash of the last column.
     Last,
     /// By consistent hashing of the same column as `key`.
     Ring,
@@ -171,6 +171,7 @@ fn settings(
 pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     let mut cluster = Cluster::new(settings(args.shards, args.engine, args.placement)?);
     if let Some(scale) = args.tpch {
+        // `ShardKey::Order` stores line items on the same shard as their orders.
         tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::ShardKey::Order)?;
     }
     // The contents of each file; `None` stands for interactive input.
@@ -179,7 +180,8 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
         let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
         texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
-    // Import all files up to the last schema dump together: a VSchema refers to earlier tables.
+    // Convert the leading files, up to the last schema dump before any CSV file, as one text: a
+    // Vitess VSchema (sharding configuration) refers to tables that earlier files define.
     let is_schema_dump = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
     let can_import_schema = args.engine == DialectArg::Postgresql || args.scenario;
     let is_csv = |file: &PathBuf| {
@@ -195,6 +197,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     if schema_file_count > 0 {
         let text = convert_schema(&args.files[..schema_file_count], &texts[..schema_file_count]);
         if args.scenario {
+            // Print a scenario (a simulator script) in which a client named `schema` runs the DDL.
             println!(
                 "sql {} shards\n{}\nend 10s",
                 args.shards,
@@ -225,7 +228,8 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     Ok(passed)
 }
 
-/// Converts a schema spread over several files, printing warnings with file and line.
+/// Converts schema dumps, spread over several files, to our SQL dialect. Prints warnings with file
+/// and line.
 fn convert_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
     let (mut combined, mut line_offsets) = (String::new(), Vec::new());
     for (file, text) in files.iter().zip(texts) {
@@ -327,7 +331,8 @@ fn render_reply(reply: &Reply, dialect: Dialect) -> String {
     text + &format!("{} ({})\n", reply.command_tag, reply.traffic.summary())
 }
 
-/// Runs each file with every shard count and placement. Returns whether all records pass.
+/// Runs each file with every shard count and placement. Returns whether all records (sqllogictest's
+/// term for test cases) pass.
 pub fn slt(args: &SltArgs) -> Result<bool, SqlCommandError> {
     let (mut records, mut failed) = (0, 0);
     for path in fs::expand_dirs(&args.paths, &["test", "slt"])? {

@@ -1,4 +1,4 @@
-//! Adapts the `sqllogictest` crate to the engine and to SQLite's original test corpus.
+//! Runs SQLite's original sqllogictest corpus on our SQL engine through the `sqllogictest` crate.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -94,6 +94,8 @@ impl DB for ResultSlot {
 pub fn check(cases: &[Case], settings: Settings) -> Vec<TestError> {
     let (mut cluster, slot) = (Cluster::new(settings), ResultSlot::default());
     let mut runner = Runner::new(|| std::future::ready(Ok(slot.clone())));
+    // Compare as SQLite's runner does: without normalizing whitespace, checking only the number of
+    // columns, and with one value per line.
     runner.with_normalizer(String::clone);
     runner.with_column_validator(|actual, expected| actual.len() == expected.len());
     runner
@@ -165,6 +167,7 @@ fn format_real(number: f64) -> String {
     if digits.len() <= 16 + sign {
         return text;
     }
+    // The integer part has more than 16 digits: keep the first 16 and replace the rest by zeros.
     let zeros = "0".repeat(digits.len() - 16 - sign);
     let scientific = format!("{:.15e}", number.abs()).replace('.', "");
     format!("{}{}{zeros}.{rest}", &digits[..sign], scientific.split('e').next().unwrap_or_default())

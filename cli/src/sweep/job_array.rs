@@ -145,8 +145,9 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             .map(Some)
     }
 
-    /// With `SHARDLAB_PART_COUNT`, task IDs are zero-based part indices. This allows resubmitting a
-    /// subset, for which Slurm reports only the subset's bounds.
+    /// Infers the part from the array's bounds and step. If only some tasks are resubmitted, Slurm
+    /// reports the bounds of that subset, which would select the wrong part. `SHARDLAB_PART_COUNT`
+    /// avoids this: when it is set, the task ID is used directly as the zero-based part index.
     fn slurm(&self) -> Result<Option<DetectedPart>, JobArrayError> {
         let var_name = |suffix: &str| format!("SLURM_ARRAY_TASK_{suffix}");
         let (id, min, max) = (var_name("ID"), var_name("MIN"), var_name("MAX"));
@@ -163,6 +164,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         let unknown_size = || JobArrayError::SlurmUnknownSize { task };
         let (Some(low), Some(high)) = (low, high) else { return Err(unknown_size()) };
         let step = step.unwrap_or(1);
+        // A regular array has every ID `low`, `low + step`, ... up to `high`, unlike `3,7,8`.
         let is_regular = step > 0
             && (low..=high).contains(&task)
             && (task - low) % step == 0
@@ -170,7 +172,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         if !is_regular {
             return Err(JobArrayError::SlurmIrregular { task, low, high, step });
         }
-        // Probably a resubmitted task of a larger array, whose size is unknown.
+        // Arrays normally start at 0 or 1, so a lone higher ID was probably resubmitted.
         if low == high && low > 1 {
             return Err(unknown_size());
         }
@@ -248,7 +250,7 @@ mod tests {
     use super::*;
     use crate::error::format_chain;
 
-    /// The variables of a Slurm task.
+    /// The variables of a Slurm task: `slurm!(task ID, lowest ID, highest ID, task count, step)`.
     macro_rules! slurm {
         ($id:literal, $min:literal, $max:literal, $count:literal, $step:literal) => {
             concat!(

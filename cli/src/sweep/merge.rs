@@ -1,8 +1,9 @@
 //! `shardlab merge`: combines sweep results, counting each seed once.
 //!
 //! A sweep runs one scenario with many seeds, and may be divided into parts that run separately. A
-//! killed and retried part may leave duplicate seeds and a torn line. Runs are deterministic, so
-//! duplicates must be equal; a difference indicates different engine versions.
+//! part writes one JSON line (a record) per seed. A killed and retried part may leave duplicate
+//! seeds and a *torn*, partly written line. Runs are deterministic, so duplicates must be equal; a
+//! difference indicates different versions of the simulator.
 
 use std::path::PathBuf;
 
@@ -39,14 +40,16 @@ impl ParsedLine {
         if !bytes.starts_with(b"{") {
             return Err(error);
         }
+        // A retry appends directly after the torn bytes, so try each later `{"` as a record start.
         let starts = bytes.windows(2).enumerate().skip(1).filter(|(_, window)| window == b"{\"");
         let next =
             starts.filter_map(|(offset, _)| SweepSummary::parse_line(&bytes[offset..]).ok()).next();
+        // Otherwise only the end of the file can be torn; a bad line elsewhere is corruption.
         if next.is_none() && !is_unterminated { Err(error) } else { Ok(Self::Torn(next)) }
     }
 }
 
-/// Returns one summary per seed and one warning per torn line.
+/// Returns a single-seed summary for each record, and a warning for each torn line.
 fn parse_file(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String>), MergeError> {
     let (mut summaries, mut torn) = (Vec::new(), Vec::new());
     let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
@@ -151,19 +154,19 @@ mod tests {
         let complete = file(&[first.clone(), third.clone()]);
         let (baseline, _) = merge_contents(&[&complete]).unwrap();
         let full = [first.as_bytes(), b"\n", third.as_bytes()].concat();
-        // Truncate at every byte, including inside a UTF-8 sequence.
+        // Truncate at every byte of the second line, including inside the two-byte title `é`.
         for end in first.len() + 2..full.len() {
             let killed = &full[..end];
             let (partial, torn) = merge_contents(&[killed]).unwrap();
             assert_eq!((partial.missing(), torn), (vec![2, 3, 4], 1), "killed at {end}");
             // The retry may write a new file or append.
             let appended = [killed, &complete].concat();
-            for retried in [
+            for (retried, torn_lines) in [
                 merge_contents(&[killed, &complete]).unwrap(),
                 merge_contents(&[&appended]).unwrap(),
             ] {
                 assert_eq!(
-                    (retried.0.render_counts(), retried.1),
+                    (retried.render_counts(), torn_lines),
                     (baseline.render_counts(), 1),
                     "killed at {end}"
                 );
@@ -193,6 +196,7 @@ mod tests {
         let corrupt = [b"{\"seed\":\n".as_slice(), &file(&[seed_record(1, true)])].concat();
         let message = format_chain(&merge_contents(&[&corrupt]).unwrap_err());
         assert!(message.starts_with("part.jsonl:1: expected a line of"), "{message}");
+        // Text that is not JSON, such as a scenario, is not mistaken for a torn final line.
         assert!(merge_contents(&[b"title  Four shards"]).is_err());
     }
 
@@ -220,6 +224,7 @@ mod tests {
         let huge_range = seed_record(7, true).replace("[1,5]", "[1,9000000000000000000]");
         let (summary, _) = merge_contents(&[huge_range.as_bytes()]).unwrap();
         assert_eq!(summary.missing_count(), 8_999_999_999_999_999_998);
+        // The first 20 missing seeds are listed: 1 to 21, except 7.
         assert!(
             summary.render().contains("21 and 8999999999999999978 more"),
             "{}",

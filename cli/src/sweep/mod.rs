@@ -1,4 +1,7 @@
 //! `shardlab sweep`: one scenario with many seeds, on all cores.
+//!
+//! The seeds can be divided into *parts* that run on separate machines, such as the jobs of a CI
+//! matrix (a *job array*). `shardlab merge` combines their results.
 
 pub mod job_array;
 pub mod merge;
@@ -55,6 +58,7 @@ pub struct SweepArgs {
     #[arg(long)]
     shrink: bool,
 }
+/// Limit on the failing seeds whose scenario is printed.
 
 const MAX_REPRODUCERS: usize = 3;
 
@@ -160,7 +164,8 @@ fn shrink_failure(mut session: Session) -> String {
     )
 }
 
-/// Runs `seeded_text` and returns its JSON record, with line numbers relative to `text`.
+/// Runs `seeded_text` and returns its JSON record. Line numbers refer to `original_text`, which may
+/// lack the `seed` line. `digest` identifies the scenario.
 fn run_seed(
     name: &str,
     original_text: &str,
@@ -224,6 +229,7 @@ mod tests {
 
     #[test]
     fn errors_report_original_line() {
+        // `rng` is a deliberate misspelling of `ring`.
         let message =
             format_chain(&open_validated("a.lab", "rng 4 nodes\n").map(drop).unwrap_err());
         assert!(message.starts_with("a.lab:1:1: error:"), "{message}");
@@ -275,6 +281,8 @@ mod tests {
 
     #[test]
     fn warnings_are_grouped_with_seed_counts() {
+        // Two lines have no effect: `drop` runs before client `c9` has sent anything, and the fault
+        // `jump` shifts wall clocks, which Raft does not read.
         let text =
             "raft 3 nodes\nend 3s\nat 1s drop n1 -> c9\nat 2s c9: get x\nnemesis jump, until 3s\n";
         let session = Session::open(LABS, text);

@@ -1,4 +1,8 @@
 //! Aggregates the results of one scenario over many seeds, counting each seed once.
+//!
+//! The input is the output of `shardlab sweep --json`, one record per seed. A sweep may run in
+//! several *parts*, each with a subset of the seeds. A record's `verdicts` are the results of the
+//! scenario's `expect` lines, and `holds` is true for a verdict or a whole run that passed.
 
 mod display;
 
@@ -29,9 +33,11 @@ pub struct SweepSummary {
     title: String,
     /// Hash of the scenario source, ignoring the seed. Stored under `text` in JSON records.
     scenario_hash: String,
+    /// The seeds that the whole sweep should cover; the end is exclusive.
     range: SeedRange,
     /// The JSON record of each seed.
     pub(super) records_by_seed: BTreeMap<u64, Value>,
+    /// Number of records that repeated a seed with an identical result.
     duplicates: u64,
 }
 
@@ -353,7 +359,7 @@ pub(super) mod tests {
         let summary =
             SweepSummary::from_lines([truncated.as_str(), &undecided.to_string()]).unwrap();
         assert_eq!((summary.failing(), summary.truncated()), (vec![3], vec![3]));
-        // An exhausted checker budget is not a failure.
+        // Seed 2 has `holds: false`, but only because its checker gave up, which is not a failure.
         assert_eq!(summary.undecided(), [2]);
     }
 

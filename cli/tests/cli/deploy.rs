@@ -68,6 +68,7 @@ fn part_files(folder: &Path) -> Vec<String> {
 /// Some seeds of the scenario fail on purpose, so both commands exit with 1.
 fn assert_merge_matches_full_sweep(folder: &Path, part_count: usize) {
     let (full_output, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
+    // Cut off the reproducing scenarios, each under a `#` heading, which `merge` does not print.
     let summary = full_output.split("\n\n#").next().unwrap_or_default();
     assert!(summary.contains("49 seeds") && code == Some(1), "{full_output}");
     let parts = part_files(folder);
@@ -191,6 +192,7 @@ fn part_flag_overrides_environment_and_conflicts_fail() {
     let gitlab_env = [("CI_NODE_INDEX", "2".to_owned()), ("CI_NODE_TOTAL", "4".to_owned())];
     let lines = |output: &Output| output.stdout.iter().filter(|byte| **byte == b'\n').count();
     let detected = run_program(&folder, BINARY, &sweep, &gitlab_env);
+    // One JSON line per seed; the second of four parts has 12 of the 49 seeds.
     assert_eq!(lines(&detected), 12);
     let stderr = String::from_utf8_lossy(&detected.stderr);
     assert!(
@@ -200,6 +202,7 @@ fn part_flag_overrides_environment_and_conflicts_fail() {
     let explicit =
         run_program(&folder, BINARY, &[&sweep[..], &["--part", "1/1"]].concat(), &gitlab_env);
     assert_eq!(lines(&explicit), 49);
+    // Kubernetes counts from 0 and GitLab from 1, so the same index selects different parts.
     let mut conflicting_env = gitlab_env.to_vec();
     conflicting_env
         .extend([("JOB_COMPLETION_INDEX", "2".into()), ("SHARDLAB_PART_COUNT", "4".into())]);

@@ -1,4 +1,6 @@
 //! `shardlab check`: counterexamples, budgets, large and malformed histories, exit statuses.
+//!
+//! `oracle` is the helper crate behind the command. The format `etcd` is Jepsen's text log.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -32,7 +34,6 @@ fn reports_minimal_counterexample() {
     let report = check("etcd", &text, u64::MAX);
     // The stale read is on line 6 of the golden file, after 100 lines of noise.
     assert_eq!(report["culprit"]["line"], 106);
-    // `counterexample` is the minimal counterexample, and `description` is an operation's description.
     let counterexample: Vec<&str> = report["counterexample"]
         .as_array()
         .expect("a JSON array")
@@ -165,6 +166,7 @@ fn finds_anomalies_in_elle_histories() {
         ("list-append__g-single-item", &["G-single-item"]),
         ("list-append__lost-update", &["lost-update", "G2-item"]),
         ("rw-register__lost-update", &["lost-update"]),
+        // No particular anomaly is required here, only a violated level.
         ("paper-example", &[]),
     ] {
         let format = if file.starts_with("rw") { "elle-register" } else { "elle-append" };

@@ -57,7 +57,7 @@ pub trait Machine: Clone + Debug + Sized {
     fn disk_bytes(durable: &Self::Durable) -> u64;
     /// Wire size of a message.
     fn message_bytes(message: &Self::Message) -> u64;
-    /// Number of entries in a message, for the per-entry CPU cost.
+    /// Number of log entries or similar items in a message; each adds simulated CPU time.
     fn message_entries(_message: &Self::Message) -> u64 {
         0
     }
@@ -87,7 +87,8 @@ pub enum WriteError {
     Failed = 1,
 }
 
-// A 32-bit tag keeps copies aligned in this and other per-event enums.
+// This and other enums that are moved on every event use a 32-bit tag, so that the bytes after the
+// tag are word-aligned and fast to copy.
 #[derive(Clone, Debug)]
 #[repr(u32)]
 pub enum Input<M: Machine> {
@@ -119,8 +120,8 @@ pub enum Effect<M: Machine> {
         after: Duration,
     },
     CancelTimer(M::Timer),
-    /// Models read latency: `timer` fires when the read completes. The machine takes the data from
-    /// its own copy of the disk.
+    /// Models read latency: `timer` fires when the read completes. No data is delivered; the
+    /// machine must keep an in-memory copy of what it has stored.
     ReadDisk {
         timer: M::Timer,
         bytes: u64,
@@ -168,7 +169,7 @@ impl<M: Machine> Effect<M> {
 
 enum EffectSink<'a, M: Machine> {
     List(&'a mut Vec<Effect<M>>),
-    /// Forwards to the enclosing machine.
+    /// Passes each effect to a callback, such as one that forwards it to an enclosing machine.
     Outer(&'a mut dyn FnMut(Effect<M>)),
 }
 
@@ -201,7 +202,8 @@ impl<'a, M: Machine> Context<'a, M> {
         Self { id, now, wall: now, completed_writes: 0, rng, sink: EffectSink::List(effects) }
     }
 
-    /// Passes each effect to a callback. The machine must not read `wall` or `completed_writes`.
+    /// Passes each effect to a callback. `wall` and `completed_writes` hold placeholders, so the
+    /// machine must not read them.
     pub fn with_callback(
         id: NodeId,
         now: Time,

@@ -5,7 +5,7 @@ use alloc::string::String;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Number {
-    /// In millionths of its unit.
+    /// In millionths of the base unit: a second, a byte, one per second, or 1 (which is 100 %).
     pub millionths: i64,
     pub unit: DisplayUnit,
 }

@@ -1,4 +1,7 @@
 //! Formats operations, given by their index in the history, for display.
+//!
+//! An `Access` is the part of an operation that concerns one key: an atomic batch has several, and
+//! any other operation has one. A `Symbol` is an interned key, value or client name.
 
 use super::history::{Access, History, Input, Output};
 use super::symbol::Symbol;
@@ -84,6 +87,7 @@ impl History {
             (Input::Get, Output::FoundVersioned { version, value: found }) => {
                 format!("{call} {equals}{} at version {version}", self.format_value(found))
             }
+            // A transaction's input is its whole text, so its result is shown in place of the call.
             (Input::Transaction(_), Output::Found(found)) => self.format_value(found),
             (_, Output::Done) => call,
             (_, output) => format!("{call} {}", self.format_output(output)),

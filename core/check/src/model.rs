@@ -1,4 +1,9 @@
 //! Sequential specifications, used to replay and validate linearizations.
+//!
+//! Keys and values are interned as `Symbol`s. `Output::Failed` means that an operation had no
+//! effect, `Mismatch` that its comparison was false, and `Unknown` (indeterminate) that it got no
+//! reply. An indeterminate operation takes effect if a linearization includes it. A *batch* is an
+//! atomic operation with several *accesses*, each to one key.
 
 use super::history::{History, Input, Operation, Output};
 use super::symbol::{Symbol, SymbolTable};
@@ -198,12 +203,15 @@ pub fn apply<M: Model>(
     let is_indeterminate_batch = operation.is_batch() && operation.output == Output::Unknown;
     for access in history.accesses_of(operation) {
         let is_comparison = matches!(access.input, Input::Cas { .. } | Input::PutIfVersion { .. });
+        // Assume that the comparisons of an indeterminate batch succeeded, so that `step` returns
+        // `None` if one is false.
         let output =
             if is_comparison && is_indeterminate_batch { Output::Done } else { access.output };
         // Comparisons see the state before the batch; other accesses see its earlier writes.
         let prior_state = state_of(if is_comparison { current } else { &next }, access.key);
         match model.step(&prior_state, access.input, output, &history.symbols) {
-            // A failed comparison preserves the batch's earlier writes.
+            // A false comparison writes nothing. Storing its state, which predates the batch, would
+            // undo the batch's earlier writes to that key.
             Some(_) if is_comparison && matches!(output, Output::Mismatch | Output::Found(_)) => {}
             Some(state) => {
                 next.insert(access.key, state);

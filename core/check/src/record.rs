@@ -2,6 +2,7 @@
 //!
 //! A call is *pending* while its client awaits the return. An operation is *open* while its outcome
 //! is unknown; its return time is then `OPEN`.
+//! The two differ after a timeout: the client moves on, but the operation may still take effect.
 
 use super::history::{Access, History, Input, OPEN, Operation, Output};
 use super::symbol::{Symbol, SymbolTable};
@@ -238,6 +239,7 @@ fn is_valid_output(input: Input, output: Output) -> bool {
     match (input, output) {
         (_, Output::Unknown | Output::Failed) | (Input::Transaction(_), _) => true,
         (Input::Get, output) => matches!(output, Output::Found(_) | Output::FoundVersioned { .. }),
+        // A CAS that does not match may return the value that it found instead of `Mismatch`.
         (Input::Cas { .. }, output) => !matches!(output, Output::FoundVersioned { .. }),
         (Input::PutIfVersion { .. }, output) => matches!(output, Output::Done | Output::Mismatch),
         (Input::Put(_) | Input::Append(_) | Input::Delete | Input::Batch { .. }, output) => {
@@ -298,6 +300,7 @@ mod tests {
             Err(HistoryError::CallPending { client: "a".into(), call_ref: 2 })
         );
         assert_eq!(recorder.complete("a", Output::Found(one), 4).map_err(|_| ()), Err(()));
+        // Even an invalid return ends the pending call.
         assert_eq!(
             recorder.complete("a", Output::Done, 4),
             Err(HistoryError::NoPendingCall { client: "a".into() })

@@ -1,4 +1,7 @@
 //! Guesses an ID's scheme from its text and decodes its fields.
+//!
+//! `IdScheme::Increment` is an auto-increment counter. `IdScheme::Composite` is Pinterest's layout
+//! of shard ID, object type and counter.
 
 use super::layout::{BitField, FieldRole, field_values};
 use super::scheme::IdScheme;
@@ -191,6 +194,7 @@ fn decode_uuid(id: u128) -> DecodedId {
 fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
     let (high, middle, low) =
         ((id >> 96) as u64, (id >> 80) as u64 & 0xffff, (id >> 64) as u64 & 0xfff);
+    // Version 1 stores the least significant time bits first, version 6 the most significant.
     let ticks = match version {
         1 => low << 48 | middle << 32 | high,
         _ => high << 28 | middle << 12 | low,
@@ -269,6 +273,7 @@ mod tests {
         assert_eq!(schemes("919108f752d143209bacf847db4148a8"), [IdScheme::Uuid4]);
         assert_eq!(schemes("01ARZ3NDEKTSV4RRFFQ69G5FAV"), [IdScheme::Ulid]);
         assert_eq!(schemes("42")[0], IdScheme::Increment);
+        // This number is valid in all five integer schemes.
         assert_eq!(schemes("241294492511762325").len(), 5);
         assert!(schemes("11637205501278089").contains(&IdScheme::Instagram));
         assert!(schemes("175928847299117063")[..2].contains(&IdScheme::Discord));

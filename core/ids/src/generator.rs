@@ -55,7 +55,7 @@ pub struct IdGenerator {
     regression_policy: ClockRegressionPolicy,
     /// Timestamp of the last ID, in milliseconds since the scheme's epoch.
     last_time: Option<u64>,
-    /// The sequence counter. Snowflake schemes reset it every millisecond.
+    /// The sequence counter. Snowflake and Discord reset it every millisecond; Instagram does not.
     sequence: u64,
     /// `sequence` at the start of the millisecond, to detect wraparound.
     first_sequence: u64,
@@ -81,8 +81,8 @@ impl IdGenerator {
         }
     }
 
-    /// Restores the counter of auto-increment and composite (shard, type and counter) IDs. Other
-    /// schemes are unaffected.
+    /// Continues after `issued` IDs under the counter-based schemes: auto-increment and Pinterest's
+    /// composite of shard, type and counter. Other schemes are unaffected.
     #[must_use]
     pub const fn with_issued(mut self, issued: u64) -> Self {
         if matches!(self.scheme, IdScheme::Increment | IdScheme::Composite) {
@@ -277,6 +277,7 @@ mod tests {
     fn ulid_overflow_is_an_error() {
         let mut generator = IdGenerator::new(IdScheme::Ulid, 0, ClockRegressionPolicy::Refuse);
         generator.last_time = Some(NOW);
+        // One below the maximum of a ULID's 80 random bits.
         generator.random = (1 << 80) - 2;
         let mut rng = rng();
         let last = generator.generate(NOW, &mut rng).unwrap();
@@ -308,6 +309,7 @@ mod tests {
             assert!(generate(scheme, 9, u64::MAX).is_ok());
         }
         let mut generator = IdGenerator::new(IdScheme::Composite, 0, ClockRegressionPolicy::Trust);
+        // The composite scheme's counter has 36 bits.
         generator.sequence = (1 << 36) - 1;
         assert_eq!(generator.generate(0, &mut rng), Err(GenerateError::Exhausted));
         let mut generator = IdGenerator::new(IdScheme::Increment, 0, ClockRegressionPolicy::Trust);

@@ -64,7 +64,7 @@ impl LeafPages {
     pub fn insert(&mut self, key: u128) -> LeafInsert {
         let rightmost_bound =
             self.leaves.last_key_value().map_or(0, |(lower_bound, _)| *lower_bound);
-        // The first leaf begins at zero, so there is always one.
+        // The `else` is unreachable: the first leaf's lower bound is zero.
         let Some((&lower_bound, leaf)) = self.leaves.range_mut(..=key).next_back() else {
             return LeafInsert::Duplicate;
         };
@@ -92,6 +92,7 @@ impl LeafPages {
             keys.len() / 2
         };
         let mut upper = keys.split_off(split_index);
+        // A key exactly at the split point stays in the lower leaf, unless that leaf is still full.
         if index < split_index || split_index < self.page_capacity && index == split_index {
             keys.insert(index, key);
         } else {

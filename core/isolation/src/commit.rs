@@ -1,4 +1,8 @@
 //! Commit, optimistic validation and rollback.
+//!
+//! A transaction is `ended` once its client has requested commit or abort. The engine may have
+//! aborted it before that, which makes it inactive. `has_failed` means that a statement failed and
+//! the transaction has stayed active only so that it can roll back to a savepoint.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -50,7 +54,8 @@ impl Engine {
             }
             self.publish_writes(id);
         }
-        // Prune first: the caller may still ask for this transaction's write set.
+        // Discard old finished transactions while this one is still active. It must survive,
+        // because the caller may ask for its write set after the commit.
         self.maybe_prune_transactions();
         self.last_commit_ts += 1;
         self.transactions[id.index()].state = TxnState::Committed(self.last_commit_ts);
@@ -64,7 +69,7 @@ impl Engine {
 
     /// Finds a write committed after the snapshot that overlaps the read set or, if the level does
     /// not validate reads, the rows written or read for update. Read-only transactions serialize at
-    /// their snapshot and always pass.
+    /// their snapshot and always pass. Returns the conflicting writer and the key.
     pub(super) fn validation_conflict(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
         let txn = &self.transactions[id.index()];
         let snapshot = txn.snapshot.filter(|_| txn.has_writes)?;
@@ -140,6 +145,7 @@ impl Engine {
         }
         self.release_locks(id);
     }
+    /// Releases the transaction's entries in the lock table and the locks recorded in rows.
 
     pub(super) fn release_locks(&mut self, id: TransactionId) {
         self.locks.release_all(id);

@@ -1,4 +1,8 @@
 //! Conflict reports: the row and the two statements that caused an abort.
+//!
+//! In the `report_*` methods, `id` is the transaction that fails. A transaction's `current_key` is
+//! the key that its statement is processing or waiting on. `read_filter` gives the predicate by
+//! which any statement, including a write, selects its rows.
 
 use super::engine::Engine;
 use super::statement::read_filter;
@@ -19,7 +23,7 @@ pub struct ConflictReport {
     pub cycle: Vec<(TransactionId, Key)>,
 }
 
-/// A statement and its writes, each with the old and new value.
+/// A statement and its writes, each with the old and new value (`None` if the row is absent).
 #[derive(Clone, Debug)]
 struct JournalEntry {
     statement: Statement,
@@ -62,8 +66,9 @@ impl StatementJournal {
         self.entries_of(id).next_back().map(|entry| entry.statement)
     }
 
-    /// The statement most relevant to `key`. In order of preference it wrote, locked, read or
-    /// gap-locked the row.
+    /// The statement of `id` that most likely caused a conflict on `key`. In order of preference,
+    /// it wrote the row, locked it, read it, or locked other rows and so may hold a gap lock that
+    /// covers `key`. Ties go to the latest statement.
     fn conflicting_statement(&self, id: TransactionId, key: Key) -> Option<Statement> {
         let relevance = |entry: &&JournalEntry| {
             let covers_key =
@@ -150,7 +155,8 @@ impl Engine {
             let Some(path) = paths.get(path_index).cloned() else { return };
             let last = path[path.len() - 1];
             let mut next_blockers = self.locks.waits_for(last);
-            // A statement that bypasses the lock table records its blocker itself.
+            // Isolation levels that do not use the lock table store a waiting statement's blocker
+            // in the statement.
             if let Some(active_statement) = &self.transactions[last.index()].active_statement
                 && !self.uses_lock_table(last, active_statement.statement)
             {
@@ -184,6 +190,7 @@ impl Engine {
             [journal.conflicting_statement(id, key), journal.current_statement(older)],
         );
     }
+    /// Reports that `id` failed validation because of a conflict with `other` on `key`.
 
     pub(super) fn report_validation_failure(
         &mut self,
@@ -200,8 +207,8 @@ impl Engine {
         );
     }
 
-    /// An SSI victim has an rw-antidependency on a committed writer. Reports the earliest such
-    /// writer.
+    /// Reports an abort by serializable snapshot isolation (SSI). Of the committed transactions
+    /// that overwrote a row that `id` read, the report names the first to commit.
     pub(super) fn report_rw_dependency(&mut self, id: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let with_commit_ts = |other: &TransactionId| match self.transactions[other.index()].state {

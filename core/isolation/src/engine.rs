@@ -2,6 +2,10 @@
 //! waiters.
 //!
 //! `Bug` variants are planted bugs, which can be enabled to show that the checkers detect them.
+//! Those used here make a retry read at its aborted attempt's timestamp (`ReusedTimestamp`), take
+//! a snapshot per row or statement at any level (`RowSnapshots`, `SnapshotPerStatement`), and make
+//! serializable snapshot isolation (SSI) overlook predicate reads (`UntrackedPredicateReads`) or
+//! conflicts among three transactions (`TwoCyclesOnly`).
 
 use super::access::{Access, AccessLog, VersionId};
 use super::bug::{Bug, Bugs};
@@ -28,7 +32,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, Default)]
 pub struct Engine {
     pub(super) rows: RowStore,
-    /// Whether any key has had more than one row; see `RowId`.
+    /// Whether a deleted key was ever inserted again, which creates a second row for that key.
     pub(super) has_reinserted_keys: bool,
     /// Rows with superseded versions or only a tombstone. May contain duplicates.
     pub(super) gc_candidates: Vec<RowId>,
@@ -50,6 +54,7 @@ pub struct Engine {
     pub(super) journal: Option<StatementJournal>,
     /// Versions superseded at or before this timestamp may have been garbage-collected.
     pub(super) gc_watermark: u64,
+    /// Records the versions read and written for the isolation checker, if enabled.
     pub(super) access_log: AccessLog,
     pub(super) bugs: Bugs,
     /// `Bug::RowSnapshots`: the timestamp of each transaction's first access to each key.
@@ -100,6 +105,7 @@ impl Engine {
         }
         id
     }
+    /// Runs a statement. Simple reads and updates of one key take a fast path.
 
     #[inline]
     pub fn execute(&mut self, id: TransactionId, statement: Statement) -> StatementStatus {
@@ -175,6 +181,7 @@ impl Engine {
                 false => self.fail(id, TxnError::SerializationFailure),
             };
         }
+        // Statements that use the lock table find their rows later, as they scan and lock.
         let rows = match statement {
             _ if takes_locks => VecDeque::new(),
             Statement::Read(filter)
@@ -244,6 +251,8 @@ impl Engine {
         let index = self.wait_queue.iter().position(can_resume)?;
         let id = self.wait_queue.remove(index);
         let active_statement = self.transactions[id.index()].active_statement.take()?;
+        // A deferrable read-only transaction waited for a snapshot that is safe from SSI anomalies,
+        // not for a lock. Its statement has not started yet.
         if self.transactions[id.index()].read_only == Some(SnapshotSafety::Deferred) {
             return Some((id, self.execute_general(id, active_statement.statement)));
         }
@@ -275,9 +284,10 @@ impl Engine {
         txn.level == IsolationLevel::Serializable && txn.read_only != Some(SnapshotSafety::Safe)
     }
 
-    /// Rolls back the whole transaction, unless it has a savepoint and its level treats every
-    /// statement error as fatal, as PostgreSQL does; then only later work is undone. The client
-    /// must still end the transaction or roll back to a savepoint.
+    /// Fails the current statement and rolls back the whole transaction. The exception is a level
+    /// that, like PostgreSQL, recovers from errors only through savepoints: if there is one, only
+    /// the work after it is undone, and statements fail until the client rolls back to a savepoint.
+    /// Either way, the client must still end the transaction.
     pub(super) fn fail(&mut self, id: TransactionId, failure: TxnError) -> StatementStatus {
         match failure {
             TxnError::ConcurrentUpdate(other) | TxnError::Locked(other) | TxnError::Died(other) => {
@@ -297,7 +307,9 @@ impl Engine {
         StatementStatus::Failed(failure)
     }
 
-    /// Blocks on `other`, the row's holder since version `held_since`, unless that would deadlock.
+    /// Blocks on `other`, which holds the row, unless that would deadlock. `held_since` is the
+    /// latest version ID at the time `other` took the row; it tells whether a rollback of `other`
+    /// to a savepoint releases the row.
     pub(super) fn wait(
         &mut self,
         id: TransactionId,

@@ -3,6 +3,10 @@
 //!
 //! A `RowId` is `(key, incarnation)`: re-inserting a deleted key creates a row with the next
 //! incarnation. A version whose value is `None` is a tombstone.
+//!
+//! `ActiveStatement::rows` holds the rows still to process, each with the version that was visible
+//! when the statement began. `access_log` feeds the isolation checker, and `journal` feeds conflict
+//! reports. `Bug::IgnoreConcurrentDeletes` is a planted bug, enabled to test that checker.
 
 use super::access::AccessKind;
 use super::bug::Bug;
@@ -23,6 +27,7 @@ impl Engine {
         id: TransactionId,
         mut active_statement: ActiveStatement,
     ) -> StatementStatus {
+        // A resumed statement is no longer waiting for a lock.
         (active_statement.waits_for, active_statement.lock_released) = (None, false);
         if self.uses_lock_table(id, active_statement.statement) {
             return self.execute_locking(id, active_statement);
@@ -45,6 +50,7 @@ impl Engine {
         }
         while let Some((row_id, version_id)) = active_statement.rows.front().copied() {
             self.transactions[id.index()].current_key = row_id.0;
+            // The holder comes with the latest version ID at the time it took the lock.
             let holder = self.rows.get(&row_id).and_then(|row| self.lock_holder(id, row));
             if holder.is_some()
                 && let Some(updater) = self.concurrent_updater(id, (row_id, version_id))
@@ -80,8 +86,9 @@ impl Engine {
         })
     }
 
-    /// First-updater-wins: returns the transaction that committed a newer version of the row. Above
-    /// READ COMMITTED the caller fails without waiting for the current lock holder.
+    /// First-updater-wins: returns the transaction that committed a newer version of the row, so
+    /// that the caller can fail without waiting for the current lock holder. Always `None` at READ
+    /// COMMITTED, which waits and then rechecks the row.
     fn concurrent_updater(
         &self,
         id: TransactionId,
@@ -117,8 +124,10 @@ impl Engine {
         if newest().any(|version| version.value.is_some()) {
             return self.fail(id, TxnError::DuplicateKey);
         }
-        // A re-insert creates a new row, so it causes no write conflict with a concurrent delete.
-        // PostgreSQL allows it while the old row is still visible, which is not serializable.
+        // If this transaction still sees a row with the key, a concurrent one has deleted it. The
+        // insert creates a new row and so has no write conflict with that delete. PostgreSQL allows
+        // this, but no serial order lets a transaction both see a key and insert it, so
+        // serializable snapshot isolation (SSI) rejects it here.
         let has_visible_row = || {
             same_key()
                 .any(|(_, row)| self.visible_version(id, row).is_some_and(|it| it.value.is_some()))
@@ -129,6 +138,7 @@ impl Engine {
         let incarnation = same_key().last().map_or(0, |((_, incarnation), _)| incarnation + 1);
         // Optimistic writers of a key all use the same row.
         let incarnation = if optimistic { 0 } else { incarnation };
+        // Log the uniqueness check as a read. The log ignores incarnations, so 0 is a placeholder.
         if self.access_log.is_enabled() {
             active_statement.read_versions =
                 newest().map(|version| ((key, 0), version.id)).collect();
@@ -218,6 +228,8 @@ impl Engine {
 
     /// Locks a row without writing a version.
     pub(super) fn lock_row(&mut self, id: TransactionId, row_id: RowId) {
+        // The version counter dates the lock, so that a savepoint rollback can tell whether to
+        // release it.
         let held_since = self.last_version_id;
         if let Some(position) = self.rows.position(&row_id)
             && self.rows.row_at(position).locked_by.is_none_or(|(holder, _)| holder != id)

@@ -13,6 +13,10 @@
 //! | CockroachDB | snapshot | restart or abort; timestamp ordering at serializable |
 //! | YugabyteDB | snapshot | as CockroachDB; no-wait from repeatable read up |
 //! | Memgraph | snapshot or uncommitted | no-wait; first writer wins at every level |
+//!
+//! With *first updater wins*, a writer waits for the row's lock and aborts if the row has changed
+//! since its snapshot. *First writer wins* is the same without waiting. *No-wait*, or
+//! *fail-on-conflict*, aborts a transaction instead of blocking it.
 
 /// An isolation level as one product implements it. The first three are PostgreSQL's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -66,7 +70,7 @@ pub enum IsolationLevel {
     CockroachReadCommitted = 23,
     /// Snapshot isolation; first updater wins.
     CockroachRepeatableRead = 24,
-    /// Timestamp ordering with read refresh.
+    /// Timestamp ordering. To commit at a later timestamp, a transaction revalidates its reads.
     CockroachSerializable = 25,
     /// One snapshot per statement; a statement restarts on a write conflict.
     YugabyteReadCommitted = 26,
@@ -111,7 +115,8 @@ pub(super) enum WritePolicy {
     FirstUpdaterWins,
     /// Keeps writes private and validates at commit.
     Optimistic,
-    /// Finds all rows in the snapshot before writing any; aborts or restarts on conflict.
+    /// CockroachDB's write path, which levels without timestamp ordering also use. A statement
+    /// finds all its rows in the snapshot before writing any, and aborts or restarts on conflict.
     TimestampOrdered,
 }
 
@@ -122,13 +127,16 @@ pub(super) struct IsolationRules {
     /// Writers take an update lock before the exclusive lock, avoiding upgrade deadlocks.
     pub(super) uses_update_locks: bool,
     /// The deadlock victim is the transaction with fewer writes and locks, not the last requester.
-    /// Also enables queued lock upgrades and semi-consistent reads.
+    /// Also, lock upgrades queue behind waiters, and an update may skip a locked row whose last
+    /// committed version does not match (a semi-consistent read).
     pub(super) innodb_locking: bool,
     /// The read set must be unchanged at commit.
     pub(super) validates_reads: bool,
     /// A lock conflict aborts the requester.
     pub(super) no_wait: bool,
-    /// Reads see commits made after the first statement, but writing a row they changed aborts.
+    /// Each statement reads the latest commits, but writing a row that has changed since the
+    /// transaction's first statement aborts. Levels with one snapshot per transaction detect that
+    /// conflict without this flag.
     pub(super) first_writer_wins: bool,
 }
 

@@ -1,7 +1,8 @@
 //! A FIFO lock table for row and gap locks.
 //!
-//! A request waits for conflicting holders and earlier waiters. An upgrade skips the waiters that
-//! its own transaction blocks, unless `strict_fifo` is set, as for InnoDB.
+//! A request waits for conflicting holders and earlier waiters. It skips those waiters that its own
+//! transaction already blocks, as in a lock upgrade, since queueing behind them would deadlock.
+//! `strict_fifo` disables this exception, to model InnoDB.
 
 use super::{Key, LockInfo, TransactionId};
 use alloc::vec::Vec;
@@ -77,7 +78,8 @@ impl LockTable {
             let mut granted = self.0.iter().filter(|request| request.granted && request.txn == txn);
             granted.any(|lock| conflicts((lock.target, lock.mode), (waiting.target, waiting.mode)))
         };
-        // The gap has already been scanned, so its lock does not queue behind pending inserts.
+        // A gap lock protects a scan that has already happened. Letting a pending insert go first
+        // would change the scanned range, so the lock does not queue behind waiters.
         let is_gap = matches!(target, LockTarget::Gap { .. });
         let has_precedence = |(position, request): &(usize, &LockRequest)| {
             request.granted
@@ -179,7 +181,8 @@ impl LockTable {
         self.0.retain(|request| request.txn != txn);
     }
 
-    /// Number of distinct lock modes held or requested, for choosing a deadlock victim.
+    /// Number of distinct lock modes held or requested. The InnoDB model adds this to the versions
+    /// written, and aborts the deadlocked transaction with the smaller sum.
     pub(super) fn weight(&self, txn: TransactionId) -> usize {
         let modes = [LockMode::Shared, LockMode::Update, LockMode::Exclusive];
         let has_mode = |mode: &LockMode| {
@@ -194,20 +197,23 @@ mod tests {
     use super::*;
 
     const IDS: [TransactionId; 3] = [TransactionId(1), TransactionId(2), TransactionId(3)];
+    // Values of `acquire`'s `strict_fifo` argument.
+    const STRICT_FIFO: bool = true;
+    const RELAXED_FIFO: bool = false;
 
     #[test]
     fn locks_are_granted_in_fifo_order() {
         let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
-        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Shared), false).is_empty());
-        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), false), [t1]);
+        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO).is_empty());
+        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO), [t1]);
         assert_eq!(
-            locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), false),
+            locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO),
             [t2],
             "a later reader must not starve the queued writer"
         );
         locks.release_all(t1);
         assert!(locks.waits_for(t2).is_empty());
-        assert!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), false).is_empty());
+        assert!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO).is_empty());
         assert_eq!(locks.waits_for(t3), [t2]);
     }
 
@@ -216,31 +222,31 @@ mod tests {
         let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
         assert!(
             locks
-                .acquire(t1, (LockTarget::Gap { low: 2, high: 9 }, LockMode::Shared), false)
+                .acquire(t1, (LockTarget::Gap { low: 2, high: 9 }, LockMode::Shared), RELAXED_FIFO)
                 .is_empty()
         );
         assert!(
             locks
-                .acquire(t2, (LockTarget::Gap { low: 2, high: 5 }, LockMode::Exclusive), false)
+                .acquire(t2, (LockTarget::Gap { low: 2, high: 5 }, LockMode::Exclusive), RELAXED_FIFO)
                 .is_empty()
         );
         assert!(
             locks
-                .acquire(t2, (LockTarget::InsertIntention(9), LockMode::Exclusive), false)
+                .acquire(t2, (LockTarget::InsertIntention(9), LockMode::Exclusive), RELAXED_FIFO)
                 .is_empty()
         );
         assert_eq!(
-            locks.acquire(t2, (LockTarget::InsertIntention(3), LockMode::Exclusive), false),
+            locks.acquire(t2, (LockTarget::InsertIntention(3), LockMode::Exclusive), RELAXED_FIFO),
             [t1]
         );
         // A pending insert does not block a new gap lock.
         assert!(
             locks
-                .acquire(t3, (LockTarget::Gap { low: 2, high: 4 }, LockMode::Shared), false)
+                .acquire(t3, (LockTarget::Gap { low: 2, high: 4 }, LockMode::Shared), RELAXED_FIFO)
                 .is_empty()
         );
         assert_eq!(
-            locks.acquire(t1, (LockTarget::InsertIntention(6), LockMode::Exclusive), false),
+            locks.acquire(t1, (LockTarget::InsertIntention(6), LockMode::Exclusive), RELAXED_FIFO),
             [] as [TransactionId; 0]
         );
     }
@@ -248,13 +254,13 @@ mod tests {
     #[test]
     fn update_locks_block_each_other_but_not_readers() {
         let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
-        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Update), false).is_empty());
-        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Update), false), [t1]);
-        assert!(locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), false).is_empty());
+        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Update), RELAXED_FIFO).is_empty());
+        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Update), RELAXED_FIFO), [t1]);
+        assert!(locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO).is_empty());
         // The upgrade skips `t2`, which is waiting for `t1`.
-        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), false), [t3]);
+        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO), [t3]);
         locks.cancel_waits(t1);
         // With `strict_fifo`, the same upgrade also queues behind `t2`.
-        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), true), [t2, t3]);
+        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), STRICT_FIFO), [t2, t3]);
     }
 }

@@ -2,6 +2,11 @@
 //!
 //! Rows are addressed by `(key, incarnation)`. Under locking, re-inserting a deleted key reuses its
 //! row, so the incarnation is always 0.
+//!
+//! `LockScope` is ordered by strength. `Short` locks are released once the row is read, `Rows` keeps
+//! matching rows locked until the transaction ends, and `Ranges` keeps all scanned rows and their
+//! gaps. `Statement::Lock` is `SELECT ... FOR UPDATE`. With `strict_fifo`, a lock request queues
+//! even behind waiters that its own transaction blocks.
 
 use super::engine::Engine;
 use super::level::{IsolationRules, LockScope, ReadPolicy, WritePolicy};
@@ -72,7 +77,8 @@ impl Engine {
         id: TransactionId,
         mut active_statement: ActiveStatement,
     ) -> StatementStatus {
-        // The awaited row no longer exists if its inserter rolled back.
+        // `current_key` is the row on which the statement blocked. If its inserter rolled back, the
+        // scan will not revisit it, so the queued lock request must be withdrawn here.
         let current_key = self.transactions[id.index()].current_key;
         if !matches!(active_statement.statement, Statement::Insert(..))
             && !self.rows.contains_key(&(current_key, 0))
@@ -183,7 +189,8 @@ impl Engine {
         target: LockTarget,
         mode: LockMode,
     ) -> Result<(), Interruption> {
-        // YugabyteDB's weaker levels lock rows through uncommitted versions, not the lock table.
+        // `no_wait` models YugabyteDB, which fails instead of waiting. Transactions at its weaker
+        // levels lock rows through uncommitted versions, which the lock table does not know about.
         if let (LockTarget::Row(key), true) = (target, self.rules(id).no_wait)
             && let Some((other, _)) =
                 self.rows.get(&(key, 0)).and_then(|row| self.lock_holder(id, row))
@@ -218,7 +225,7 @@ impl Engine {
         let (row_id, target) = ((key, 0), LockTarget::Row(key));
         let matches = |value: Option<Value>| value.is_some_and(|value| filter.matches(key, value));
         let first_updater_wins = plan.rules.write_policy == WritePolicy::FirstUpdaterWins;
-        // Snapshot writers visit only rows that match in their snapshot.
+        // Under first-updater-wins, only rows that match in the transaction's snapshot are locked.
         let visible = self.rows.get(&row_id).and_then(|row| self.visible_version(id, row));
         if first_updater_wins && !matches(visible.and_then(|version| version.value)) {
             return Ok(());
@@ -360,7 +367,8 @@ impl Engine {
             self.enqueue_waiter(id, active_statement);
             return StatementStatus::Blocked(other);
         };
-        // InnoDB aborts the transaction that is cheaper to roll back.
+        // InnoDB aborts the transaction that is cheaper to roll back. `weight` is the number of
+        // distinct lock modes that it holds or requests.
         let rollback_cost = |txn: TransactionId| {
             let is_written_by_txn = |version: &&Version| version.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);

@@ -17,6 +17,7 @@ const STRIDE: usize = 8;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LatestVersion {
     pub(super) writer: TransactionId,
+    /// False if the row is deleted or has no version; `value` is then meaningless.
     pub(super) exists: bool,
     /// A transaction has locked the row without writing it.
     pub(super) is_locked: bool,
@@ -98,7 +99,8 @@ impl RowStore {
     pub(super) fn position_of_key(&self, key: Key) -> Option<RowPosition> {
         let page = self.fences.partition_point(|fence| fence.0 <= key);
         let ids = &self.pages.get(page)?.ids;
-        // Two linear counts beat a binary search, because their memory loads are independent.
+        // Count the blocks of `STRIDE` keys that lie below `key`, then the smaller keys in the next
+        // block. This beats a binary search, in which each memory load must wait for the previous.
         let start =
             STRIDE * ids.chunks_exact(STRIDE).filter(|chunk| chunk[STRIDE - 1].0 < key).count();
         let slot = start + ids[start..].iter().take(STRIDE).filter(|id| id.0 < key).count();
@@ -208,6 +210,7 @@ impl RowStore {
             let is_fully_in_range = ids.last().is_some_and(|id| id.0 <= last);
             let end =
                 if is_fully_in_range { ids.len() } else { ids.partition_point(|id| id.0 <= last) };
+            // Only the first page starts partway; `take` leaves 0 for the others.
             let start = core::mem::take(&mut start).min(end);
             (&ids[start..end], &latest[start..end], &rows[start..end])
         })
@@ -264,6 +267,7 @@ mod tests {
                     }
                     _ => {
                         let position = rows.find_or_insert(id);
+                        // The lock's version field serves as a payload to compare with the model.
                         let lock = Some((crate::TransactionId(0), step));
                         rows.update_at(position, |row| row.locked_by = lock);
                         model.insert(id, step);

@@ -55,7 +55,8 @@ fn commit_ts(id: TransactionId, txns: &TxnTable) -> Option<u64> {
     }
 }
 
-/// Whether the transaction is known to be read-only and its snapshot predates `ts`.
+/// Whether the transaction is declared read-only, or committed without writing, and its snapshot
+/// predates `ts`. Such a T1 is harmless if T3 committed at `ts`, as it can be serialized first.
 fn is_read_only_before(id: TransactionId, ts: u64, txns: &TxnTable) -> bool {
     let txn = &txns[id.index()];
     let read_only = txn.read_only.is_some() || commit_ts(id, txns).is_some() && !txn.has_writes;
@@ -67,6 +68,7 @@ impl SsiTracker {
     pub(super) fn overwriters_of_reads(&self, id: TransactionId) -> &[TransactionId] {
         self.edges.get(&id).map_or(&[], |edges| &edges.writers.0)
     }
+    /// Transactions that read something `id` overwrote.
 
     fn readers(&self, id: TransactionId) -> &[TransactionId] {
         self.edges.get(&id).map_or(&[], |edges| &edges.readers.0)
@@ -90,8 +92,8 @@ impl SsiTracker {
         });
     }
 
-    /// Records a read that cannot see the versions of `writers`. Returns false if the reader must
-    /// abort.
+    /// Records a read of the rows that match `filter`, which cannot see the versions of `writers`.
+    /// Returns false if the reader must abort.
     #[inline(always)]
     pub(super) fn on_read(
         &mut self,
@@ -206,6 +208,7 @@ impl SsiTracker {
             if txns[pivot.index()].state != TxnState::Active || self.is_doomed(pivot) {
                 continue;
             }
+            // A T1 that is declared read-only is harmless, since its snapshot predates this commit.
             let dangerous = self.readers(pivot).iter().copied().any(|t1| {
                 t1 == id
                     || !self.two_cycles_only

@@ -29,7 +29,8 @@ const LEVELS: [IsolationLevel; 3] =
 /// Schedules look like `T1 read 1; T2 update 1=12; T1 commit` and start from the rows `1=10` and
 /// `2=20`. A filter is a key, a key range (`2..4`), `*`, `value:20` or `multiple-of:3`. The outcome
 /// `T2:ok` means that T2's blocked statement resumed and succeeded. In an update, `=` sets the
-/// value and `+` adds to it.
+/// value and `+` adds to it. The outcome `aborted` rejects a statement because its transaction has
+/// already failed; committing that transaction gives `rolled-back`.
 struct Schedule {
     engine: Engine,
     outcomes: Vec<String>,
@@ -287,7 +288,7 @@ fn hermitage_matches_postgresql() {
 
 #[test]
 fn write_conflict_fails_without_waiting() {
-    // Found by differential testing against PostgreSQL.
+    // As in PostgreSQL, T1 need not wait for T2's lock: T3's commit already dooms its update.
     let steps = "T1 read 1; T3 update 2=40; T3 commit; T2 update 2=41; T1 update 2=30; T2 commit";
     assert_eq!(
         Schedule::run(IsolationLevel::RepeatableRead, steps).outcomes.join(" "),
@@ -301,7 +302,8 @@ fn write_conflict_fails_without_waiting() {
 
 #[test]
 fn failed_recheck_keeps_row_lock() {
-    // Found by differential testing against PostgreSQL.
+    // After T3 commits, T1 locks row 2 and finds that it no longer matches the filter. As in
+    // PostgreSQL, T1 keeps the lock anyway, which blocks T2.
     let steps = "T3 update 2=15; T1 delete value:20; T3 commit; T2 update 2=16; T1 commit";
     assert_eq!(
         Schedule::run(IsolationLevel::ReadCommitted, steps).outcomes.join(" "),
@@ -458,7 +460,8 @@ fn is_conflict_abort(outcome: &StatementStatus) -> bool {
 
 const INITIAL_ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
 
-/// Searches for a serial order that reproduces all results and the final rows.
+/// Searches for a serial order that reproduces all results and the final `rows`. The order must
+/// begin with `prefix`, which holds indices into `histories`.
 fn has_serial_order(
     histories: &mut Vec<TxnHistory>,
     prefix: &mut Vec<usize>,

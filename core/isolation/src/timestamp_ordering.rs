@@ -6,9 +6,11 @@
 //! Readers wait for write intents with earlier timestamps.
 //!
 //! Weaker levels share the write path: a statement finds all its rows, then writes once none is
-//! locked.
+//! locked. Among the rules of a level, `validates_reads` selects the serializable behavior above.
+//! Under `first_writer_wins`, writing a row changed since the first statement aborts the writer.
 //!
-//! A `RowId` is a key and an incarnation number. Rows inserted here always have incarnation 0.
+//! A `RowId` is a key (`row_id.0`) and an incarnation number, which tells a reinserted row from its
+//! deleted predecessor. Inserts here reuse the deleted row, so the incarnation is always 0.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -70,8 +72,9 @@ impl Engine {
             active_statement.result_rows = rows.iter().filter_map(row).collect();
         }
         self.log_read(id, &mut active_statement);
-        // A serializable writer must not later commit inside this snapshot, so the reader pushes
-        // the writer's timestamp instead of waiting.
+        // A serializable writer could later commit at a timestamp below this reader's snapshot and
+        // so change what the snapshot contains. A repeatable-read reader does not wait for intents,
+        // so it pushes their writers instead.
         let pushes_writers =
             self.transactions[id.index()].level == IsolationLevel::CockroachRepeatableRead;
         if pushes_writers {
@@ -95,7 +98,8 @@ impl Engine {
         })
     }
 
-    /// Finds an uncommitted write covered by `filter`, at or below the reader's timestamp.
+    /// Finds an uncommitted write covered by `filter`, at or below the reader's timestamp. Returns
+    /// its key, writer and version.
     fn earlier_intent(
         &self,
         id: TransactionId,
@@ -245,7 +249,8 @@ impl Engine {
         let commit_ts = self.last_commit_ts;
         let txn = &mut self.transactions[id.index()];
         (txn.state, txn.snapshot) = (TxnState::Committed(commit_ts), Some(commit_ts));
-        // The reads moved to the new timestamp, so push their active writers past it.
+        // The reads now count as made at `commit_ts` and did not see uncommitted writes. Push the
+        // writers of those keys, so that they commit after `commit_ts`.
         for filter in txn.reads.clone() {
             self.push_writers(filter);
         }
@@ -258,7 +263,7 @@ impl Engine {
 type RowChange = (RowId, Option<Value>, Option<Value>);
 
 enum Interruption {
-    /// The lock holder and the version since which it has held the row.
+    /// The lock holder, and the version ID that marks when it locked the row.
     Blocked((TransactionId, VersionId)),
     Failed(TxnError),
 }

@@ -2,6 +2,9 @@
 //!
 //! A `RowId` is `(key, incarnation)`: re-inserting a deleted key makes a new row. A transaction is
 //! frozen once it is pruned from the transaction table; its writes are then visible to everyone.
+//!
+//! Rows are stored in *pages* of three parallel arrays: row IDs, latest versions and full version
+//! chains. A filter *covers* the keys that it must examine, and *matches* the rows that it selects.
 
 use super::access::VersionId;
 use super::bug::{Bug, Bugs};
@@ -35,11 +38,12 @@ struct ScanState {
     filter: Filter,
     is_ssi_tracked: bool,
     rows: Vec<(Key, Value)>,
+    /// Writers of versions that the reader cannot see, from which SSI derives rw-antidependencies.
     invisible_writers: Vec<TransactionId>,
 }
 
 impl Engine {
-    /// The versions of the committed rows.
+    /// The key, version ID and value of each row's latest committed version, unless it is a delete.
     #[must_use]
     pub fn versions(&self) -> Vec<(Key, VersionId, Value)> {
         let newest = |row: &Row| {
@@ -86,6 +90,7 @@ impl Engine {
     fn read_view(&self, reader: TransactionId) -> ReadView {
         let read_uncommitted = self.rules(reader).read_policy == ReadPolicy::Uncommitted;
         let txn = &self.transactions[reader.index()];
+        // `read_ts`, if set, overrides the transaction's snapshot for reads only.
         let snapshot = txn.read_ts.or(txn.snapshot).unwrap_or(self.last_commit_ts);
         ReadView { reader, read_uncommitted, snapshot, oracle_lags: self.bugs.has(Bug::TwoOracles) }
     }
@@ -137,7 +142,7 @@ impl Engine {
                 scan.rows.extend(value.map(|value| (row_id.0, value)));
             }),
         }
-        // Re-inserting a still visible key yields two rows for it.
+        // Re-inserting a still visible key yields two rows for it; order those by value.
         if self.has_reinserted_keys {
             scan.rows.sort();
         }
@@ -190,6 +195,7 @@ impl Engine {
             TxnState::Committed(commit_ts) => commit_ts <= scan.view.snapshot,
             TxnState::Active | TxnState::Aborted => false,
         };
+        // Planted bugs can change visibility, which only the slow path models.
         is_committed && self.bugs == Bugs::default()
     }
 
@@ -259,6 +265,7 @@ impl Engine {
         id: TransactionId,
         row: &Row,
     ) -> Option<(TransactionId, VersionId)> {
+        // The planted bug releases each write lock right after the write.
         if self.bugs.has(Bug::EarlyUnlock) || self.rules(id).write_policy == WritePolicy::Optimistic
         {
             return None;

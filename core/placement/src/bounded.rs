@@ -1,14 +1,15 @@
 //! Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, SODA 2018).
 //!
-//! A key goes to the first node clockwise that holds fewer than ⌈(1+ε)·m/n⌉ keys. Placement depends
-//! on arrival order, so the caller stores each key's owner. After a membership change, a key moves
-//! only if its node left, a new node precedes its owner, or it is among the newest on an overloaded
-//! node.
+//! With m keys on n nodes, a key goes to the first node clockwise that holds fewer than ⌈(1+ε)·m/n⌉
+//! keys. Placement depends on arrival order, so the caller stores each key's owner. After a
+//! membership change, a key moves only if its node left, a new node precedes its owner, or it is
+//! among the newest on an overloaded node.
 //!
 //! The paper assumes distinct keys. Here rows with the same shard key stay together. If no node has
 //! room for them all, the least loaded node takes them and exceeds the bound.
 //!
-//! A key's `position` is its hash, which locates it on the ring.
+//! Loads and bounds therefore count rows. A key's `position` is its hash, which locates it on the
+//! ring, and a ring *point* is a virtual node.
 
 use super::keys::KeySet;
 use super::ring::Ring;
@@ -17,7 +18,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Work units (see `job`) charged for assigning one row, excluding skipped ring points.
+/// Work units charged for assigning one row; each skipped ring point costs one more. Callers pass a
+/// `budget` of these units to split a long computation into short steps.
 pub(crate) const ASSIGN_COST: u64 = 16;
 /// Work units charged for checking whether one row must leave an overloaded node.
 const SHED_COST: u64 = 8;
@@ -61,7 +63,7 @@ impl Bounded {
         &self.loads
     }
 
-    /// Number of ring points skipped so far.
+    /// Number of ring points passed over so far because their node could not take a key.
     #[must_use]
     pub fn skipped_points(&self) -> u64 {
         self.skipped_points
@@ -123,7 +125,7 @@ impl Bounded {
             .or_else(|| self.loads.iter().min_by_key(|(_, load)| **load).map(|(node, _)| *node))
     }
 
-    /// Starts rebalancing after a membership change. `assignments` holds each key's owner in
+    /// Starts rebalancing after a membership change. `assignments` holds each row's owner in
     /// arrival order.
     #[must_use]
     pub fn begin_rebalance(&self, assignments: &[NodeId]) -> RebalanceProgress {
@@ -184,6 +186,7 @@ impl Bounded {
             progress.shed_cursor -= 1;
             let (index, skipped_before) = (progress.shed_cursor, self.skipped_points);
             if progress.shed_cursor + 1 == assignments.len() {
+                // The backward pass starts here, so forget the forward pass's decisions.
                 progress.group_owners.clear();
             }
             let mut groups = KeyGroups::new(keys, &mut progress.group_owners);
@@ -312,6 +315,8 @@ impl RebalanceProgress {
         self.reassign_cursor
     }
 }
+
+/// These lookups use the plain ring and ignore loads; `assign_row` gives the bounded placement.
 
 impl Placement for Bounded {
     fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {

@@ -39,11 +39,13 @@ impl Directory {
         let mut sizes: BTreeMap<u64, (u32, &[u8])> = BTreeMap::new();
         for key in keys {
             let tenant = first_part(key);
-            sizes.entry(HashFunction::Xxh3.hash_bytes(tenant)).or_insert((0, tenant)).0 += 1;
+            let (key_count, _) =
+                sizes.entry(HashFunction::Xxh3.hash_bytes(tenant)).or_insert((0, tenant));
+            *key_count += 1;
         }
         let mut by_size: Vec<(u32, &[u8])> = sizes.into_values().collect();
         // By descending key count, then by tenant name.
-        by_size.sort_by(|a, b| (b.0, a.1).cmp(&(a.0, b.1)));
+        by_size.sort_by_key(|&(key_count, tenant)| (core::cmp::Reverse(key_count), tenant));
         let mut loads = self.loads();
         for (key_count, tenant) in by_size {
             let Some(target) = least_loaded(&mut loads) else { return };
@@ -89,6 +91,7 @@ impl Placement for Directory {
         let Some(first) = self.owner(hashed) else { return owners };
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
         let index = nodes.iter().position(|node| *node == first).unwrap_or(0);
+        // Further replicas go to the nodes that follow the owner.
         owners.fill(&nodes, index, count.min(nodes.len()));
         owners
     }
@@ -105,7 +108,8 @@ impl Placement for Directory {
         true
     }
 
-    /// Builds a temporary `Ring` from the entries, only for its fast exact lookup by hash.
+    /// Appends the owner of each key in `range`. The temporary `Ring` does no consistent hashing:
+    /// it only serves as a fast exact-match index from tenant hash to node.
     fn place_keys(
         &self,
         keys: &KeySet,
@@ -137,14 +141,15 @@ impl Placement for Directory {
         self.nodes.sort();
         let mut total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
         let mut total: u64 = self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
-        // Take the largest tenants that fit from overloaded nodes.
+        // The new node takes, from overloaded nodes, the largest tenants that fit its key quota.
         let mut by_size: Vec<(u32, u64)> =
             self.entries.iter().map(|(tenant, entry)| (entry.key_count, *tenant)).collect();
         by_size.sort_by(|a, b| b.cmp(a));
         let mut loads: BTreeMap<NodeId, u64> =
             self.loads().into_iter().map(|load| (load.node, load.keys)).collect();
         let mut owned = loads.get(&spec.node).copied().unwrap_or(0);
-        // A tenant above the mean fills a node by itself. The other nodes share the rest.
+        // A tenant above the mean load fills a node by itself and would inflate the quota. Leave it
+        // out of the totals, together with one node of average weight.
         let mut remaining_nodes = self.nodes.len() as u64;
         for (keys, _) in &by_size {
             if remaining_nodes <= 1 || u64::from(*keys) <= total / remaining_nodes {

@@ -1,6 +1,11 @@
 //! Incremental key placement, so that long computations can report progress and be cancelled.
 //!
-//! Work is counted in deterministic units of a few nanoseconds: one visit to a slot, point or node.
+//! Work is counted in deterministic units of a few nanoseconds: one visit to a hash slot, ring point
+//! or node. A `budget` is the work that remains for the current step.
+//!
+//! `Bounded` is consistent hashing with bounded loads: a key skips the ring points of full nodes. A
+//! `KeySet` may repeat a key. Each occurrence is a *row*, and a key's rows form a *group* that must
+//! stay on one node.
 
 use super::bounded::{ASSIGN_COST, KeyGroups, RebalanceProgress};
 use super::keys::KeySet;
@@ -30,14 +35,15 @@ enum Stage {
         nodes: Rc<[(Rc<str>, u32)]>,
         next: usize,
     },
-    /// Fills the lookup table, which only Maglev defers. After an `initial` build, a strategy that
-    /// depends on the key distribution is also fitted to the keys.
+    /// Fills Maglev's lookup table; other strategies are ready once their nodes have joined. After
+    /// an `initial` build, a strategy that depends on the key distribution is fitted to the keys.
     BuildTable {
         initial: bool,
     },
     LookUpKeys,
     /// Assigns keys under bounded loads. Holds the owners of the duplicated keys assigned so far.
     AssignBounded(Vec<Option<NodeId>>),
+    /// Under bounded loads, moves already assigned keys after a membership change.
     Rebalance(RebalanceProgress),
     Done,
 }
@@ -186,6 +192,7 @@ impl InitialPlacement {
     }
 }
 
+/// A cluster's initial nodes and keys, with their precomputed placement.
 #[derive(Clone, Debug)]
 pub struct PlacementInput {
     /// Names and weights in hundredths.

@@ -1,9 +1,10 @@
 //! Maglev hashing (Eisenbud et al., NSDI 2016).
 //!
-//! Nodes take turns claiming the next free slot in their own permutation of a lookup table. Equally
-//! weighted nodes differ by at most one slot; a node of half the weight skips every other turn. A
-//! membership change rebuilds the table and moves slightly more slots than necessary, fewer in
-//! larger tables.
+//! Nodes take turns claiming the next free slot in their own permutation of a lookup table: `offset`,
+//! `offset + skip` and so on, modulo the size, which is prime so that every slot is visited. Equally
+//! weighted nodes differ by at most one slot; a node of half the weight misses every other turn. A
+//! membership change rebuilds the table and moves slightly more slots than necessary; the excess
+//! share shrinks in larger tables.
 
 use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::string::String;
@@ -123,7 +124,7 @@ pub fn next_prime(number: u32) -> u32 {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Maglev {
     size: u32,
-    /// (ID, name, weight) of each node, sorted by name.
+    /// (ID, name, weight) of each node, sorted by name so that join order does not matter.
     nodes: Vec<(NodeId, String, u32)>,
     table: Vec<NodeId>,
     builder: Option<TableBuilder>,
@@ -210,6 +211,7 @@ impl Placement for Maglev {
         let mut owners = Owners::NONE;
         if !self.table.is_empty() {
             let first = (key.position % u64::from(self.size)) as usize;
+            // Further replicas go to the next distinct nodes in the table.
             owners.fill(&self.table, first, count.min(self.nodes.len()));
         }
         owners
@@ -244,6 +246,7 @@ mod tests {
 
     #[test]
     fn matches_paper_example() {
+        // The (offset, skip) of three nodes. The second assertion removes the middle node.
         let permutations = [(3, 4), (0, 2), (3, 1)];
         assert_eq!(populate(7, &permutations, &[100; 3]), [1, 0, 1, 0, 2, 2, 0]);
         assert_eq!(

@@ -1,7 +1,11 @@
-//! An enum over all placement strategies, so that a map can be cloned and compared.
+//! An enum over all placement strategies, which map keys to nodes. Unlike a trait object, it can be
+//! cloned and compared.
 //!
-//! A key's *first part* is the text before its first colon. It is the listed value under list
-//! partitioning and the tenant under directory placement.
+//! Costs and budgets are in *work units*: visits to a node, ring point or table slot. They let the
+//! caller spread long computations over several UI frames.
+//!
+//! A key's *first part* is the text before its first colon. List partitioning and directory
+//! placement assign all keys with the same first part (a "value" or "tenant") to one node.
 
 use super::keys::KeySet;
 use super::layered::Layered;
@@ -20,6 +24,7 @@ use shardlab_base::hash::mix;
 pub enum PlacementMap {
     Modulo(Modulo),
     Ring(Ring),
+    /// A ring whose points the scenario lists explicitly.
     ManualRing(ManualRing),
     /// A ring compatible with libketama or Cassandra.
     Preset(PresetRing),
@@ -31,6 +36,7 @@ pub enum PlacementMap {
     MultiProbe(MultiProbe),
     /// Consistent hashing with bounded loads.
     Bounded(Bounded),
+    /// AnchorHash.
     Anchor(Anchor),
     Slots(Slots),
     Range(Range),
@@ -75,7 +81,7 @@ impl PlacementMap {
     pub fn with_nodes(strategy: &Strategy, specs: &[NodeSpec<'_>]) -> Self {
         let mut map = Self::new(strategy);
         match &mut map {
-            // Batch joins build tables once and space tokens evenly.
+            // See `prefers_batch_join` for why these join all nodes at once.
             Self::Maglev(maglev) => maglev.join_all(specs),
             Self::Preset(preset) => preset.join_all(specs),
             Self::Ring(ring) => ring.join_all(specs),
@@ -84,8 +90,9 @@ impl PlacementMap {
         map
     }
 
-    /// Whether `count` initial nodes should join at once, to build a table once, space tokens
-    /// evenly or sort a small ring once.
+    /// Whether `count` initial nodes should join at once. Maglev then builds its table only once,
+    /// and a preset ring can space its tokens (points) evenly. A plain ring sorts only once, but
+    /// cannot be interrupted, so it must be small.
     #[must_use]
     pub fn prefers_batch_join(&self, count: usize) -> bool {
         match self {
@@ -94,7 +101,7 @@ impl PlacementMap {
         }
     }
 
-    /// Lookups are invalid until `advance` returns true.
+    /// Leaves a Maglev table rebuild to `advance`; lookups are invalid until that returns true.
     pub fn join_deferred(&mut self, specs: &[NodeSpec<'_>]) {
         match self {
             Self::Maglev(maglev) => maglev.join_deferred(specs),
@@ -121,11 +128,11 @@ impl PlacementMap {
         }
     }
 
-    /// Approximate cost of a lookup, in visits to a node, point or slot.
+    /// Approximate cost of a lookup, in work units.
     #[must_use]
     pub fn lookup_cost(&self) -> u64 {
         match self {
-            // One visit per node; each node occupies 16 bytes.
+            // One visit per node. The map stores 16 bytes per node, which gives their count.
             Self::Rendezvous(_) => self.memory_bytes() / 16 + LOOP_OVERHEAD,
             Self::MultiProbe(probe) => TABLE_LOOKUP * u64::from(probe.probes()) + LOOP_OVERHEAD,
             Self::Skeleton(_) | Self::Jump(_) | Self::Anchor(_) => REHASH_LOOKUP,
@@ -140,6 +147,7 @@ impl PlacementMap {
             + match self {
                 Self::Maglev(_) => 0,
                 Self::Layered(_) | Self::Slots(_) => 2 * self.partition_owners().len() as u64,
+                // The directory's size in bytes stands in for the work of visiting its entries.
                 Self::Directory(_) => self.memory_bytes(),
                 _ => self.points().len() as u64,
             }
@@ -215,6 +223,7 @@ impl PlacementMap {
             nodes.iter().map(|node| (count(node) * 1_000_000 / total.max(1)) as u32).collect()
         };
         match self {
+            // Multi-probe shares are not arc lengths, so estimate them from sample lookups.
             Self::MultiProbe(probe) => shares_by_count(&mut probe.sample()),
             _ if !self.points().is_empty() => shares_ppm(self.points(), nodes),
             _ if !self.partition_owners().is_empty() => {
@@ -225,8 +234,8 @@ impl PlacementMap {
     }
 
     /// Nodes in the key's order of preference. Rings go clockwise and omit nodes without points.
-    /// Other strategies list the replicas, then the rest by rendezvous hash, so that membership
-    /// changes keep their relative order.
+    /// Other strategies list the key's owners, then the remaining nodes by rendezvous hash, whose
+    /// order does not change when another node joins or leaves.
     #[must_use]
     pub fn preference_list(
         &self,

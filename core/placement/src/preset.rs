@@ -1,6 +1,7 @@
 //! Rings compatible with libketama and Cassandra's two partitioners.
 //!
-//! Their points depend on the whole membership, so each has its own join logic.
+//! A node's points (*tokens*, in Cassandra) depend on the other nodes. On a join, libketama's ring
+//! is rebuilt, whereas a Cassandra ring gains one token.
 
 use super::ring::{HashSpace, Ring};
 use super::{HashedKey, NodeSpec, Owners, Placement};
@@ -10,8 +11,9 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::md5;
 
-/// libketama's points for (address, memory) pairs: on average 40 digests per server, four points
-/// per digest. Returns sorted (position, server index) pairs. Shares use `f32`, as in libketama.
+/// libketama's points for (address, memory) pairs, where a server's memory size is its weight: on
+/// average 40 digests per server, four points per digest. Returns sorted (position, server index)
+/// pairs. Shares use `f32` in order to round as libketama does.
 #[must_use]
 pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
     let memory: u128 = servers.iter().map(|(_, memory)| u128::from(*memory)).sum();
@@ -43,7 +45,8 @@ pub struct PresetRing {
 impl PresetRing {
     #[must_use]
     pub fn new(space: HashSpace) -> Self {
-        Self { ring: Ring::in_space(space, 1), nodes: Vec::new() }
+        let vnodes = 1;
+        Self { ring: Ring::in_space(space, vnodes), nodes: Vec::new() }
     }
 
     #[must_use]
@@ -116,24 +119,17 @@ impl Placement for PresetRing {
                 // A new token bisects the widest arc.
                 let mut points = self.ring.points().to_vec();
                 let mut previous = points.last().map_or(0, |(last, _)| *last);
-                // The widest arc's (length, midpoint). A single point's arc is the whole ring, so
-                // its midpoint is 2^63 away.
-                let mut widest = (0, 0);
+                let (mut widest_arc, mut midpoint) = (0, 0);
                 for (point, _) in &points {
                     let arc = point.wrapping_sub(previous);
-                    if arc > widest.0 || points.len() == 1 {
-                        widest = (
-                            arc,
-                            previous.wrapping_add(if points.len() == 1 {
-                                1 << 63
-                            } else {
-                                arc / 2
-                            }),
-                        );
+                    if arc > widest_arc || points.len() == 1 {
+                        // A single point's arc is the whole ring, whose length of 2^64 wraps to 0.
+                        let half_arc = if points.len() == 1 { 1 << 63 } else { arc / 2 };
+                        (widest_arc, midpoint) = (arc, previous.wrapping_add(half_arc));
                     }
                     previous = *point;
                 }
-                points.push((widest.1, spec.node));
+                points.push((midpoint, spec.node));
                 self.ring = Ring::from_points(space, points);
             }
         }

@@ -2,6 +2,7 @@
 //!
 //! Partitioning is nested: each *level* subdivides the partitions of the previous one by a column,
 //! and is pruned by the conditions on that column. Hash levels are pruned only by equality.
+//! Values are compared as strings.
 
 use super::layered::{PartitionLevel, PartitionMethod};
 use alloc::format;
@@ -39,6 +40,7 @@ pub struct PrunedLevel {
     pub total: u32,
     /// Index and name of each partition that may contain a match.
     pub remaining: Vec<(u32, String)>,
+    /// Why the column's last condition did or did not exclude partitions, for display.
     pub reason: String,
 }
 
@@ -46,7 +48,7 @@ pub struct PrunedLevel {
 pub struct PruningPlan {
     /// The levels, the outermost first.
     pub levels: Vec<PrunedLevel>,
-    /// Partitions that are read.
+    /// Number of innermost partitions that must be read, out of `total`.
     pub touched: u32,
     pub total: u32,
 }
@@ -96,6 +98,7 @@ fn may_match(level: &PartitionLevel, partition: u32, predicate: &ColumnPredicate
             None => true,
         },
         (PartitionMethod::Range(starts), predicate) => {
+            // Partition 0 lies below `starts[0]`, so partition `n` is `starts[n - 1]..starts[n]`.
             let from = partition.checked_sub(1).and_then(|before| starts.get(before as usize));
             let to = starts.get(partition as usize);
             match predicate {
@@ -260,6 +263,7 @@ mod tests {
     }
 
     /// 128 partitions: 4 by region (with the default), times 4 by year, times 8 by user.
+    /// `part` is the column's index within a composite key.
     fn levels() -> Vec<PartitionLevel> {
         alloc::vec![
             PartitionLevel {

@@ -1,7 +1,8 @@
 //! Range partitioning: the ordered key space is cut at split points, and each range has one owner.
 //!
-//! Scans touch few nodes, but monotonic keys all hit the last range. Splits and merges change only
-//! the map.
+//! Scans touch few nodes, but monotonic keys all hit the last range. This module maintains only the
+//! map from ranges to nodes and moves no data. `Range` is that whole map, and a `RangePartition` is
+//! one range in it.
 
 use super::keys::KeySet;
 use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
@@ -142,7 +143,7 @@ impl Range {
     /// Samples `keys` and, if there are no splits yet, splits at their quantiles.
     pub fn fit_to_keys<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
         let stride = (keys.len() / SPLIT_SAMPLE_SIZE).max(1);
-        // Inline prefixes decide most comparisons without a cache miss.
+        // Sorting by an integer prefix first avoids dereferencing the keys in most comparisons.
         let mut sorted: Vec<(u64, &[u8])> =
             keys.step_by(stride).map(|key| (key_prefix(key), key)).collect();
         sorted.sort();
@@ -158,7 +159,8 @@ impl Range {
         }
         let (partitions, nodes) = (self.partitions.len(), &self.nodes);
         for (index, partition) in self.partitions.iter_mut().enumerate() {
-            partition.node = nodes[index * nodes.len() / partitions].0;
+            let (node, _weight) = nodes[index * nodes.len() / partitions];
+            partition.node = node;
         }
     }
 
@@ -188,7 +190,7 @@ impl Range {
             self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, weight)| *weight);
         let quota =
             (self.sample.len() as u64 * u64::from(node_weight) / total_weight.max(1)) as usize;
-        // Ranges whose tail is a single hot key.
+        // Start keys of ranges given up on, because their sample ends in repeats of one (hot) key.
         let mut unsplittable: Vec<Rc<[u8]>> = Vec::new();
         // The iteration limit only guarantees termination.
         for _ in 0..4 * self.nodes.len() + self.partitions.len() {
@@ -250,6 +252,7 @@ impl Placement for Range {
         owners.add(first);
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
         let index = nodes.iter().position(|node| *node == first).unwrap_or(0);
+        // Further replicas go on the nodes that follow the owner, wrapping around.
         owners.fill(&nodes, index, count.min(nodes.len()));
         owners
     }
@@ -295,7 +298,8 @@ impl Placement for Range {
             // Without a sample, assign ranges evenly in order.
             let (partitions, nodes) = (self.partitions.len(), &self.nodes);
             for (index, partition) in self.partitions.iter_mut().enumerate() {
-                partition.node = nodes[index * nodes.len() / partitions].0;
+                let (node, _weight) = nodes[index * nodes.len() / partitions];
+                partition.node = node;
             }
         } else {
             self.rebalance_onto(spec.node);

@@ -1,10 +1,10 @@
-//! Assigns shards to groups in proportion to capacity, with the fewest moves.
+//! Assigns shards to replica groups in proportion to capacity, with the fewest moves.
 //!
 //! A group's quota is `shards · capacity / total capacity`, rounded down or up. Groups already
 //! above their share are rounded up first, which saves moves.
 //!
-//! Invariant: the result does not depend on the order of the groups, so all controller replicas
-//! agree.
+//! Invariant: the result does not depend on the order of the groups, so every replica of the shard
+//! controller computes the same assignment.
 
 pub mod costs;
 
@@ -26,6 +26,7 @@ struct Quota<G> {
     owned_shards: u64,
     /// The group's proportional share, rounded down.
     floor: u64,
+    /// The fraction lost by rounding down, times the total capacity.
     remainder: u64,
 }
 
@@ -125,6 +126,7 @@ mod tests {
     /// The fewest moves to any fair assignment, by exhaustive search.
     fn min_moves(before: &[Option<u32>], members: &[Member<u32>]) -> usize {
         let base = members.len();
+        // Each digit of `number`, in base `members.len()`, selects one shard's owner.
         let assignments = (0..base.pow(before.len() as u32)).map(|number| {
             let mut remainder = number;
             let owners: Owners = before
@@ -156,7 +158,7 @@ mod tests {
             assert_eq!(actual, minimum, "{before:?} {members:?} {after:?}");
             moved += actual;
         }
-        assert!(moved > 400);
+        assert!(moved > 400, "the cases should average more than one move");
     }
 
     #[test]

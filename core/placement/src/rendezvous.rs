@@ -3,6 +3,9 @@
 //! Every node scores the key; the highest score owns it and the next ones hold replicas. Lookups
 //! are O(N). With weight w and the hash scaled to u in (0, 1), the score -w / ln(u) makes shares
 //! proportional to weights (Schindelhauer and Schomaker, 2005).
+//!
+//! A key's `position` is its 64-bit hash. Mixing it with a node's `seed`, the hash of the node's
+//! name, gives the `bits` from which u = bits / 2^64.
 
 use super::keys::KeySet;
 use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
@@ -12,7 +15,7 @@ use shardlab_base::hash::{HashFunction, mix};
 
 const BATCH_SIZE: usize = 64;
 
-/// The series of the inverse hyperbolic tangent, the smallest term first.
+/// Taylor coefficients of atanh(s) / s in powers of s², the highest power first.
 const ATANH_COEFFICIENTS: [f64; 9] = [
     1.0 / 17.0,
     1.0 / 15.0,
@@ -29,12 +32,14 @@ const ATANH_COEFFICIENTS: [f64; 9] = [
 /// platform.
 #[must_use]
 pub fn ln_unit(bits: u64) -> f64 {
+    // Setting the lowest bit avoids ln(0).
     let bits = bits | 1;
     let zeros = bits.leading_zeros();
     // The leading one and the next 52 bits form a mantissa in [1, 2).
     let mantissa = (bits << zeros) >> 11;
     let mut number = mantissa as f64 / (1_u64 << 52) as f64;
     let mut exponent = -f64::from(zeros) - 1.0;
+    // Bring the mantissa close to 1, where the series converges fastest.
     if number > core::f64::consts::SQRT_2 {
         number /= 2.0;
         exponent += 1.0;
@@ -53,8 +58,8 @@ pub fn score(bits: u64, weight: u32) -> f64 {
     -f64::from(weight) / ln_unit(bits)
 }
 
-/// Cheap upper-bound test using -ln(u) ≥ 1 - u, with slack for rounding. False means `score` cannot
-/// be reached.
+/// Returns false only if this hash and weight certainly score below `score`, without computing a
+/// logarithm: -ln(u) ≥ 1 - u, so they score at most w / (1 - u). The extra factor absorbs rounding.
 fn may_reach(bits: u64, weight: u32, score: f64) -> bool {
     let one_minus_u = (!bits >> 1) as i64 as f64 / (1_u64 << 63) as f64;
     f64::from(weight) * 1.000_001 >= score * one_minus_u
@@ -84,9 +89,11 @@ impl Rendezvous {
         }
         for candidate in &self.nodes {
             let hash = mix(position ^ candidate.seed);
-            if self.has_unequal_weights && !may_reach(hash, candidate.weight, best[wanted - 1].0) {
+            let (score_to_beat, ..) = best[wanted - 1];
+            if self.has_unequal_weights && !may_reach(hash, candidate.weight, score_to_beat) {
                 continue;
             }
+            // With equal weights, the score grows with the hash, so the hash alone decides.
             let score = if self.has_unequal_weights { score(hash, candidate.weight) } else { 0.0 };
             let mut rank = wanted;
             while rank > 0 && (best[rank - 1].0, best[rank - 1].1) < (score, hash) {
@@ -139,6 +146,7 @@ impl Placement for Rendezvous {
                     .extend(hashed_keys.map(|hashed| self.owner(hashed).unwrap_or(NO_OWNER)));
                 continue;
             }
+            // For each key, the highest hash so far and its node.
             let mut best = [(0, NO_OWNER); BATCH_SIZE];
             for candidate in &self.nodes {
                 for (best, position) in best.iter_mut().zip(positions) {
@@ -204,6 +212,7 @@ mod tests {
                 assert!(may_reach(hash_a, weight_a, score(hash_b, weight_b)), "{hash_a} {hash_b}");
             }
         }
+        // Any hash beats the placeholder score -1, while u = 1/2 at weight 100 scores at most 200.
         assert!(may_reach(0, 1, -1.0) && !may_reach(1 << 63, 100, 1e5));
     }
 

@@ -4,6 +4,9 @@
 //!
 //! Points are stored sorted and indexed by their top bits, so a lookup takes expected constant
 //! time. A join merges its points in without sorting again.
+//!
+//! A weight is a percentage, 100 by default. A `HashedKey` is a key with its precomputed XXH3 hash,
+//! `position`.
 
 use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeMap;
@@ -94,7 +97,8 @@ impl Ring {
         self.nodes.len()
     }
 
-    /// Whether a ring of `count` default-weight nodes can be built within one UI frame.
+    /// Whether a ring of `count` default-weight nodes has few enough points to build in one UI
+    /// frame.
     pub(super) fn builds_within_ui_frame(&self, count: usize) -> bool {
         count as u64 * u64::from(self.vnodes) <= 10_000
     }
@@ -231,7 +235,7 @@ impl Ring {
         self.rebuild_index();
     }
 
-    /// Rebuilds the index and appends the sentinel, which must be absent.
+    /// Rebuilds the index and appends the sentinel. The caller must have popped the old sentinel.
     fn rebuild_index(&mut self) {
         let len = self.entries.len();
         // Two to four buckets per point, so most lookups need no scan.
@@ -429,6 +433,7 @@ mod tests {
             let moved = before.owner_at(position) != after.owner_at(position);
             assert_eq!(moved, (50..60).contains(&percent), "{percent}");
         }
+        // A tenth of the ring, rounded down.
         assert_eq!(after.share_ppm(NodeId(9)), 99_999);
         assert_eq!((0..4).map(|n| before.share_ppm(NodeId(n))).sum::<u32>(), 1_000_000);
     }

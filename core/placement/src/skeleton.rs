@@ -1,8 +1,11 @@
 //! Skeleton-based (hierarchical) rendezvous hashing, with O(log N) lookups.
 //!
-//! Nodes are the leaves of a virtual tree. At each level the children compete, weighted by their
-//! subtrees. A new node is appended, and most keys drawn to its branch reach it. The last node
-//! takes the position of one that leaves.
+//! Nodes are the leaves of a virtual tree. A lookup descends from the root, choosing a child by
+//! rendezvous hashing, weighted by the total weight of its subtree.
+//!
+//! A joining node becomes the last leaf. That makes the branches above it heavier, so they win more
+//! keys, some of which land on their other leaves. When a node leaves, the last leaf takes its
+//! place.
 
 use super::rendezvous::score;
 use super::{HashedKey, NodeSpec, Owners, Placement};
@@ -67,7 +70,8 @@ impl Skeleton {
                     _ => mix((from as u64) << 32 | subtree_leaves as u64),
                 };
                 let hash = mix(key ^ seed);
-                // Avoid `score`, which takes a logarithm, if one child dominates in hash and weight.
+                // `score` grows with both hash and weight, so its costly logarithm is needed only
+                // if each child leads in one of them.
                 let wins = best.is_none_or(|(best_hash, best_weight, _)| {
                     if hash > best_hash && weight >= best_weight {
                         true

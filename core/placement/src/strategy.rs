@@ -11,7 +11,7 @@ use shardlab_base::hash::tagged;
 pub enum Strategy {
     /// Hash modulo the number of nodes.
     Modulo,
-    /// Consistent hashing with `vnodes` points per node of the standard weight, 100.
+    /// Consistent hashing. A node of the default weight (100) gets `vnodes` points on the ring.
     Ring {
         vnodes: u32,
         space: HashSpace,
@@ -90,7 +90,7 @@ tagged!(Strategy {
     14 Directory,
 });
 
-// Rough costs in work units: visits to a node, point or slot.
+// Rough costs in work units: visits to a node, ring point or table slot.
 /// Fixed overhead of a join or leave.
 pub(crate) const CHANGE_OVERHEAD: u64 = 64;
 /// One table read or indexed search.
@@ -117,6 +117,7 @@ impl PlacementCost {
         self.build.saturating_add(keys.saturating_mul(self.lookup))
     }
 
+    /// The work to apply one join or leave and then place `keys` keys again.
     #[must_use]
     pub fn after_change(&self, keys: u64) -> u64 {
         self.change.saturating_add(keys.saturating_mul(self.lookup))
@@ -151,7 +152,7 @@ impl Strategy {
             Self::Ring { vnodes, .. } => {
                 incremental(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP)
             }
-            // Less slack means more full nodes to skip.
+            // A lookup skips full nodes, whose number grows with the inverse square of the slack.
             Self::Bounded { vnodes, slack_percent } => {
                 let skipped_nodes = 1_000 / u64::from(*slack_percent).pow(2).max(1);
                 incremental(
@@ -215,7 +216,7 @@ impl Strategy {
         matches!(self, Self::Range { .. })
     }
 
-    /// True if where a key goes depends on the keys before it.
+    /// True if a key's node depends on the load from the keys that were placed earlier.
     #[must_use]
     pub fn is_load_dependent(&self) -> bool {
         matches!(self, Self::Bounded { .. })

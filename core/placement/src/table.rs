@@ -80,7 +80,7 @@ impl PartitionTable {
         self.rebalance();
     }
 
-    /// Brings each node to its weighted quota, moving only surplus partitions.
+    /// Brings each node to its weighted quota. Only surplus and ownerless partitions move.
     fn rebalance(&mut self) {
         let len = self.partition_owners.len() as u64;
         let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
@@ -93,7 +93,10 @@ impl PartitionTable {
         let mut remaining_quotas: Vec<u64> =
             self.nodes.iter().map(|(_, weight)| quota(*weight)).collect();
         let mut order: Vec<usize> = (0..remaining_quotas.len()).collect();
-        let remainder = |index: usize| len * u64::from(self.nodes[index].1) % total_weight;
+        let remainder = |index: usize| {
+            let (_, weight) = self.nodes[index];
+            len * u64::from(weight) % total_weight
+        };
         order.sort_by(|a, b| (remainder(*b), *a).cmp(&(remainder(*a), *b)));
         let leftover = len - remaining_quotas.iter().sum::<u64>();
         for index in order.into_iter().take(leftover as usize) {

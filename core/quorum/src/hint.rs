@@ -1,7 +1,7 @@
 //! Hinted handoff: buffers writes for a replica that is down.
 //!
-//! Hints are bounded by capacity and TTL. Dropped hints are counted, because only anti-entropy can
-//! repair those writes.
+//! Hints are bounded by capacity and TTL. Dropped hints are counted, because each is a write that
+//! its replica lacks until another mechanism, such as anti-entropy, repairs it.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -150,6 +150,7 @@ mod tests {
                 now += Duration(rng.below(20));
                 let previous_len = model.len();
                 let node = NodeId(rng.below(3) as u32);
+                // Store a hint, list a node's pending hints, or acknowledge a random ID.
                 match rng.below(3) {
                     0 => {
                         model.retain(|(_, _, ttl_start)| now.since(*ttl_start) <= ttl);

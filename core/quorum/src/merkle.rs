@@ -120,7 +120,8 @@ mod tests {
             let depth = rng.below(11) as u32;
             let (mut left, mut right) = (MerkleTree::new(depth), MerkleTree::new(depth));
             let mut sets: [BTreeMap<u64, u64>; 2] = Default::default();
-            // Each tree gets 99 % of the entries, and then 1 % of those change.
+            // `sets` mirrors each tree's entries, as digests by position. Each tree gets 99 % of
+            // the entries, and then 1 % of those change (`bernoulli` takes millionths).
             for _ in 0..rng.below(300) {
                 let (position, digest) = (rng.next_u64(), rng.next_u64());
                 for (set, tree) in sets.iter_mut().zip([&mut left, &mut right]) {

@@ -1,8 +1,8 @@
 //! Preference lists: region- and rack-aware replica placement on a hash ring.
 //!
-//! Each region has its own replication factor. Within a region, nodes on unused racks come first,
-//! then skipped nodes in ring order. In a sloppy quorum, the remaining nodes store hints for
-//! replicas that are down.
+//! Each region has its own replication factor. Within a region, the first node of each rack is
+//! chosen, in ring order. If there are too few racks, the nodes that were passed over fill the
+//! rest. In a sloppy quorum, nodes that are not replicas store hints for replicas that are down.
 
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -15,7 +15,7 @@ pub struct NodeLocation {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PreferenceList {
-    /// In order of preference.
+    /// In ring order, starting at the key.
     pub replicas: Vec<NodeId>,
     /// All other nodes, in ring order.
     pub fallbacks: Vec<NodeId>,

@@ -1,4 +1,7 @@
 //! Coordinator-side tracking of replica responses.
+//!
+//! A response carries `Siblings`: the replica's concurrent values of a key, with their causal
+//! context.
 
 use super::version::Siblings;
 use alloc::collections::BTreeMap;
@@ -121,6 +124,7 @@ mod tests {
             // Whether each node's first response was a success.
             let mut model: BTreeMap<u32, bool> = BTreeMap::new();
             for _ in 0..12 {
+                // Some of the seven nodes were never contacted. The probability is in ppm.
                 let (node, succeeds) = (rng.below(7) as u32, rng.bernoulli(600_000));
                 if node < nodes {
                     model.entry(node).or_insert(succeeds);

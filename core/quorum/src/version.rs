@@ -6,8 +6,8 @@
 //! coordinator or accumulate siblings; with dots, there are never more siblings than concurrent
 //! writes.
 //!
-//! Our actors are clients, not nodes. A retry at another coordinator therefore keeps its dot, and
-//! added nodes or wiped disks do not matter. The cost is a context that grows with the number of
+//! Our actors are clients, not nodes. A retry at another coordinator therefore keeps its dot, and a
+//! new or wiped node has no counter to recover. The cost is a context that grows with the number of
 //! writers; stores that count per node avoid that but create a sibling per retry.
 //!
 //! Invariant: a dot supersedes all earlier dots of its actor, seen or not, in any arrival order. An
@@ -15,7 +15,7 @@
 
 use alloc::vec::Vec;
 
-/// One incarnation of a client.
+/// One incarnation of a client, from a start to the next crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Actor(pub u64);
 
@@ -64,7 +64,7 @@ impl VersionVector {
         }
     }
 
-    /// The last known dot of each actor, by actor.
+    /// The last known dot of each actor, sorted by actor.
     #[must_use]
     pub fn dots(&self) -> &[Dot] {
         &self.0
@@ -96,7 +96,7 @@ impl<V: Clone> Siblings<V> {
         &self.context
     }
 
-    /// The values, by dot.
+    /// The values, sorted by dot.
     #[must_use]
     pub fn values(&self) -> &[(Dot, V)] {
         &self.values
@@ -131,8 +131,9 @@ impl<V: Clone> Siblings<V> {
 
     /// Merges another replica's state. Returns whether anything changed.
     pub fn merge(&mut self, other: &Self) -> bool {
-        // Equal contexts do not imply equal values: a delete supersedes its coordinator's values
-        // and may be retried at another coordinator.
+        // Drop the values that `other` has seen but no longer holds, even if the contexts are
+        // equal. A delete supersedes the values that its coordinator has seen, so a retry at
+        // another coordinator can remove different values under the same dot.
         let before = self.values.len();
         self.values.retain(|(dot, _)| other.contains(*dot) || !other.context.covers(*dot));
         let mut changed = self.values.len() < before || !self.context.includes(&other.context);
@@ -150,8 +151,8 @@ impl<V: Clone> Siblings<V> {
     /// the same `rank`.
     ///
     /// Call this after every write and merge, and write with an empty context. Otherwise a
-    /// lower-ranked value could causally supersede a higher one, and replicas with equal contexts
-    /// would diverge.
+    /// low-ranked value could causally supersede a high-ranked one. A replica that had already
+    /// discarded a middle-ranked value would then keep the low one, and the others the middle one.
     pub fn resolve_lww<K: Ord>(&mut self, rank: impl Fn(&V) -> K) {
         let ranked = self.values.iter().map(|(dot, value)| (rank(value), *dot));
         let Some((_, winner)) = ranked.max() else { return };
@@ -271,6 +272,7 @@ mod tests {
             let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             for write in 0..12 {
                 let (index, from) = (rng.below(3) as usize, rng.below(3) as usize);
+                // The probability is in parts per million.
                 let context = if rng.bernoulli(500_000) {
                     replicas[from].context().clone()
                 } else {
@@ -399,6 +401,7 @@ mod tests {
         }
     }
 
+    /// Shows the misuse that `resolve_lww` warns of. Values are `(timestamp, write ID)`.
     #[test]
     fn lww_with_causal_contexts_diverges() {
         let (first, second, empty) = (Actor(1), Actor(2), VersionVector::default());

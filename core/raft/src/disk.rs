@@ -1,12 +1,12 @@
 //! Persistent state, writes and crash recovery.
 //!
-//! The model assumes checksummed records and a separate end-of-log marker written after them. That
-//! distinguishes corruption, which may lose acknowledged data, from a torn write, which was never
-//! acknowledged.
+//! The model assumes checksummed records and a separate end-of-log marker written after them. A bad
+//! record beyond the marker is a torn write, which was never acknowledged. A bad record before the
+//! marker is corruption, which may lose acknowledged data.
 //!
-//! A node that lost its vote or possibly acknowledged entries must not count toward a quorum. It
-//! restarts under a new `ReplicaId` and rejoins as a learner (see `readmit`). Corrupt entries
-//! covered by a snapshot are not a loss.
+//! A node must not count toward a quorum if it lost its vote, or entries that it may have
+//! acknowledged. It restarts under a new `ReplicaId` (the node's incarnation) and rejoins as a
+//! learner; see the `readmit` module. Corrupt entries covered by a snapshot are not a loss.
 
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
@@ -80,6 +80,7 @@ impl<P: Payload> Durable<P> {
     pub fn recover(&self) -> Recovered<P> {
         let mut disk = self.clone();
         let Corruption { hard_state, snapshot, entries } = core::mem::take(&mut disk.corruption);
+        // An unformatted disk may have replaced one that held acknowledged data.
         let mut data_lost = disk.replica.is_none();
         let mut needs_rewrite = hard_state || snapshot || !entries.is_empty();
         if hard_state {
@@ -112,7 +113,8 @@ impl<P: Payload> Durable<P> {
             disk.log.reset(snapshot_last);
             needs_rewrite = true;
         }
-        // A vote in this term may have been lost in the crash, but then it was never sent.
+        // The log can be ahead of the stored term if a crash lost the hard state write. Clearing
+        // the vote is safe, because a vote is sent only after that write is durable.
         let last_term = disk.log.last().term;
         if last_term > disk.hard_state.term {
             disk.hard_state = HardState { term: last_term, vote: None };
@@ -213,8 +215,8 @@ impl<P: Payload> Write<P> {
             Self::HardState(hard_state) => durable.set_hard_state(Some(hard_state)),
             Self::Append { hard_state, prev, entries } => {
                 durable.set_hard_state(hard_state);
-                // A crash may keep this write and lose its predecessor. Neither was acknowledged
-                // then.
+                // A crash may keep this write but lose the earlier one that held `prev`. Writes are
+                // acknowledged in order, so neither was, and these entries can be dropped.
                 if durable.log.contains(prev) {
                     durable.log.truncate(prev.index);
                     durable.log.append(&entries);

@@ -63,7 +63,7 @@ pub fn describe_message<P: Payload>(msg: &Message<P>) -> String {
             format!("append rejected, logs may match up to {hint}, term {term}")
         }
         Body::DataLost => String::from("the receiver has lost entries that it acknowledged"),
-        // Round 0 requests no reply; it only carries the commit index.
+        // Heartbeat rounds count from 1. Round 0 only announces the commit index and gets no reply.
         Body::Heartbeat { commit, round: 0, .. } => {
             format!("commit index {}, term {term}", commit.index.0)
         }
@@ -98,8 +98,8 @@ pub fn describe_timer(kind: Timer) -> &'static str {
     }
 }
 
-/// The timeline lane, label and description of a trace event. Notable events go in the `Protocol`
-/// lane; routine ones join messages and disk I/O in the `Network` lane.
+/// The timeline lane (a row of the UI's timeline), kind and description of a trace event. Notable
+/// events go in the `Protocol` lane; routine ones join messages and disk I/O in the `Network` lane.
 #[must_use]
 pub fn describe_event<P: Payload>(
     event: &RaftEvent<P>,
@@ -177,6 +177,7 @@ pub fn describe_event<P: Payload>(
                 "lost acknowledged data (last entry {last}); excluded from quorums until readmitted"
             ),
         ),
+        // `upto` is the follower's match index, or 0 if it acknowledged nothing to this leader.
         RaftEvent::FollowerLostData { node, upto: Index(0) } => (
             TimelineLane::Protocol,
             "data-loss-detected",
@@ -204,7 +205,7 @@ pub fn describe_event<P: Payload>(
     }
 }
 
-/// The scenario keyword that matches a trace event, if any.
+/// The keyword by which a scenario's `when` statement can react to this event, if any.
 #[must_use]
 pub fn event_keyword<P: Payload>(event: &RaftEvent<P>) -> Option<&'static str> {
     Some(match event {

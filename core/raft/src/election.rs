@@ -11,7 +11,8 @@ use super::quorum::VoteResult;
 use shardlab_base::{Duration, NodeId};
 
 impl<P: Payload> Node<P> {
-    /// Leader contact moves the deadline without resetting the timer, so this may only re-arm it.
+    /// Starts an election if the deadline has passed. A message from the leader postpones the
+    /// deadline without rescheduling the timer, so the timer may fire early and is then set again.
     #[cold]
     pub(super) fn on_election_timeout(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
@@ -35,8 +36,9 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Starts an election now. With leases, a node that recently answered a leader may not vote,
-    /// even for itself, so the election is deferred to the minimum election timeout.
+    /// Starts an election now, unless a leader's lease forbids it. The lease relies on followers
+    /// not voting, even for themselves, for the minimum election timeout after hearing from the
+    /// leader. The election is then postponed until that time has passed.
     pub fn campaign(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader || !self.can_campaign() {
             return;
@@ -57,7 +59,7 @@ impl<P: Payload> Node<P> {
     /// Whether the node is a voter (promotable) and has applied all committed membership changes.
     fn can_campaign(&self) -> bool {
         let unapplied =
-            self.memberships.iter().any(|(from, _)| *from > self.applied && *from <= self.commit);
+            self.memberships.iter().any(|(index, _)| *index > self.applied && *index <= self.commit);
         self.is_promotable() && !unapplied
     }
 
@@ -83,7 +85,8 @@ impl<P: Payload> Node<P> {
             self.role = Role::Candidate;
             self.term = Term(self.term.0.saturating_add(1));
             self.vote = Some(self.id);
-            // Forget the time as of which the old leader vouched for this node's log.
+            // `safe_time` bounds the staleness of follower reads. It is a time on the old leader's
+            // clock, so it does not carry over into the new term.
             self.safe_time = None;
             self.mark_hard_state_dirty();
             ctx.trace(RaftEvent::RoleChanged { role: self.role, term: self.term, last });
@@ -91,6 +94,7 @@ impl<P: Payload> Node<P> {
             // identifies the node's persistent state, and changes after data loss.
             let (to, term, replica) = (self.id, self.term, self.replica);
             self.write_state.deferred_events.push(RaftEvent::Voted { to, term, replica });
+            // `issued` numbers disk writes. `count_own_vote` runs when the next one completes.
             self.write_state.self_vote_seq = Some(self.write_state.issued.wrapping_add(1));
         }
         let term = if pre_vote { Term(self.term.0.saturating_add(1)) } else { self.term };
@@ -125,6 +129,8 @@ impl<P: Payload> Node<P> {
     ) {
         // Leader stickiness: only a leadership transfer may depose an active leader.
         let no_active_leader = forced || !self.has_active_leader(ctx.now);
+        // Entry IDs compare by term, then index. The planted bug, which exists to test the
+        // checkers, lets a candidate with a stale log win.
         let up_to_date = last >= self.log.last() || self.has_bug(Bug::SkipUpToDateCheck);
         let can_vote = match pre_vote {
             true => term > self.term,
@@ -150,6 +156,7 @@ impl<P: Payload> Node<P> {
                 replica: self.replica,
             });
         }
+        // Unlike `ctx.send`, `self.send` holds the reply until the vote is durable.
         self.send(from, Body::Vote { pre_vote, granted: true }, ctx);
     }
 

@@ -5,6 +5,8 @@
 //!
 //! A `ReplicaId` identifies one incarnation of a node's data. A node that loses acknowledged
 //! entries takes a new id and goes through readmission: it is a learner until it has caught up.
+//!
+//! `has_bug` tests for a planted bug: a deliberate mistake that the checkers must detect.
 
 use super::bug::Bug;
 use super::disk::Write;
@@ -30,7 +32,7 @@ impl<P: Payload> Node<P> {
             uncommitted_bytes: uncommitted,
             ..LeaderState::default()
         };
-        // With no append in flight, the whole log is durable.
+        // With no local disk append pending, the whole log is durable.
         self.leader_state.durable_index = match self.write_state.appends.is_empty() {
             true => self.log.last().index,
             false => durable_index,
@@ -51,6 +53,7 @@ impl<P: Payload> Node<P> {
                 self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
             {
                 let mut progress = Progress::new(members.replica_of(node), next);
+                // A new peer has had no chance to reply, so it passes the next quorum check.
                 progress.active = true;
                 self.leader_state.progress.insert(position, (node, progress));
             }
@@ -114,6 +117,7 @@ impl<P: Payload> Node<P> {
         let write_seq = self.save(Write::Append { hard_state, prev, entries });
         let last = self.log.last();
         if self.has_bug(Bug::AckUnsynced) {
+            // The planted bug counts the leader's own copy before it is durable.
             self.leader_state.durable_index = last.index;
             self.maybe_commit(ctx);
         } else {
@@ -202,7 +206,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// The last committed entry that the peer has acknowledged, or the zero id if it is compacted.
+    /// The last committed entry that the peer has acknowledged. Returns the zero id if the leader
+    /// has compacted that entry and so no longer knows its term.
     fn commit_for_peer(&self, peer_index: usize) -> EntryId {
         let matched = self
             .leader_state
@@ -256,6 +261,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// Handles a rejected append. `prev` and `prev_acked` echo that append: the index before its
+    /// entries, and whether the follower had already acknowledged that index when it was sent.
     #[cold]
     pub(super) fn on_rejected(
         &mut self,
@@ -303,6 +310,7 @@ impl<P: Payload> Node<P> {
         progress.record_contact(ctx.now);
         progress.on_heartbeat_reply(max_appends, max_bytes, last);
         if round <= progress.acked_heartbeat_round && self.has_bug(Bug::ReusedRead) {
+            // The planted bug lets a stale reply confirm a new read that has the same client token.
             self.confirm_by_client_token(from, round, ctx);
         }
         // Ignore replies to rounds that have not started. The planted bug `ReusedRead` numbers
@@ -396,7 +404,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// For a follower whose acknowledgement arrived after the commit.
+    /// Sends the commit index to a follower whose acknowledgement arrived after the commit.
     fn send_commit_to(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         if let Ok(peer_index) =
             self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)

@@ -5,8 +5,9 @@ use super::entry_id::{EntryId, Index, Term};
 use alloc::rc::Rc;
 use shardlab_base::cow_log::CowLog;
 
-/// The entries after `base`. Batches are shared with messages, writes and clones, so each entry is
-/// stored once.
+/// The entries after `base`, the last entry discarded by compaction. Entries arrive in
+/// reference-counted batches, which the log shares with messages, disk writes and its own clones,
+/// so each entry is stored once.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Log<P: Payload> {
     base: EntryId,
@@ -172,8 +173,9 @@ impl<P: Payload> Log<P> {
         *self = Self::with_base(base);
     }
 
-    /// The last entry at or before `index` whose term is at most `term`: the latest point where
-    /// this log could match one with `term` at `index`.
+    /// Finds where to resume after a rejected append, as in etcd. Another log has `term`
+    /// at `index`, so its earlier terms are no higher. The last entry here that could match is thus
+    /// the last one at or before `index` whose term is at most `term`.
     #[must_use]
     pub fn find_conflict_by_term(&self, index: Index, term: Term) -> EntryId {
         let mut candidate = index.min(self.last().index);

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 
-/// Identifies a node's persistent state. A node that loses data takes a new id, so that it is not
-/// credited with the old one's votes and acknowledgements.
+/// Identifies a node's persistent state. A node that loses data keeps its `NodeId` but takes a new
+/// replica id, so that it is not credited with the old one's votes and acknowledgements.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -36,6 +36,7 @@ pub struct TargetMembership {
 /// A Raft configuration. All lists are sorted and free of duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Membership {
+    /// During joint consensus, the new (incoming) voters.
     pub voters: Vec<NodeId>,
     /// The old voters during joint consensus; otherwise empty.
     pub outgoing: Vec<NodeId>,
@@ -184,7 +185,8 @@ impl Membership {
     }
 
     /// Records the target and adds its new voters as learners, so that they catch up first. If an
-    /// unavailable node became a voter at once, the group might lack a quorum even to remove it.
+    /// unavailable node became a voter at once, the group might lose its quorum, and could then not
+    /// even commit that node's removal.
     ///
     /// # Errors
     ///
@@ -215,8 +217,9 @@ impl Membership {
     }
 
     /// Replaces the replica id of a voter that is only in the incoming half of a joint membership;
-    /// otherwise `None`. Safe because every quorum also needs an outgoing majority, which excludes
-    /// that node.
+    /// otherwise `None`. Unlike `Readmit`, this does not demote it. Its forgotten votes and entries
+    /// are harmless, because every decision also needs a majority of the outgoing voters. Those
+    /// majorities intersect, and none of them includes this node.
     #[must_use]
     pub fn with_incoming_replica(&self, node: NodeId, replica: ReplicaId) -> Option<Self> {
         let incoming_only = self.voters.contains(&node) && !self.outgoing.contains(&node);

@@ -2,6 +2,8 @@
 //!
 //! A *replica id* identifies one incarnation of a node's disk. A node that loses data takes a new
 //! id, and counts toward quorums again only after the leader has *readmitted* it under that id.
+//!
+//! `tagged!` implements `Hash` with fixed variant tags, which keeps a run's trace hash stable.
 
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
@@ -21,9 +23,9 @@ pub struct Message<P: Payload> {
     pub term: Term,
     /// The sender's replica id.
     pub replica: ReplicaId,
-    /// The receiver's replica id as known to the sender. Statements about the receiver's log, and
-    /// vote requests, are valid only if this matches its current id. A node that lost data cannot
-    /// tell from its own log whether it was readmitted.
+    /// The receiver's replica id as known to the sender. Claims about the receiver's log, and vote
+    /// requests, are valid only if this matches its current id. A match shows that the sender knows
+    /// of the receiver's readmission, which the receiver's own log may not contain yet.
     pub to: ReplicaId,
     pub body: Body<P>,
 }
@@ -36,7 +38,7 @@ pub enum Body<P: Payload> {
         pre_vote: bool,
         /// The candidate's last entry.
         last: EntryId,
-        /// Part of a leadership transfer; overrides leader stickiness.
+        /// Part of a leadership transfer, so voters respond even if they have a live leader.
         forced: bool,
     },
     Vote {
@@ -57,7 +59,7 @@ pub enum Body<P: Payload> {
     Appended {
         upto: Index,
     },
-    /// The append failed the consistency check, or the sender's term was stale.
+    /// The append failed the consistency check, or carried a stale term.
     Rejected {
         prev: Index,
         /// The last entry at which the logs may match.
@@ -71,7 +73,7 @@ pub enum Body<P: Payload> {
         /// The last committed entry that the follower has acknowledged. Includes the term because
         /// the follower's disk may have lost that entry since.
         commit: EntryId,
-        /// Round number; zero requests no reply.
+        /// Echoed in the reply, so that the leader can count a quorum. Zero requests no reply.
         round: u64,
         /// A follower that has `commit` is up to date as of this time on the leader's clock. Zero
         /// if unknown.
@@ -172,7 +174,7 @@ pub enum Timer {
     CheckQuorum,
     /// Leadership transfer timeout.
     Transfer,
-    /// The write with this sequence number is durable.
+    /// Not a timeout: fires as soon as the disk write with this sequence number is durable.
     Stored(u32),
 }
 
@@ -268,6 +270,7 @@ pub enum RaftEvent<P: Payload> {
         to: NodeId,
     },
     TransferAborted,
+    /// The leader has not heard from a quorum and steps down.
     QuorumLost {
         term: Term,
     },

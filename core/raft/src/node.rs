@@ -1,4 +1,7 @@
 //! Raft node state and message dispatch.
+//!
+//! Handlers queue disk writes with `save`, and `flush` issues them at the end of a step. Each `Bug`
+//! is a planted bug that a scenario can enable to test the invariant checkers.
 
 mod accessors;
 mod persistence;
@@ -73,7 +76,7 @@ pub struct Node<P: Payload> {
     pub(super) role: Role,
     pub(super) leader: Option<NodeId>,
     pub(super) config: Rc<Config>,
-    /// On the local clock.
+    /// When a leader was last heard from, on the local clock.
     pub(super) last_leader_contact: Option<Time>,
     pub(super) election_timer: ElectionTimer,
     /// Time on the leader's clock as of which this node has every committed entry.
@@ -98,7 +101,9 @@ pub struct Node<P: Payload> {
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<P: Payload> {
     pub progress: Vec<(NodeId, Progress<P>)>,
+    /// The last index that is on the leader's own disk.
     pub durable_index: Index,
+    /// The index of the first entry of this leader's term.
     pub term_start_index: Index,
     pub uncommitted_bytes: u64,
     /// Unconfirmed heartbeat rounds and their send times.
@@ -108,10 +113,11 @@ pub(super) struct LeaderState<P: Payload> {
     pub lease_until: Option<Time>,
     /// Send time of the latest round acknowledged by a quorum.
     pub confirmed_at: Option<Time>,
-    /// Set once `TimeoutNow` is sent; leases are unsafe for the rest of the term.
+    /// Set once `TimeoutNow` is sent. Its recipient can be elected without waiting for the lease to
+    /// expire, and the message may arrive late, so leases are unsafe for the rest of the term.
     pub lease_revoked: bool,
     pub transfer: Option<Transfer>,
-    /// The last batch sent, reused for followers at the same index.
+    /// The first index and entries of the last batch sent, reused for followers at that index.
     pub cached_batch: Option<(Index, Rc<[Entry<P>]>)>,
 }
 
@@ -140,6 +146,7 @@ impl<P: Payload> Node<P> {
     pub fn start(config: &Rc<Config>, durable: &Durable<P>, ctx: &mut NodeContext<'_, P>) -> Self {
         let Recovered { mut durable, mut data_lost, needs_rewrite } = durable.recover();
         if config.bugs.has(Bug::Amnesia) {
+            // Planted bug: keep the old replica id, and thus keep voting, despite the lost data.
             data_lost = false;
         }
         let stored_id = durable.replica.unwrap_or(ReplicaId::FIRST);
@@ -150,7 +157,7 @@ impl<P: Payload> Node<P> {
             Some(snapshot) => (snapshot.last_included.index, snapshot.members.clone()),
             None => (Index(0), config.members.clone()),
         };
-        let snapshot_index = base_membership.0;
+        let (snapshot_index, _) = base_membership;
         let log = durable.log.clone();
         let mut node = Self {
             id: ctx.id,
@@ -178,7 +185,8 @@ impl<P: Payload> Node<P> {
         let changes: Vec<_> =
             node.log.iter_from(snapshot_index.next()).filter_map(membership_at).collect();
         node.memberships.extend(changes);
-        // A lease granted before the crash may still be valid.
+        // A leader's lease may rest on a heartbeat that this node acknowledged before the crash.
+        // Pretending to have just heard from it withholds votes until that lease has expired.
         node.last_leader_contact =
             (config.lease.is_some() && node.term > Term(0)).then_some(ctx.now);
         node.reset_election_timer(ctx);
@@ -233,6 +241,7 @@ impl<P: Payload> Node<P> {
         };
         let entry_id = EntryId::new(upto, term);
         let members = match self.has_bug(Bug::ForgetMembers) {
+            // Planted bug: the snapshot records the initial membership.
             true => self.config.members.clone(),
             false => self.members_at(upto),
         };
@@ -262,8 +271,8 @@ impl<P: Payload> Node<P> {
         // `replica` is the sender's replica id, and `to` is the one it believes this node has.
         let Message { term, replica, to, ref body } = *message;
         let from_current = self.is_from_current_replica(from, replica, body);
-        // Adopt a higher term even from an unknown replica, which would otherwise reject this
-        // leader forever.
+        // Adopt a higher term even if the sender's replica id is not the expected one. Otherwise
+        // the sender would keep rejecting this node's messages for their stale term.
         if term > self.term {
             if !self.on_higher_term(from, term, body, ctx) {
                 return;
@@ -282,6 +291,8 @@ impl<P: Payload> Node<P> {
                 self.on_request_vote(from, term, pre_vote, last, forced, ctx);
             }
             Body::Vote { pre_vote, granted } => self.on_vote(from, pre_vote, granted, ctx),
+            // The leader has yet to learn that this node lost data. Ignore its entries and commit
+            // index, but answer heartbeats, because the reply carries the new replica id.
             Body::Append { .. } | Body::InstallSnapshot { .. } if !addressed_to_self => {
                 self.on_leader_contact(from, ctx);
             }
@@ -339,10 +350,12 @@ impl<P: Payload> Node<P> {
         ctx: &mut NodeContext<'_, P>,
     ) -> bool {
         match body {
-            // Only a leadership transfer (`forced`) overrides leader stickiness.
+            // Ignore candidates while a leader is active, except in a leadership transfer
+            // (`forced`).
             Body::RequestVote { forced, .. } if !*forced && self.has_active_leader(ctx.now) => {
                 false
             }
+            // These carry a term that is only proposed, so it is not adopted.
             Body::RequestVote { pre_vote: true, .. }
             | Body::Vote { pre_vote: true, granted: true } => true,
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
@@ -365,6 +378,7 @@ impl<P: Payload> Node<P> {
         ctx: &mut NodeContext<'_, P>,
     ) -> bool {
         match body {
+            // Planted bug: accept entries from a deposed leader.
             Body::Append { .. } if self.has_bug(Bug::StaleAppend) && self.role != Role::Leader => {
                 true
             }

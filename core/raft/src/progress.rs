@@ -35,14 +35,16 @@ pub struct Progress<P: Payload> {
     pub state: ProgressState<P>,
     /// Responded since the last quorum check.
     pub active: bool,
-    /// On the leader's clock.
+    /// When the follower last responded, on the leader's clock.
     pub last_contact: Option<Time>,
-    /// Target index and start time.
+    /// The index that the follower must reach to end the current catch-up round, and its start
+    /// time.
     catch_up_round: Option<(Index, Time)>,
     /// The last catch-up round finished within an election timeout.
     last_round_in_time: bool,
     /// The last heartbeat round acknowledged.
     pub acked_heartbeat_round: u64,
+    /// The highest commit index sent to the follower.
     pub sent_commit: Index,
     /// Identifies the follower's persistent state. A follower that loses data takes a new id.
     pub replica: ReplicaId,
@@ -176,7 +178,7 @@ impl<P: Payload> Progress<P> {
                 self.next = self.matched.next();
                 self.state = ProgressState::Replicate;
             }
-            // The follower no longer needs the snapshot, whichever leader supplied the entries.
+            // The follower has every entry that the snapshot covers, so it no longer needs it.
             ProgressState::Snapshot { snapshot, .. }
                 if self.matched >= snapshot.last_included.index =>
             {
@@ -212,8 +214,8 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    /// Allows one more append, in case one was lost. A follower that matches `last` stops being
-    /// probed.
+    /// Allows one more append, in case one was lost. A probed follower that already has the
+    /// leader's whole log switches to `Replicate`.
     pub fn on_heartbeat_reply(
         &mut self,
         max_appends: u32,

@@ -1,4 +1,4 @@
-//! Linearizable reads without log entries: ReadIndex and leases (dissertation §6.4).
+//! Linearizable reads without log entries: ReadIndex and leases (Ongaro's thesis, §6.4).
 //!
 //! The leader records its commit index and confirms its leadership with a later heartbeat round.
 //! The read may be served once that index is applied. Followers request the index from the leader.
@@ -44,6 +44,7 @@ pub(super) struct PendingReads {
     pub completed: VecDeque<ReadResult>,
     /// Random high bits of message ids, so that replies from before a restart are ignored.
     incarnation: u64,
+    /// Counter that supplies the low bits of message ids.
     last_seq: u64,
     /// For `Bug::ReusedRead`: client tokens and the nodes that acknowledged them.
     token_acks: Vec<(u64, NodeId)>,
@@ -82,7 +83,8 @@ impl PendingReads {
 }
 
 impl<P: Payload> Node<P> {
-    /// Requests a read index. `next_read` returns the result under `read_id`.
+    /// Requests a read index, which `next_read` returns under `read_id`. With `lease`, a leader
+    /// whose lease is valid skips the heartbeat round. Only `Bug::ReusedRead` uses `client_token`.
     pub fn read(
         &mut self,
         read_id: u64,
@@ -198,7 +200,8 @@ impl<P: Payload> Node<P> {
             peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
                 .map_or(0, |(_, progress)| progress.acked_heartbeat_round)
         };
-        // The highest round acknowledged by a quorum, computed like a commit index.
+        // The highest round acknowledged by a quorum, computed like a commit index. During joint
+        // consensus, that includes a majority of the old (`outgoing`) voters.
         let confirmed =
             quorum::joint_majority_index(&members.voters, &members.outgoing, acked_round).0;
         while let Some((_, sent_at)) =

@@ -1,18 +1,20 @@
 //! Detects nodes that lost acknowledged data and readmits them under a new replica id.
 //!
-//! The node stops using its old id. The leader demotes it to a learner through a membership change
-//! committed without it, and promotes it once it has caught up.
+//! A *replica id* identifies one incarnation of a node's data. It is `ReplicaId::FIRST` until the
+//! node loses data and picks a new one. The leader then demotes the node to a learner, through a
+//! membership change that the other voters commit, and promotes it once it has caught up.
 //!
 //! Invariant: quorums count only replicas that still hold what they acknowledged. If too few
 //! remain, the group is unavailable.
 //!
 //! A node detects a blank or corrupt disk at startup. The leader detects a disk that silently lost
-//! synced writes when a follower rejects an entry that it acknowledged in this term; the append's
-//! `prev_acked` flag distinguishes this from a delayed rejection.
+//! synced writes when a follower rejects an entry that it acknowledged in this term. A delayed
+//! rejection from before the acknowledgement would look the same, so a rejection echoes the
+//! append's `prev_acked` flag, which says whether the acknowledgement preceded the append.
 //!
 //! Messages can outlive replicas, so each carries the sender's and the recipient's replica id. If a
-//! message is addressed to a node's old id, the node answers it only if it is a heartbeat. It writes
-//! and sends nothing until its new id is durable (`node::persistence`).
+//! message is addressed to a node's old id, the node answers only if it is a heartbeat, whose reply
+//! announces the new id. The node writes and sends nothing else until its new id is durable.
 //!
 //! The planted bug `Amnesia` disables readmission, so a node that lost data still counts in quorums.
 
@@ -69,7 +71,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Resets progress when a new replica id responds. Only heartbeat rounds started since the last
+    /// Resets a follower's progress when its heartbeat reply carries a different replica id.
+    /// `round` is the number of the heartbeat that it answers. Only heartbeats sent since the last
     /// reset count, so a delayed reply cannot restore an old id.
     pub(super) fn observe_replica(
         &mut self,
@@ -111,9 +114,10 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Takes a new replica id, even if delayed messages have restored the lost entries: replies in
-    /// between were based on an incomplete log. The id is not announced until durable, so the
-    /// leader still knows of the loss if a crash reverts it.
+    /// Takes a new replica id when the leader reports that this node lost data. This is necessary
+    /// even if delayed appends have restored the entries, because the node's replies since the loss
+    /// were based on an incomplete log. The id is announced only once durable. If a crash reverts
+    /// it, the leader thus still has the old id marked as lost, and repeats its notice.
     #[cold]
     pub(super) fn on_data_loss_notice(&mut self, from: NodeId, ctx: &mut NodeContext<'_, P>) {
         let from_leader = self.leader == Some(from) && self.role == Role::Follower;
@@ -127,10 +131,15 @@ impl<P: Payload> Node<P> {
             .push(RaftEvent::DiskLost { replica: self.replica, last: self.log.last() });
     }
 
-    /// Unblocks a joint change whose new voter lost its disk after catching up, by substituting its
-    /// new replica id. Safe because every joint quorum needs an outgoing majority, which excludes
-    /// that node, and the replicas that commit this entry hold the log up to it.
+    /// Unblocks an uncommitted joint configuration whose newly added voter lost its disk. The entry
+    /// may need that voter to commit, yet normal readmission must wait until it has committed. The
+    /// leader therefore appends the same configuration with the voter's new replica id.
+    ///
+    /// This is safe because every joint quorum also needs a majority of the old voters. The node is
+    /// not one of them, so that majority still holds every committed entry. Under its new id, the
+    /// node can acknowledge the new entry only after it has received the whole log before it.
     fn replace_incoming_replica(&mut self, ctx: &mut NodeContext<'_, P>) {
+        // As for any membership change, the leader must have committed an entry of its own term.
         let change_pending = self.membership_index() > self.commit
             && self.commit >= self.leader_state.term_start_index;
         if !change_pending || self.has_bug(Bug::Amnesia) {

@@ -1,6 +1,9 @@
 //! Membership changes (Ongaro's dissertation, chapter 4) and leadership transfer (§3.10).
 //!
 //! While new voters catch up as learners, `Membership::target` records the requested membership.
+//!
+//! `Bug::SkipJointConsensus` is a planted bug that tests the checkers: it switches directly to the
+//! new voters, whose majority may not overlap the old one.
 
 use super::bug::Bug;
 use super::entry::{EntryData, Payload};
@@ -61,8 +64,8 @@ impl<P: Payload> Node<P> {
         let members = self.members();
         let Some(target) = &members.target else { return };
         let new_voters = target.voters.iter().filter(|node| members.is_pending_voter(**node));
-        // Require an acknowledgement of the entry that recorded the target: older ones may come
-        // from a replica that has since been destroyed.
+        // Require an acknowledgement of the entry that recorded the target. Older acknowledgements
+        // do not prove that the node still has its log: its replica may have been deleted since.
         let has_entries = |node: NodeId| {
             let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
             peer.is_some_and(|(_, progress)| progress.matched >= self.membership_index())
@@ -134,8 +137,9 @@ impl<P: Payload> Node<P> {
         Ok(self.append_members(next, ctx))
     }
 
-    /// Allows one change at a time, and none before the first commit of the term: an earlier
-    /// leader's uncommitted change could otherwise resurface.
+    /// Allows one change at a time, and none before the first commit of the term. Until then, a
+    /// node with an earlier leader's uncommitted change could still be elected, by a majority that
+    /// does not overlap that of our new membership.
     pub(super) fn ensure_can_reconfigure(&self) -> Result<(), RaftError> {
         self.ensure_leader()?;
         if self.leader_state.transfer.is_some() {
@@ -188,6 +192,7 @@ impl<P: Payload> Node<P> {
         if to == self.id {
             return Ok(());
         }
+        // A voter that lost its disk does not count toward quorums, and must not lead either.
         let eligible = |progress: &Progress<P>| self.counts_toward_quorum(to, progress);
         let peer = self.leader_state.progress.iter().find(|(node, _)| *node == to);
         if !self.members().is_voter(to) || !peer.is_some_and(|(_, progress)| eligible(progress)) {
@@ -215,8 +220,9 @@ impl<P: Payload> Node<P> {
             return;
         }
         self.leader_state.transfer = Some(Transfer { to, timeout_now_sent: true });
-        // `TimeoutNow` may arrive arbitrarily late, so leases are unsafe for the rest of the term,
-        // even if the transfer aborts.
+        // A read lease assumes that no election succeeds before a timeout, but `TimeoutNow` forces
+        // one. It may arrive arbitrarily late, so leases are unsafe for the rest of the term, even
+        // if the transfer aborts.
         self.leader_state.lease_revoked = true;
         self.send(to, Body::TimeoutNow, ctx);
     }

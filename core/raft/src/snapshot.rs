@@ -32,7 +32,7 @@ impl<P: Payload> Node<P> {
     pub(super) fn send_snapshot(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let Some(snapshot) = self.snapshot.clone() else { return };
         let Some((node, progress)) = self.leader_state.progress.get_mut(peer_index) else { return };
-        // Chunks for an inactive follower would only pile up.
+        // The follower has not responded since the last quorum check, so chunks would pile up.
         if !progress.active {
             return;
         }
@@ -47,14 +47,18 @@ impl<P: Payload> Node<P> {
         self.send_snapshot_chunk(node, ctx);
     }
 
-    /// Whether a follower still needs the entries after the snapshot that it was sent. Compacting
-    /// them would force another snapshot, indefinitely under load. False once the follower is
-    /// silent or the log exceeds the snapshot plus one in-flight window.
+    /// Whether compaction should wait for a follower that was sent a snapshot and still needs the
+    /// entries after it. Discarding them would force another snapshot, and under steady writes that
+    /// could repeat forever.
+    ///
+    /// To bound the log, returns false once the follower has been silent for too long, or the log
+    /// is larger than the snapshot plus `max_inflight_bytes`.
     #[cold]
     pub(super) fn is_log_needed(&self, now: Time) -> bool {
         let max_bytes =
             self.config.max_inflight_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
-        // On a slow link, one chunk can delay heartbeats beyond an election timeout.
+        // Tolerate several election timeouts of silence: on a slow link, heartbeats can queue
+        // behind one chunk for longer than a timeout.
         let (_, max_election_timeout) = self.config.election_timeout;
         let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
         self.log.bytes() <= max_bytes
@@ -106,8 +110,8 @@ impl<P: Payload> Node<P> {
         if let ProgressState::Snapshot { snapshot, offset, chunk_sent_at } = &mut progress.state
             && snapshot.last_included.index == snapshot_index
         {
-            // Only the reply to the latest chunk counts. The offset may decrease if the follower
-            // restarted.
+            // `chunk_offset` identifies the chunk being answered; only the latest counts.
+            // `received` is the follower's byte total, which may decrease if it restarted.
             if chunk_offset == *offset && received != *offset {
                 *chunk_sent_at = now;
                 *offset = received;
@@ -184,6 +188,7 @@ impl<P: Payload> Node<P> {
         self.incoming_snapshot = None;
         ctx.trace(RaftEvent::SnapshotInstalled { last_included, digest: snapshot.digest() });
         self.log.reset(last_included);
+        // In-flight disk appends refer to the log that was just discarded.
         self.write_state.appends.clear();
         self.leader_state.durable_index = last_included.index;
         self.memberships = [(last_included.index, snapshot.members.clone())].into();

@@ -1,7 +1,8 @@
 //! Disk timing model.
 //!
-//! Transfers are serial. A write is durable when a sync that began after its transfer ends. Up to
-//! `sync_depth` syncs run concurrently. Without group commit, each write needs its own sync.
+//! Transfers are serial. A write needs a sync that starts after its transfer has finished, and is
+//! durable when that sync ends. Up to `sync_depth` syncs run concurrently. Without group commit,
+//! each write needs its own sync.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -176,11 +177,16 @@ impl Disk {
 mod tests {
     use super::*;
 
+    // Times are in microseconds. By default, a seek takes 50 µs and a sync 1,000 µs.
+    const ONE_BYTE_ONE_SEEK: (u64, u32) = (1, 1);
+    /// A `slowdown_percent` that changes nothing.
+    const NO_SLOWDOWN: u32 = 100;
+
     #[test]
     fn slowdown_scales_writes_and_syncs() {
         let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(1, 1));
-        assert_eq!(disk.write(Time(0), (1, 1), 100, &mut rng).durable_at, Time(1_050));
-        assert_eq!(disk.write(Time(10_000), (1, 1), 1_000, &mut rng).durable_at, Time(20_500));
+        assert_eq!(disk.write(Time(0), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at, Time(1_050));
+        assert_eq!(disk.write(Time(10_000), ONE_BYTE_ONE_SEEK, 1_000, &mut rng).durable_at, Time(20_500));
     }
 
     #[test]
@@ -188,8 +194,8 @@ mod tests {
         let profile = DiskProfile { bandwidth: 1_000_000, ..DiskProfile::default() };
         let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(1, 1));
         // Three seeks of 50 µs, plus 1 µs per byte.
-        assert_eq!(disk.write(Time(0), (100, 3), 100, &mut rng).durable_at, Time(1_250));
-        assert_eq!(disk.read(Time(0), 30, 100, &mut rng), Time(330));
+        assert_eq!(disk.write(Time(0), (100, 3), NO_SLOWDOWN, &mut rng).durable_at, Time(1_250));
+        assert_eq!(disk.read(Time(0), 30, NO_SLOWDOWN, &mut rng), Time(330));
         assert_eq!(disk.read(Time(1_000), 30, 200, &mut rng), Time(1_160));
     }
 
@@ -197,12 +203,12 @@ mod tests {
     fn writes_queue_until_acked() {
         let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(1, 1));
         for (at, peak) in [(0, 1), (10, 2), (20, 3), (1_060, 3), (10_000, 3), (10_001, 3)] {
-            disk.write(Time(at), (1, 1), 100, &mut rng);
+            disk.write(Time(at), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng);
             assert_eq!(disk.peak_queue_len(), peak, "at {at}");
         }
         // Power loss clears the queue.
         disk.power_off(Time(10_002));
-        disk.write(Time(10_003), (1, 1), 100, &mut rng);
+        disk.write(Time(10_003), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng);
         assert_eq!((disk.pending_acks.len(), disk.peak_queue_len()), (1, 3));
     }
 
@@ -218,7 +224,7 @@ mod tests {
             ..DiskProfile::default()
         };
         let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(1, 1));
-        writes.iter().map(|at| disk.write(Time(*at), (1, 1), 100, &mut rng).durable_at.0).collect()
+        writes.iter().map(|at| disk.write(Time(*at), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at.0).collect()
     }
 
     #[test]

@@ -13,9 +13,9 @@ pub struct LinkProfile {
     pub latency: DelayDistribution,
     /// Bytes per second; 0 is unlimited. Excess traffic queues.
     pub bandwidth: u64,
-    /// Probability that a message is dropped.
+    /// Probability in ppm that a message is dropped.
     pub loss_ppm: u32,
-    /// Probability that a message is delivered twice.
+    /// Probability in ppm that a message is delivered twice.
     pub duplicate_ppm: u32,
     /// Probability in ppm that a message is exempt from FIFO order.
     pub reorder_ppm: u32,
@@ -45,6 +45,7 @@ impl LinkProfile {
     pub fn severity(&self) -> u32 {
         let fault_ppm =
             self.loss_ppm.saturating_add(self.duplicate_ppm).saturating_add(self.reorder_ppm);
+        // Trace events carry the score in `Unhashed`, which excludes it from the trace hash.
         let super::trace::Unhashed(score) = super::trace::Unhashed::severity(
             self.latency.median().scaled(self.slowdown_percent).0,
             self.bandwidth,
@@ -158,6 +159,7 @@ struct Nic {
     /// Bytes per second; 0 is unlimited.
     rate: u64,
     busy_until: Time,
+    /// The time at which each queued message will have left the interface.
     departures: VecDeque<Time>,
     peak_queue_len: u32,
 }
@@ -177,7 +179,7 @@ pub struct Network {
     base: LinkProfile,
     rules: Vec<LinkRule>,
     partitions: Vec<NetworkPartition>,
-    /// Shared between clones; rarely changes after startup.
+    /// Shared between clones, which checkpoints make; rarely changes after startup.
     side_names: Rc<Vec<NamedSides>>,
     rng_stream_ids: Vec<u64>,
     /// One-based index into `links` by sender and receiver; 0 if absent. Rows are shared between
@@ -239,7 +241,8 @@ impl Network {
         self.nics.get(node.index()).map_or(0, |nic| nic.rate)
     }
 
-    /// Includes the message being sent. `None` if the NIC was never limited.
+    /// The most messages ever queued at the node's NIC, including the one being sent. `None` if the
+    /// NIC was never limited.
     #[must_use]
     pub fn nic_peak_queue_len(&self, node: NodeId) -> Option<u32> {
         let nic = self.nics.get(node.index())?;
@@ -357,8 +360,9 @@ impl Network {
         profile
     }
 
-    /// Delay multiplier in percent that singles this node out, from the latest slowdown rule on all
-    /// its outgoing links. 100 if there is no such rule or it does not list its senders.
+    /// The node's own delay multiplier in percent, from the latest slowdown rule on all its
+    /// outgoing links. 100 if there is no such rule, or if that rule slows the network in general
+    /// (`AllExcept`) rather than chosen senders (`Only`).
     #[must_use]
     pub fn slowdown(&self, node: NodeId) -> u32 {
         let covers_all_outgoing = |rule: &&LinkRule| {

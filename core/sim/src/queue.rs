@@ -1,7 +1,7 @@
 //! The event queue: a 4-ary heap of packed `(time, sequence, slot)` keys over a slab.
 //!
-//! Most insertions are due within one network hop, while most queued items are distant timeouts.
-//! The former bypass the heap through a short sorted vector.
+//! Most new items are messages that are due within milliseconds, but most items in the queue at any
+//! moment are distant timeouts. Items due soon bypass the heap through a short sorted vector.
 //!
 //! Hot paths index slices because `Vec` indexing is not inlined in size-optimized builds.
 
@@ -49,6 +49,7 @@ impl<T> EventQueue<T> {
             self.slab.push(None);
             (self.slab.len() - 1) as u32
         });
+        // The slot is empty, so this always inserts.
         self.slab.as_mut_slice()[slot as usize].get_or_insert(item);
         self.insert_key(due, slot);
     }
@@ -158,6 +159,7 @@ impl<T> EventQueue<T> {
         }
         heap[index] = key;
     }
+    /// Replaces the root with `key` and restores the heap order.
 
     fn sift_down(&mut self, key: u128) {
         let heap = self.heap.as_mut_slice();
@@ -202,13 +204,16 @@ mod tests {
     use super::*;
     use shardlab_base::Rng;
 
+    /// One percent in parts per million, the unit of `Rng::bernoulli`.
+    const PERCENT: u32 = 10_000;
+
     #[test]
     fn pops_by_time_then_fifo() {
         let mut rng = Rng::derive(1, 1);
         let mut queue = EventQueue::default();
         for number in 0..2_000_u64 {
             queue.push(Time(rng.below(50)), number);
-            if rng.bernoulli(300_000) {
+            if rng.bernoulli(30 * PERCENT) {
                 let _ = queue.pop();
             }
         }
@@ -226,13 +231,13 @@ mod tests {
         let mut was_full = false;
         for number in 0..5_000_u64 {
             // Alternate between growing and draining.
-            if rng.bernoulli(if number % 400 < 200 { 800_000 } else { 200_000 }) {
+            if rng.bernoulli(if number % 400 < 200 { 80 * PERCENT } else { 20 * PERCENT }) {
                 let due = now + Duration::millis(rng.below(16));
                 queue.push(due, number);
                 list.insert(list.partition_point(|it| *it < (due, number)), (due, number));
             } else if number % 97 == 0 {
                 // Occasionally remove an arbitrary item instead of the earliest.
-                let index = list.iter().position(|it| it.1 % 3 == 0);
+                let index = list.iter().position(|(_, item)| item % 3 == 0);
                 assert_eq!(
                     queue.remove_first(|_, it| it % 3 == 0),
                     index.map(|index| list.remove(index))
@@ -241,7 +246,7 @@ mod tests {
                 now = queue.next_due().unwrap_or(now);
                 assert_eq!(queue.pop(), (!list.is_empty()).then(|| list.remove(0)));
             }
-            assert_eq!(queue.next_due(), list.first().map(|it| it.0));
+            assert_eq!(queue.next_due(), list.first().map(|(due, _)| *due));
             assert_eq!((queue.len(), queue.iter().count()), (list.len(), list.len()));
             was_full |= queue.near.len() == MAX_NEAR_KEYS;
         }

@@ -1,4 +1,7 @@
 //! The trace: an ordered, causally linked record of a run.
+//!
+//! Each node runs a `Machine`, a protocol state machine. The *trace hash* combines the digests of
+//! all events; comparing it between runs verifies determinism.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -43,6 +46,7 @@ pub enum SimEventKind<M: Machine> {
     WriteCompleted {
         bytes: u32,
     },
+    /// The scenario gave the node a request directly, bypassing the network.
     Requested {
         id: RequestId,
         request: Box<M::Request>,
@@ -74,8 +78,9 @@ pub enum LossReason {
 pub struct Unhashed(pub u32);
 
 impl Unhashed {
-    /// Combines delay (µs), the transfer time of 1 kB and the fault rate into a score. Useful only
-    /// to detect that conditions got worse.
+    /// Scores how degraded a link, disk or node is: the sum of `delay` (µs), the time to transfer
+    /// 1 kB at `bandwidth` (bytes/s) and the fault rate. The sum mixes units, so it only serves to
+    /// tell whether a change made conditions worse.
     pub(super) fn severity(delay: u64, bandwidth: u64, fault_ppm: u32) -> Self {
         let transfer_time = 1_000_000_000_u64.checked_div(bandwidth).unwrap_or(0);
         let total = delay.saturating_add(transfer_time).saturating_add(fault_ppm.into());
@@ -95,7 +100,9 @@ pub enum Fault {
     /// Timers and messages are buffered until the node resumes.
     Paused,
     Resumed,
+    /// The node's disk was erased.
     Wiped,
+    /// Data on the node's disk was damaged.
     Corrupted,
     /// Torn writes are enabled for the node's next crash.
     TornWritesEnabled,
@@ -183,7 +190,7 @@ impl<M: Machine> Event<M> {
     }
 }
 
-/// Hashes an event. The top four bits of the word after the header identify the event kind.
+/// Hashes an event. The top four bits of the word after `hash_header` identify its kind.
 ///
 /// Takes the fields separately to avoid a store-forwarding stall on a freshly built event.
 #[inline(always)]

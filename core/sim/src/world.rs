@@ -3,6 +3,11 @@
 //! Each node runs a `Machine`, a state machine that answers inputs with `Effect`s. Effects that
 //! follow a write or a fence are deferred until the disk has acknowledged the writes before them.
 //! A `cause` is the sequence number of the trace event that led to another.
+//!
+//! A *fence* is an effect that only waits for earlier writes. A node's `incarnation` changes when
+//! it crashes, which invalidates its scheduled timers and disk events. A write is *pending* until
+//! the disk acknowledges it. On a disk that lies about fsync, it is then *unsynced* until it is
+//! durable.
 
 mod cpu;
 mod fault;
@@ -49,6 +54,7 @@ pub enum MessageFault {
     Delay(Duration),
     Duplicate,
 }
+// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 
 tagged!(MessageFault {
     0 Drop,
@@ -91,7 +97,8 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Adds a stopped node. Its RNG depends on `stream_id`, not on its index.
+    /// Adds a stopped node. Its RNG is seeded from `stream_id` rather than its index, so adding
+    /// other nodes does not change its random numbers.
     pub fn add(&mut self, stream_id: u64, config: M::Config, disk: DiskProfile) -> NodeId {
         let id = NodeId(self.nodes.len() as u32);
         self.network.add_node(stream_id);
@@ -152,7 +159,8 @@ impl<M: Machine> World<M> {
         self.nodes.get(node.index())?.machine.as_ref()
     }
 
-    /// For supplying precomputed results only; mutations must not change the machine's behaviour.
+    /// Only for letting a machine compute an expensive result ahead of time. The mutation is not
+    /// traced, so it must not change the machine's behaviour.
     pub fn machine_mut(&mut self, node: NodeId) -> Option<&mut M> {
         self.nodes.get_mut(node.index())?.machine.as_mut()
     }
@@ -250,6 +258,7 @@ impl<M: Machine> World<M> {
                 if let Some(reason) = reason {
                     self.trace.write(out, self.now, to, send_seq, SimEventKind::Lost { reason });
                 } else if slot.cpu.is_some() {
+                    // CPU time is simulated for this node, so the message queues for processing.
                     self.enqueue_message(to, from, send_seq, message);
                 } else {
                     let cause = self.trace.write(
@@ -263,6 +272,8 @@ impl<M: Machine> World<M> {
                 }
             }
             ScheduledEvent::Timer { node, incarnation, timer, timer_seq, set_by_seq } => {
+                // A cancelled or replaced timer stays queued, but its `timer_seq` is no longer
+                // listed.
                 let index = slot.timers.iter().position(|(_, seq)| *seq == timer_seq);
                 if let Some(index) = index.filter(|_| slot.incarnation == incarnation) {
                     slot.timers.swap_remove(index);
@@ -381,7 +392,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Replaces any equal timer.
+    /// Replaces any equal timer. `set_by_seq` is the trace event that becomes its firing's cause.
     fn set_timer(&mut self, node: NodeId, timer: M::Timer, due: Time, set_by_seq: u32) {
         let slot = &mut self.nodes[node.index()];
         slot.timer_seq = slot.timer_seq.wrapping_add(1);
@@ -500,10 +511,12 @@ impl<M: Machine> World<M> {
                     }
                 }
                 Effect::SetTimer { timer, after } => {
+                    // `after` is on the node's drifting clock; convert it to simulated time.
                     let due = self.now + self.nodes[node.index()].clock.true_duration(after);
                     self.set_timer(node, timer, due, cause);
                 }
                 Effect::ReadDisk { timer, bytes } => {
+                    // A read only costs time; `timer` tells the machine that it has finished.
                     let slot = &mut self.nodes[node.index()];
                     let due = slot.disk.read(self.now, bytes, slot.slowdown_percent, &mut slot.rng);
                     self.set_timer(node, timer, due, cause);

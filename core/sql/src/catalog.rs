@@ -69,14 +69,16 @@ pub struct Index {
     pub primary: bool,
     /// Whether the index is local to each shard or global.
     pub scope: IndexScope,
-    /// Stores the entries of a global index that is not colocated with its table.
+    /// A global index that is not colocated with its table keeps its entries in this separate
+    /// table.
     pub backing_table: Option<Rc<Table>>,
     /// The WHERE clause of a partial index.
     pub partial: Option<IndexPredicate>,
 }
 
 impl Index {
-    /// Evaluation errors count as false: the gateway rejects such rows.
+    /// Whether `row` satisfies the partial index predicate, if any. Evaluation errors can count as
+    /// false because a write or CREATE INDEX that would cause one fails beforehand.
     #[must_use]
     pub fn includes_row(&self, row: &[Value]) -> bool {
         self.partial.as_ref().is_none_or(|it| it.matches_row(row).unwrap_or(false))
@@ -140,6 +142,7 @@ impl Table {
             format!("{} ({})", rule.keyword(), self.format_column_names(columns))
         };
         match rule {
+            // A reference table is copied to every shard, so it has no shard key.
             ShardingRule::Reference => rule.keyword().into(),
             ShardingRule::Subpartitioned(levels) => {
                 let (outer, inner) = columns.split_at(levels.outer_column_count);

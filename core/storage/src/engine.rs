@@ -1,7 +1,8 @@
-//! The interface of the in-memory ordered stores: `CowTree` (key order) and `CowMap` (hash order).
+//! The interface of the in-memory, copy-on-write ordered stores. Both scan in the order of their
+//! key type: `CowTree` takes any ordered key, and `CowMap` a `Key`, which sorts by its hash.
 //!
-//! A snapshot is a cheap clone, isolated from later changes. Persistence is up to the owning
-//! machine.
+//! A snapshot is a cheap clone, isolated from later changes. The stores do no I/O; the node that
+//! uses one must persist it.
 
 use core::ops::Bound;
 

@@ -1,6 +1,7 @@
 //! A copy-on-write map ordered by hash-ring position.
 //!
-//! A key's position is its 64-bit hash. The top bits select a bucket, and each bucket is sorted.
+//! A key's position is its 64-bit hash, and keys compare by position first. The top bits select a
+//! bucket, and each bucket is sorted, so the buckets in sequence hold all keys in order.
 
 use super::engine::{Bounds, OrderedStore};
 use super::item::Key;
@@ -25,11 +26,12 @@ impl<T: Keyed> Keyed for Rc<T> {
 /// most one bucket.
 #[derive(Clone, Debug)]
 pub struct CowMap<T> {
-    /// One allocation per bucket, since cache misses dominate lookups.
+    /// Each bucket stores its entries contiguously, since cache misses dominate lookups.
     buckets: Rc<[Rc<[T]>]>,
     bucket_bits: u32,
     len: u64,
-    /// The keys in lexicographic order, possibly including removed ones. Built by `iter_in_text_order`.
+    /// The keys in lexicographic order, possibly including removed ones. Built on first use by
+    /// `iter_in_text_order`.
     text_index: Option<Rc<TextIndex>>,
 }
 
@@ -249,7 +251,8 @@ fn with_inserted<T: Clone>(bucket: &[T], offset: usize, entry: T) -> Rc<[T]> {
 }
 
 impl<T: Keyed> CowMap<T> {
-    /// The key's bucket and the number of entries there that are less (or equal, if `inclusive`).
+    /// The key's bucket index, and the number of entries in that bucket that are less than the key.
+    /// If `inclusive`, an equal entry counts too.
     fn locate(&self, key: &Key, inclusive: bool) -> (usize, usize) {
         let index = self.bucket(key.position());
         let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);

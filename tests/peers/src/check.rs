@@ -25,7 +25,8 @@ const TIMEOUT_FACTOR: f64 = 4.0;
 const MIN_TIMEOUT_SECONDS: f64 = 0.5;
 /// Porcupine's recorded time for `c10-ok`, a linearizable ten-client history from its test data.
 const C10_OK_SECONDS: f64 = 0.80e-3;
-/// Porcupine's recorded time for half of Jepsen's etcd logs. Our time for all logs is held to it.
+/// Porcupine's recorded time for only half of Jepsen's etcd logs. Comparing it with our time for
+/// all of them errs in Porcupine's favor.
 const ETCD_LOGS_SECONDS: f64 = 0.475;
 /// A lower bound on Porcupine's time for one history of 50 clients appending to ten keys.
 const TEN_KEYS_SECONDS: f64 = 0.24;

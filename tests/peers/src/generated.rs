@@ -67,17 +67,21 @@ pub(crate) fn generate_pair(workload: Workload, seed: u64) -> (Rc<History>, Rc<H
 /// have been invoked; the returned flag says whether that succeeded.
 fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History, bool) {
     let mut rng = Rng::derive(seed, 4);
-    let mut recorder = HistoryRecorder::new(None);
+    let initial_value = None;
+    let mut recorder = HistoryRecorder::new(initial_value);
     let keys: Vec<String> = (0..workload.keys).map(|key| format!("k{key}")).collect();
     // Each key's values with the step that wrote them, oldest first. Empty means absent.
     let mut store: Vec<Vec<(String, u32)>> = vec![vec![(String::new(), 0)]; keys.len()];
-    // A client's pending operation: key, the random percentile that selects the operation type,
-    // two operands, invocation step, and the result once the operation has taken effect.
+    // A client's pending operation: key index, the random percentile that selects the operation
+    // type, the operand (the value to write or, for a compare-and-set, to expect), the new value of
+    // a compare-and-set, the invocation step, and the result once the operation has taken effect.
     // `Err(())` is a compare-and-set mismatch.
     type PendingOp = (usize, u64, String, String, u32, Option<Result<String, ()>>);
     let mut pending: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
     let mut names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
     let (mut invoked, mut step, mut injected) = (0, 0, false);
+    // Operands of operations whose response was lost. A checker lets these take effect at any later
+    // time, so reading such a value would not be provably stale.
     let mut possibly_written_values = Vec::new();
     while invoked < OPERATIONS || pending.iter().any(Option::is_some) {
         step += 1;
@@ -152,7 +156,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             recorder
                 .complete(&names[client], Output::Unknown, invoked)
                 .expect("the client has a pending operation");
-            // The lost operation stays open, so the client continues under a new name.
+            // The outcome stays unknown forever, so the client continues under a new name.
             names[client].push('\'');
             possibly_written_values.extend([operand, cas_value]);
             continue;

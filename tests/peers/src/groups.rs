@@ -1,8 +1,11 @@
 //! Multi-Raft overhead on three simulated hosts.
 //!
-//! Idle: counts events for ten seconds, after eight seconds to elect and quiesce. Loaded: proposes
-//! 64 16-byte commands per millisecond, round-robin, for two seconds, with 0.5 ms of batching.
-//! Reports process CPU time (best of three), messages and writes.
+//! Idle: counts simulator events for ten seconds, after eight seconds for the groups to elect
+//! leaders and quiesce (stop sending heartbeats).
+//!
+//! Loaded: proposes 64 16-byte commands per millisecond to the groups in turn, for two seconds,
+//! with 0.5 ms of batching. Reports proposals per CPU second (best of three runs), and messages and
+//! disk writes per proposal.
 
 use std::rc::Rc;
 
@@ -184,6 +187,7 @@ pub(crate) fn groups() -> bool {
         "baseline",
         one_group > 0,
     );
+    // This row is informational: it has no target, so it always passes.
     passed &= report_target(
         "idle: 100 groups, no quiescence",
         &events(unquiesced_100),

@@ -1,8 +1,8 @@
 //! Compares placement strategies with published crates and a sorted-array reference.
 //!
 //! Lookups of random 64-bit keys are interleaved and measured in thread CPU time. The result is the
-//! median per-round ratio to the reference. Hashing is included: "mix" variants share one
-//! finalizer; the others use their default hasher.
+//! median per-round ratio to the reference. Hashing is included: our strategies and the contestants
+//! labelled "mix" use `mix`, a cheap 64-bit mixing function; the others use their default hasher.
 
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::hint::black_box;
@@ -292,7 +292,7 @@ fn median(values: &mut [f64]) -> f64 {
     values[values.len() / 2]
 }
 
-/// Alternates both closures. Returns the median time ratio and the subject's median microseconds.
+/// Alternates both closures. Returns the median of subject / baseline time, and the subject's µs.
 fn ratio(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64, f64) {
     let (mut ratios, mut micros) = (Vec::new(), Vec::new());
     for _ in 0..2 * ROUNDS + 1 {
@@ -308,7 +308,7 @@ fn ratio(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64, f64) {
     (median(&mut ratios), median(&mut micros))
 }
 
-/// Table population as written in the Maglev paper.
+/// Table population as written in the Maglev paper, from each node's (offset, skip).
 fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
     let mut table = vec![u32::MAX; size as usize];
     let mut next = vec![0_u64; permutations.len()];
@@ -388,7 +388,8 @@ fn bench_joins() -> bool {
         let sorted = ReferenceRing::new(nodes);
         let ring = with_nodes(Ring::new(VNODES), nodes);
         let new_node = NodeSpec { node: NodeId(nodes), name: "newcomer", weight: 100 };
-        // Cloning is excluded from the timing; computing the points is included.
+        // Cloning is excluded from the timing, as is freeing (hence `forget`). Computing the points
+        // is included.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
         let (ratio, micros) = ratio(
             || {

@@ -1,6 +1,6 @@
 //! Runs Porcupine, the Go linearizability checker, as a long-lived child process.
 //!
-//! The module comes from the Go proxy or from `PORCUPINE_SOURCE`. Our driver in
+//! Its Go module comes from the Go proxy or from `PORCUPINE_SOURCE`. Our driver in
 //! `tests/peers/porcupine` times only the call to `CheckEvents`.
 
 use std::fmt::Write as _;
@@ -102,8 +102,9 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
 /// Serializes a history for the driver: a header, one hex line for each symbol (an interned key or
 /// value), and a `call` line and a `back` (return) line for each operation.
 ///
-/// Omits unobservable operations. Pending operations, whose return time is `OPEN`, return at the
-/// end, as Porcupine cannot represent them otherwise.
+/// Omits failed operations and unanswered reads, which neither change nor reveal any state. Pending
+/// operations, whose return time is `OPEN`, return at the end, because Porcupine needs a return for
+/// every call. `ABSENT`, the symbol for "no value", fills unused operands.
 fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
     let mut events: Vec<(u32, String)> = Vec::new();
     let mut has_appends = false;

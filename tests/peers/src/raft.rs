@@ -6,6 +6,9 @@
 //!
 //! raft-rs uses pre-vote, check-quorum, 256 in-flight messages of up to 1 MiB, no logging, and
 //! `batch_append` for batches.
+//!
+//! Two more benchmarks measure only our simulator, in events per second: with bare Raft nodes, and
+//! as a *session*, which runs a scenario with clients, invariant checks and metrics.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -146,7 +149,7 @@ fn entry_payload(number: usize) -> Vec<u8> {
 
 // --- Ours ----------------------------------------------------------------------------------------
 
-/// A log of plain bytes.
+/// Selects byte strings as Raft commands, with no state machine to snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Bytes;
 
@@ -198,12 +201,14 @@ impl ShardlabCluster {
         Self { nodes, committed: [0; 3], queue: VecDeque::new(), effects, messages: 0 }
     }
 
+    /// Runs `act` on one node, carries out its effects and counts its newly committed commands.
     fn with_node(&mut self, index: usize, act: impl FnOnce(&mut Node, &mut Context<'_, Node>)) {
         let mut effects = std::mem::take(&mut self.effects);
         let (node, durable, rng) = &mut self.nodes[index];
         let id = NodeId(index as u32);
         act(node, &mut Context::new(id, Time(0), rng, &mut effects));
-        // Writes are durable immediately, so their completion timers fire at once.
+        // A `Stored` timer tells the node that a disk write is durable, which here is immediate.
+        // Other timers, such as election timeouts, never fire.
         while !effects.is_empty() {
             let mut fired = None;
             for effect in effects.drain(..) {
@@ -309,6 +314,7 @@ fn simulate_cluster(proposals: u64) -> u64 {
         all.into_iter().all(|node| node.applied().0 > proposals),
         "every node should have applied all entries"
     );
+    // Events are numbered consecutively, so the sequence number is their count.
     u64::from(world.seq())
 }
 
@@ -316,6 +322,8 @@ fn simulate_cluster(proposals: u64) -> u64 {
 pub(crate) fn raft() -> bool {
     println!("raft: three nodes in memory, 16-byte entries, 100,000 proposals, vs raft-rs 0.7.0");
     let mut passed = true;
+    // A batch may cost eight messages: for each of two followers, one round trip to append the
+    // entries and one to announce the commit.
     for (batch, max_cpu_ratio, max_messages_per_proposal) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
         let (mut peer_costs, mut our_costs) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {

@@ -1,8 +1,10 @@
 //! Compares SQL on one and eight shards with SQLite and DuckDB.
 //!
 //! All engines hold the same 1,000,000 orders and 100,000 users in memory and use one thread.
-//! Engines are interleaved, and the result is the median per-round ratio of CPU times. Point
-//! lookups are measured both prepared and unprepared, and read every column.
+//! Each round runs every engine once, and the result is the median per-round ratio of CPU times.
+//! Point lookups are measured both prepared and unprepared, and read every column.
+//!
+//! `OrdersBenchmark::new(n)` loads a cluster of `n` shards. DuckDB is skipped if it is unavailable.
 
 use rusqlite::Connection;
 use rustix::time::{ClockId, clock_gettime};
@@ -153,7 +155,7 @@ pub(crate) fn sql() -> bool {
                 rows.sort_unstable();
                 assert!(rows == expected, "{query}: the answers differ");
             }
-            duckdb_ms.extend(duck.as_mut().map(|duck| duck.query(query).0));
+            duckdb_ms.extend(duck.as_mut().map(|duck| duck.query(query)).map(|(ms, _rows)| ms));
         }
         println!("{label}: {:.1} ms", median(&single_ms));
         compare("one shard vs SQLite", &single_ms, &sqlite_ms, 0.10);
@@ -172,6 +174,7 @@ pub(crate) fn sql() -> bool {
             sqlite.prepare(&text).expect("failed to prepare the query"),
             single.prepare(&text).expect("failed to prepare the query"),
         );
+        // Reads every column, as our engine does. The division yields 1 for a fully read row.
         let count_complete_rows = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
             while let Some(row) = rows.next().expect("row access failed") {
@@ -181,7 +184,8 @@ pub(crate) fn sql() -> bool {
         };
         let mut times = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
-            // Each variant yields its milliseconds and row count.
+            // Milliseconds and row count of: SQLite prepared, ours prepared, SQLite unprepared and
+            // ours unprepared.
             let variants: [(f64, usize); 4] = [
                 time_ms(|| {
                     keys().map(|it| count_complete_rows(sqlite_prepared.query([it]).expect("query failed"))).sum()
@@ -212,7 +216,8 @@ pub(crate) fn sql() -> bool {
                         .sum()
                 }),
             ];
-            assert!(variants.iter().all(|it| it.1 == variants[0].1), "{label}: {variants:?}");
+            let (_, expected_rows) = variants[0];
+            assert!(variants.iter().all(|(_, rows)| *rows == expected_rows), "{label}: {variants:?}");
             times.iter_mut().zip(variants).for_each(|(series, (ms, _))| series.push(ms));
         }
         let [sqlite_prepared_ms, prepared_ms, sqlite_unprepared_ms, unprepared_ms] = times;

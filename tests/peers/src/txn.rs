@@ -1,5 +1,5 @@
-//! Benchmarks transactions against `BTreeMap`, serializable against repeatable read, and the
-//! isolation checker.
+//! Three benchmarks: the transaction engine against a plain `BTreeMap`, serializable against
+//! repeatable read, and the running time of the isolation checker.
 //!
 //! Reports the median per-round ratio of CPU times. Reads and writes run in transactions of ten
 //! statements. SIBENCH (Cahill, Röhm and Fekete, 2008) is half scans and half updates; the bank
@@ -22,7 +22,7 @@ use crate::check::thread_cpu_seconds;
 use crate::measure::report_target;
 
 const ROUNDS: usize = 9;
-/// Rounds for tight targets: a 10% difference between 10 ms runs needs many samples.
+/// Rounds when the allowed ratio is near 1: a 10% difference between 10 ms runs needs many samples.
 const TIGHT_TARGET_ROUNDS: usize = 201;
 const ROWS: i64 = 100_000;
 const STATEMENTS_PER_TXN: u64 = 10;
@@ -201,7 +201,7 @@ fn map_scans() -> f64 {
     })
 }
 
-/// Half of all transactions look for a value, half change a row.
+/// Half of the transactions scan for rows with a given value; the others increment one row.
 fn sibench(level: IsolationLevel) -> f64 {
     run_interleaved(level, SIBENCH_ROWS, |rng, statements| {
         let key = rng.below(SIBENCH_ROWS as u64) as i64;
@@ -232,7 +232,8 @@ fn run_interleaved(
 ) -> f64 {
     timed(Engine::new((0..rows).map(|key| (key, key))), |engine| {
         let mut rng = Rng::derive(15, 61);
-        // Per slot: the transaction, its remaining statements (reversed), and whether it is blocked.
+        // Per slot: the transaction, its remaining statements (reversed), and whether it is
+        // blocked.
         let mut open: Vec<(TransactionId, Vec<Statement>, bool)> = Vec::new();
         open.resize_with(CONCURRENCY, || (engine.begin(level), Vec::new(), false));
         let (mut begun, mut aborted) = (0, 0_u32);
@@ -275,7 +276,7 @@ fn run_interleaved(
     })
 }
 
-/// Best of three rounds, in seconds.
+/// CPU seconds to check a serial history of `count` transactions; the best of three rounds.
 fn time_checker(count: u32) -> f64 {
     let (mut symbols, mut rng) = (SymbolTable::default(), Rng::derive(5, 6));
     let (mut versions, mut reads, mut newest) = (Vec::new(), Vec::new(), BTreeMap::new());

@@ -101,7 +101,7 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     let (Some(max), Some(median)) = (times_ms.last(), times_ms.get(times_ms.len() / 2)) else {
         return Err("bench_seek performed no seeks".to_owned());
     };
-    println!("seek in Chromium: {events} events of the same ring");
+    println!("seek in Chromium: {events} events of the ring scenario");
     let target = format!("100 ms at most; the median is {median:.2} ms");
     let label = "  slowest of 200 random seeks";
     let latency_ok = report_target(label, &format!("{max:.2} ms"), &target, *max <= 100.0);
@@ -205,6 +205,9 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
 }
 
 /// Generates a serial list-append history and times parsing and checking in the worker.
+///
+/// The argument is the transaction count. Each transaction has four operations, on a window of 100
+/// keys that slides by one key every eight transactions.
 const CHECK_HISTORY: &str = "
     const lines = [], lists = new Map();
     let rngState = 7, lastValue = 0;

@@ -1,4 +1,5 @@
-//! Page load: first paint against a one-line page, and time to interactive on a throttled network.
+//! Page load benchmark: the time to first paint, with a one-line page as the baseline, and the time
+//! to interactive on a throttled network.
 
 use std::path::Path;
 
@@ -13,7 +14,7 @@ use crate::webdriver::{Engine, Window};
 const LOADS: usize = 9;
 const MAX_FIRST_PAINT_MS: f64 = 100.0;
 
-/// A page without style, script or engine.
+/// The baseline: a page without CSS, JavaScript or WebAssembly.
 const ONE_LINE: &str =
     "<!doctype html><html lang=en><title>One line</title><p>One line.</p></html>";
 
@@ -29,12 +30,12 @@ const THROTTLED_LOADS: usize = 5;
 /// 10 Mbit/s.
 const BYTES_PER_SECOND: f64 = 1.25e6;
 const LATENCY_MS: u32 = 40;
-/// Approximates a phone. Reported without a target.
+/// Approximates a phone. The time at this slowdown is printed but cannot fail the benchmark.
 const CPU_SLOWDOWN: u32 = 4;
 
 /// Records the first interactive frame and the longest task before it.
-/// The start page is interactive once the static placeholder is gone and its demo shows the add
-/// button and all four nodes.
+/// The start page is interactive once the static placeholder (`#shell`) is gone and its demo
+/// cluster (`.hero`) shows the button that adds a node and all four storage nodes.
 const INSTRUMENTATION: &str = "
     globalThis.longest = 0;
     new PerformanceObserver((list) => {
@@ -91,7 +92,8 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
 /// Returns whether the target was met.
 fn report_time_to_interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
     let site = StaticServer::compressed(dist, encoding)?;
-    let [time, longest_task, kilobytes] = throttled_loads(&site, 1)?;
+    let no_slowdown = 1;
+    let [time, longest_task, kilobytes] = throttled_loads(&site, no_slowdown)?;
     let label = format!("  interactive, {encoding:?} ({:.0} kB)", kilobytes.median);
     let target = format!(
         "{MAX_INTERACTIVE_MS:.0} ms at most; {time}; longest task {:.0} ms",

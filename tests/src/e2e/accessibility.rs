@@ -34,6 +34,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     let mut steps = 0;
     loop {
         lab.0.window.key("Tab")?;
+        // Storage nodes on the stage have the role `storage`.
         let role = lab.0.window.run("return document.activeElement.dataset.role ?? ''", &[])?;
         if role == "storage" {
             break;
@@ -47,7 +48,8 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
 
 pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.window.resize(360, 740)?;
-    // Viewport height varies by browser; these sizes give each a short and a tall phone.
+    // Toolbars take a different share of the window in each browser. These window heights give
+    // every browser both a short and a tall phone viewport.
     let result = check_narrow_layout(ctx).and_then(|()| {
         [660, 820, 900].into_iter().try_for_each(|height| check_panel_heights(ctx, height))
     });
@@ -98,7 +100,7 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ensure(unreachable == "", format!("unreachable controls: {unreachable}"))
 }
 
-/// Scenario name and time in milliseconds, one per lab. The empty name is the start page.
+/// Gallery scenario and the simulated time to open it at, in ms. The empty name is the start page.
 const TOUCH_TARGET_PAGES: [(&str, u64); 11] = [
     ("", 0),
     ("rendezvous-joins", 1_200),
@@ -115,7 +117,7 @@ const TOUCH_TARGET_PAGES: [(&str, u64); 11] = [
 
 pub(super) fn touch_targets_are_large_enough(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.reset()?;
-    // Layout is similar across browsers, so the others check only the busiest lab.
+    // Layout is similar across browsers, so only Chromium checks all pages; the others check one.
     let is_chromium = ctx.window.engine == Engine::Chromium;
     let mut undersized = Vec::new();
     for (name, millis) in
@@ -182,7 +184,8 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.click("[data-role='play']")?;
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
-    // Controls that do not fit the playback bar must work in their new position.
+    // On a narrow screen, the metric selector moves out of the playback bar to above its chart. It
+    // must remain usable there.
     let select_last_metric = "const select = document.querySelector('[data-role=series]');
         const box = select.getBoundingClientRect();
         if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== select) return 'covered';
@@ -207,7 +210,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.wait_for("the run to stop at an event", |lab| {
         Ok(lab.time_micros()? > 0 && !lab.is_playing()?)
     })?;
-    // All six placement diagrams of this scenario must be drawn.
+    // This scenario compares six placement strategies, and each must get a diagram.
     lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
     lab.0.window.wait_until(
         "document.querySelectorAll('.stages [data-role=placement]:has(rect, circle)').length === 6",
@@ -239,6 +242,7 @@ pub(super) fn start_page_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(
     audit(ctx)?;
     // Negative control: axe-core must flag an image without alt text.
     ctx.window.run("document.querySelector('main').append(new Image())", &[])?;
+    // `audit` leaves a note and succeeds if axe-core cannot be installed.
     let was_audit_skipped = !ctx.notes.is_empty();
     let detected = was_audit_skipped || audit(ctx).is_err();
     ensure(detected, "axe-core did not flag an image without alt text")
@@ -246,7 +250,7 @@ pub(super) fn start_page_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(
 
 pub(super) fn lab_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
-    // Include the scenario language reference in the audit.
+    // Include the scenario language reference (this collapsible section) in the audit.
     lab.expand_section("book")?;
     let LabPage(ctx) = lab;
     audit_both_themes(ctx)
@@ -265,6 +269,7 @@ pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), 
 
 pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::placement::PLACEMENT_SCENARIO)?;
+    // Expand the placement lab's tool panels and use them, so that their output is audited too.
     for name in ["where", "keys", "ids", "compare"] {
         lab.expand_section(name)?;
     }

@@ -1,6 +1,8 @@
 //! Scenario editing: UI actions, undo, diagnostics and branches.
 //!
 //! `lab` is the page object of the lab screen, and `lab.0.window` is its browser window.
+//! The *stage* is the area in which clusters are drawn. A *branch* is a copy of the scenario that
+//! can be compared with the edited one.
 
 use super::lab;
 use super::{RING_SCENARIO, TestContext, ensure};
@@ -40,7 +42,7 @@ pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.wait_for("the diagnostics to clear", |lab| {
         Ok(lab.0.window.find_all("[data-role='problems'] li")?.is_empty())
     })?;
-    // An oversized paste is rejected before layout.
+    // An oversized paste is cancelled before the editor renders it: `dispatchEvent` returns false.
     let before = lab.scenario_text()?;
     let paste = "const field = document.querySelector('.editor-field');
         const data = 'at 1s crash n1\\n'.repeat(1e5), inputType = 'insertFromPaste';
@@ -60,8 +62,10 @@ pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String>
 pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     let before = lab.scenario_text()?;
+    // `book` is the name of the keyword reference's section.
     lab.expand_section("book")?;
     lab.0.window.click("[data-role='reference-search']")?;
+    // This phrase occurs only in the description of `crash`.
     lab.0.window.type_text("names the current leader")?;
     lab.wait_for("one search result", |lab| {
         Ok(lab.0.window.find_all(".reference-example")?.len() == 1)
@@ -84,7 +88,7 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
     })
 }
 
-/// Scenarios, each with a selector unique to its lab.
+/// Scenarios, each with a selector that matches only the stage of that scenario.
 const LAB_SCENARIOS: [(&str, &str); 5] = [
     ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='storage']"),
     ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),

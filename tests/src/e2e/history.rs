@@ -1,6 +1,9 @@
 //! The history view: violations, keyboard navigation and imports.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps.
+//! The view draws client operations and checks them for linearizability. On a violation it shows a
+//! minimal counterexample, whose *culprit* is the operation that first breaks linearizability.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps. A `role` is a `data-role` attribute.
 
 use super::lab;
 use super::{TestContext, ensure};
@@ -58,11 +61,13 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     wait_for_text(&lab, "history-detail", "Response")?;
+    // The selected operation, c2's first read, is second in the linearization order.
     wait_for_text(&lab, "history-detail", "position 2; resulting value: 1")?;
     let choose = "const field = document.querySelector('[data-role=history-key]');
         field.value = 'y'; field.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(choose, &[])?;
     lab.wait_for("the other key", |lab| Ok(count(lab)? == 1))?;
+    // Leaving the history view restores the stage, the main diagram of the cluster.
     lab.0.window.click("[data-role='show-ring']")?;
     lab.0.window.find("[data-role='stage'], .stages").map(drop)
 }

@@ -135,10 +135,12 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     let old_build = ctx.window.run(read_build_id, &[])?;
     ctx.window.run_async(fetch, &[go_offline.into()])?;
     let link = encode_link(RING_SCENARIO);
+    // The dummy query `?x` forces a page load; changing only the fragment would not.
     let offline = ctx.window.navigate(&format!("{}?x#{link}", ctx.address)).and_then(|()| {
         let lab = LabPage(ctx);
         lab.wait_until_open()?;
         lab.wait_for_scenario_text("Four nodes")?;
+        // The logo leads to the gallery, whose cards must show their measurements offline too.
         lab.0.window.click(".wordmark")?;
         lab.0.window.find(".card-measured strong").map(drop)
     });
@@ -156,7 +158,7 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
 pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = super::lab::open(ctx, RING_SCENARIO)?;
     let window = &lab.0.window;
-    // Grow the heap by about 200 MB, as a run of a million events would.
+    // Grow the heap by 3,000 wasm pages (about 200 MB), as a run of a million events would.
     // Returning to the start page must then reload the document, which clears `window.isOld`.
     let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
         setTimeout(() => { location.hash = ''; }, 200)";

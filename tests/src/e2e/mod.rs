@@ -1,4 +1,9 @@
 //! End-to-end tests in real browsers.
+//!
+//! The start page has a live demo (the *hero*) and a *gallery* of scenario cards. A scenario plays
+//! on the *lab* screen, where a *verdict* is the result of one of its `expect` lines. A *sweep* runs
+//! it under many seeds or parameter values, and a *nemesis* injects random faults. `transfers`
+//! covers bank transfers and shard migrations; `vectors` checks the wasm build against test vectors.
 
 mod accessibility;
 mod editing;
@@ -67,10 +72,12 @@ const MAIN_FLOWS: &[Flow] = flows![
 const OTHER_FLOWS: &[Flow] = flows![
     loading::starts_repeatedly,
     startup::reports_missing_wasm,
+    // The labs file is the second WebAssembly module of a split build.
     startup::start_page_runs_without_the_labs_file,
     startup::links_work_while_loading,
     gallery::cards_work_without_previews,
     gallery::navigates_by_topic,
+    // A path is a learning path: a suggested sequence of scenarios.
     guidance::searches_gallery_and_follows_path,
     guidance::recommends_shard_key,
     gallery::trace_hashes_match_native,

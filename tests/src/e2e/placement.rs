@@ -1,7 +1,9 @@
 //! The placement lab: dragging, strategy comparison and key files.
 //!
 //! A `place` statement declares a key placement that is analyzed without simulating a cluster.
-//! The page draws one diagram for each.
+//! The page draws one diagram for each, in the area called the *stage*.
+//!
+//! `lab.0` is the `TestContext` that a `LabPage` wraps. `a.n4` is node `n4` of placement `a`.
 
 use super::lab;
 use super::{TestContext, ensure};
@@ -120,7 +122,7 @@ pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(
     let is_preparing = |lab: &lab::LabPage<'_, '_>| {
         Ok(!lab.0.window.find_all("[data-role='preparing']")?.is_empty())
     };
-    lab.wait_for("the start", |lab| is_preparing(lab).map(|is_preparing| !is_preparing))?;
+    lab.wait_for("the initial placement to finish", |lab| is_preparing(lab).map(|is_preparing| !is_preparing))?;
     // Seeking to the end is slow; rewinding must not wait for it.
     lab.0.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
     lab.0.window.key("End")?;
@@ -140,6 +142,7 @@ pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), Strin
     let filled = "return [...document.querySelectorAll('.compare-table td')].every((cell) => cell.textContent)";
     ensure(lab.0.window.run(filled, &[])? == true, "a cell is empty")?;
     let first_row_name = "document.querySelector('.compare-table tbody tr').dataset.placement";
+    // Column 6 is memory use, where `d` wins because jump hashing needs no lookup table.
     lab.0.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
     lab.wait_for("the rows to sort by memory", |lab| {
         Ok(lab.0.window.run(&format!("return {first_row_name}"), &[])? == "d")
@@ -156,6 +159,7 @@ pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), Strin
 
 pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
+    // The `where` section holds the key lookup form.
     lab.expand_section("where")?;
     lab.0.window.click("[data-role='lookup-key']")?;
     lab.0.window.type_text("user:42")?;
@@ -219,7 +223,8 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
         &[format!("id,tenant\n{}", rows.concat()).into()],
     )?;
     // Each case is a button's position, its column, and how the displayed peak-to-mean load starts.
-    // All rows share one tenant, so that load is 4 once n5 has joined the three-node variant.
+    // `vary` runs the scenario with two and with three initial nodes; the cell belongs to the
+    // latter. All rows share one tenant, so sharding by it loads one of the four final nodes.
     for (position, column, load_prefix) in [(2, "tenant", "4"), (1, "id", "1.")] {
         let button = format!("[data-role='columns'] button:nth-of-type({position})");
         window.find(&button)?;
@@ -234,6 +239,7 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
     window.find(".results [data-role='moves']").map(drop)
 }
 
+/// The ID lab's card, which lists the latest generated IDs, fits its container on narrow screens.
 pub(super) fn id_card_is_not_clipped(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let overflow =
         "const bottom = css => document.querySelector(css).getBoundingClientRect().bottom;

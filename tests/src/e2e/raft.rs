@@ -5,7 +5,8 @@
 use super::lab::{self, LabPage};
 use super::{TestContext, ensure};
 
-/// Five replicas under traffic. Each of the three captions is a walkthrough step.
+/// Five replicas under traffic. Each of the three captions is a step of the page's walkthrough;
+/// the keys `>` and `<` seek to the next and the previous step.
 pub(super) const RAFT_SCENARIO: &str = "\
 title    Five agree
 summary  Five nodes keep one log.
@@ -153,7 +154,7 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.wait_for("the middle of the run", |lab| {
         Ok((2_000_000..4_000_000).contains(&lab.time_micros()?))
     })?;
-    // Taking manual control of the run removes future statements; undo restores them.
+    // "Edit from here" removes the statements after the playhead; undo restores them.
     lab.0.window.click("[data-role='edit-from-here']")?;
     lab.wait_for("future statements to be removed", |lab| {
         Ok(!lab.scenario_text()?.contains("And come back"))
@@ -213,7 +214,7 @@ const RECORD_ANNOUNCEMENTS: &str = "window.announcements = [];
     new MutationObserver(() => window.announcements.push(region.textContent))
         .observe(region, { childList: true, characterData: true, subtree: true });";
 
-/// Has no captions, so trace events are announced instead.
+/// Has no captions, so trace events are announced instead. The last expectation fails on purpose.
 const UNCAPTIONED_SCENARIO: &str = "\
 title    Three agree
 seed     7

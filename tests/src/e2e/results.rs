@@ -1,11 +1,13 @@
 //! The results view: summary, charts and parameter sweeps.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps. A *fork* or branch is a saved variant of
-//! the scenario.
+//! `lab` is the page that runs a scenario, and `lab.0` is its `TestContext`, which holds the
+//! browser window. The page's main area, the *stage*, shows either the nodes or the results. A
+//! *fork* or branch is a saved variant of the scenario. A *verdict* is the outcome of an `expect`
+//! statement. Share links have a URL fragment that starts with `#1.`.
 
 use super::{TestContext, accessibility, ensure, lab};
 
-/// Two stores under the same clients, one of them slow.
+/// Two clusters under the same workload; `far` has one slow link.
 const TWO_CLUSTERS_SCENARIO: &str = "\
 seed     3
 end      4s
@@ -16,7 +18,7 @@ link     far.n1 -> far.n2 latency 5ms
 load     50 keys \"k:{n}\"
 traffic  c: 60/s, 70% get 30% put
 ";
-/// A parameter sweep over the number of clients.
+/// A parameter sweep (`vary`) over the number of closed-loop clients.
 const CLIENT_SWEEP_SCENARIO: &str = "\
 seed     3
 end      2s
@@ -55,6 +57,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
             eval_string(lab, "document.querySelector('[data-role=results-summary]')?.textContent")?;
         Ok(content.contains("p99"))
     })?;
+    // Arrow keys move the chart's cursor, which announces the value of each cluster.
     let cursor = "document.querySelector('.chart-hit-area')";
     lab.0.window.run(&format!("{cursor}.focus()"), &[])?;
     for _ in 0..3 {
@@ -65,19 +68,20 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
         value_text.contains("near ") && value_text.contains("far "),
         format!("a chart reads {value_text:?}"),
     )?;
-    // `r` toggles between results and nodes.
+    // `r` toggles between results and nodes. A `.small` stage is a thumbnail.
     lab.0.window.run(&format!("{cursor}.blur()"), &[])?;
     lab.0.window.key("r")?;
     lab.0.window.find(".stage:not(.small) [data-role='storage']")?;
     lab.0.window.key("r")?;
     lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
-    // CSV and SVG exports include the share link, whose fragment starts with `#1.`.
+    // Each export must contain the given fragment of the comparison table, and the share link.
     lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
     for (kind, expected) in [
         ("csv", "\n\"p99\",\"near\",\"0."),
         ("csv", ",\"Cluster comparison ("),
         ("svg", ">near</text>"),
     ] {
+        // Open the export menu and choose the format.
         lab.0.window.click(".results [data-role='tables-head'] button")?;
         lab.0
             .window
@@ -91,6 +95,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
 }
 
 pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    // Two clusters run bank transfers. `near` is faster, because `far` replicates its writes.
     let text = "end 300ms\ntransfers near: 2 clients, shard-coordinated\ntransfers far: 2 clients, 3 replicas\n";
     let lab = lab::open_with_params(ctx, text, "&view=results")?;
     let window = lab.0.window;
@@ -153,11 +158,13 @@ pub(super) fn defers_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
         lab.0.window.find_all("[data-verdict]")?.is_empty(),
         "verdicts were shown before the end of the run",
     )?;
+    // Sharing shows a notice, which must not move the stage.
     let top = "String(document.querySelector('.stage-side').getBoundingClientRect().top)";
     let before = eval_string(&lab, top)?;
     lab.0.window.click("[data-role='share']")?;
     lab.0.window.find(".notice")?;
     ensure(eval_string(&lab, top)? == before, "the notice shifted the layout")?;
+    // The End key seeks to the end of the run; the rewind button only serves to hold the focus.
     lab.focus_and_press("[data-role=to-start]", "End")?;
     lab.0.window.find("[data-verdict='good']")?;
     lab.wait_for_text("[data-verdict='caught']", "violated, as expected")

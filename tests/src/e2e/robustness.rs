@@ -1,6 +1,7 @@
 //! Printing, panic recovery, reduced motion and the scripting API.
 //!
 //! `lab` is a `LabPage`, the page that runs a scenario; `lab.0` is its `TestContext`.
+//! `RING_SCENARIO` is titled "Four nodes" and ends after 5 s of simulated time.
 
 use std::io::Read;
 
@@ -29,10 +30,11 @@ const VISIBLE_IN_PRINT: &str = "const rules = [];
 
 pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
+    // The End key seeks to the end of the run.
     lab.0.window.key("End")?;
     lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
     lab.0.window.find("[data-role='verdicts'] li")?;
-    // Content of inactive mobile tabs must be printed too.
+    // A narrow screen shows one tab at a time. Select another to check that print ignores tabs.
     lab.0.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
     let printed = [".stage-drawing", ".verdict-text", ".header-title h1"];
     let hidden = [
@@ -108,15 +110,16 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
                 area.value.slice(area.selectionStart, area.selectionEnd),
                 box.checkVisibility() && area.checkVisibility() && !area.disabled ? 'visible' : 'hidden'];";
     let output = lab.0.window.run(script, &[])?;
-    ensure(output[0] == "alert", format!("the crash dialog is not an alert: {output}"))?;
-    let content = output[1].as_str().unwrap_or_default();
+    let (role, message, selected_text, visibility) = (&output[0], &output[1], &output[2], &output[3]);
+    ensure(*role == "alert", format!("the crash dialog is not an alert: {output}"))?;
+    let content = message.as_str().unwrap_or_default();
     ensure(
         content.contains("deliberate test panic"),
         format!("unexpected panic message: {content:?}"),
     )?;
-    let recovered = output[2].as_str().unwrap_or_default();
+    let recovered = selected_text.as_str().unwrap_or_default();
     ensure(recovered.trim() == text.trim(), format!("the text to copy is {recovered:?}"))?;
-    ensure(output[3] == "visible", "the recovered scenario is hidden")?;
+    ensure(*visibility == "visible", "the recovered scenario is hidden")?;
     lab.0.window.click("#crash-screen button")?;
     lab.wait_until_open()
 }
@@ -142,7 +145,8 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
         let counts = lab.0.window.run_async(COUNT_CLOCK_UPDATES, &[])?;
         Ok((counts[0].as_u64().unwrap_or_default(), counts[1].as_u64().unwrap_or_default()))
     };
-    // Compare with the frame count, which is low on a busy machine.
+    // Smooth playback updates the clock more often than reduced motion may (7 times), and on most
+    // frames. A fixed rate cannot be required, because a busy machine renders few frames.
     let (smooth_updates, frames) = count_updates()?;
     ensure(
         smooth_updates > 7 && smooth_updates * 2 > frames,
@@ -150,7 +154,7 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
             "expected smooth playback, found {smooth_updates} clock updates in {frames} frames"
         ),
     )?;
-    // Emulate `prefers-reduced-motion`.
+    // Emulate `prefers-reduced-motion`, then open a retitled copy of the scenario at time zero.
     let script = "const real = window.matchMedia.bind(window);
         window.matchMedia = (query) =>
             query.includes('prefers-reduced-motion') ? { matches: query.includes('reduce') } : real(query);
@@ -174,10 +178,10 @@ pub(super) fn exposes_script_api(ctx: &mut TestContext<'_>) -> Result<(), String
         return [report.ok, report.events > 100, window.shardlab.parse(arguments[0]).title,
                 window.shardlab.sweep(arguments[0], 1, 3).length, window.shardlab.version()];";
     let output = ctx.window.run(script, &[RING_SCENARIO.into()])?;
-    // The sweep covers the seeds `1..3`, so it has two reports.
+    // The sweep covers seeds 1 and 2 (the end is exclusive), so it has two reports.
     let expected = serde_json::json!([true, true, "Four nodes", 2, env!("CARGO_PKG_VERSION")]);
     ensure(output == expected, format!("window.shardlab answers {output}"))?;
-    // Invalid input must not crash the page.
+    // A non-string scenario, a reversed seed range and a typo for `ring` must not crash the page.
     let script = "const name = (call) => { try { call(); } catch (error) { return error.name; } };
         return [name(() => shardlab.run(5)), name(() => shardlab.sweep('', 5, 1)),
                 shardlab.run('rng 4').ok, !!document.getElementById('crash-screen')];";

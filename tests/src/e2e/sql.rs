@@ -1,7 +1,9 @@
-//! The SQL console.
+//! Browser tests of the SQL console.
 //!
 //! Most tests first click the center of the timeline, which seeks past the statements that create
 //! and fill the table. `ann` and `bob` are scripted clients; the console runs statements as `you`.
+//! `.lanes` is the timeline, and `sql-lanes` the per-shard latency bars. `lab` is the opened page,
+//! and `lab.0` its `TestContext`.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -62,6 +64,7 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     let window = &lab.0.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
+    // Tab completes the keyword `select`.
     type_and_press(&lab, "sel", "Tab")?;
     window.type_text(" id from t where n = 7")?;
     window.key("Control+Enter")?;
@@ -72,6 +75,7 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     lab.wait_for_text("[data-role=sql-compared] td", "3 → 1")?;
     lab.wait_for_text("[data-role=sql-plan] mark", "(1 of 3)")?;
     type_and_press(&lab, "select count(*) from t a join t b on a.id = b.n", "Control+Enter")?;
+    // This button reruns the query with a join strategy that the planner rejected.
     window.click("[data-role=sql-force]")?;
     lab.wait_for_text("[data-role=sql-plan] mark", "join_strategy forces")?;
     let focus = window.run("return document.activeElement.dataset.sheet", &[])?;
@@ -96,7 +100,8 @@ pub(super) fn scrolls_large_result_and_imports_schema(
         "Control+Enter",
     )?;
     lab.wait_for_text("[data-role=sql-tables]", "owner, using citus")?;
-    // Changing the key keeps the hash function, to preserve colocation.
+    // Changing the shard key keeps Citus's hash function, so the table can stay colocated with
+    // others.
     lab.0.window.click("[data-role=sql-rekey] summary")?;
     lab.0.window.click("[data-role=sql-rekey] button")?;
     lab.wait_for_text("[data-role=sql-tables]", "of id, using citus")
@@ -107,10 +112,11 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     let window = &lab.0.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
-    // Schema import is all or nothing.
+    // A script of several statements is imported all or nothing. This one fails as `t` exists.
     type_and_press(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
     lab.wait_for_text(".sql-error", "No statements were run")?;
-    // This query cannot be predicted to exceed the row limit.
+    // The planner cannot tell that this query exceeds the limit of 200 million processed rows, so
+    // it starts running and shows its progress toward that limit.
     let endless = "select count(*) from generate_series(1, 1000000) a where exists \
         (select 1 from generate_series(a, a + 1000000) b where b < 0)";
     type_and_press(&lab, endless, "Control+Enter")?;
@@ -129,6 +135,8 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     type_and_press(&lab, cross_join, "Control+Enter")?;
     lab.wait_for_text("[data-role=sql-statement]", "work limit of 200000000 rows")
 }
+/// A scenario opened from a link halts before a slow statement. A dry run in a background worker
+/// then finds out how long the statement takes, and the user may run it on the page anyway.
 
 pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // These statements would take hours to run.
@@ -138,6 +146,7 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1 s")?;
     lab.wait_for_text("[data-role=halted] [data-role=sql-rows-processed]", "The limit is 200")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
+    // With the dry run cancelled, the notice can only warn that the statement blocks the page.
     lab.wait_for_text("[data-role=halted]", "until it finishes")?;
     // The run up to the slow statement can still be inspected.
     lab.0.window.click_center(".lanes")?;
@@ -147,7 +156,7 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     let long =
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
     let lab = lab::open(ctx, &format!("{}{long}", SQL_SCENARIO.replace("3s", "2s")))?;
-    // The notice quotes the slow statement, followed by its result.
+    // After the dry run, the notice quotes the slow statement, followed by its result.
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
     lab.wait_for_text("[data-role=halted]", "1 of 1 expectations passed")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-run-anyway]")?;

@@ -47,7 +47,7 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
     )?;
     lab.0.window.run(start_sweep, &[])?;
     lab.wait_for("all seeds", |lab| {
-        Ok(text_of(lab, "sweep-summary")?.starts_with("12 of 12 seeds, 12 "))
+        Ok(text_of(lab, "sweep-summary")?.starts_with("12 of 12 seeds, 12 failed"))
     })?;
     let tally = text_of(&lab, "sweep-tally")?;
     ensure(
@@ -100,7 +100,7 @@ fn is_minimal(text: &str) -> bool {
     faults.iter().any(|fault| timed == fault)
 }
 
-/// Selects a nemesis preset by index.
+/// Selects a nemesis preset by index, or no nemesis for an empty string.
 const SELECT_PRESET: &str = "const field = document.querySelector('[data-role=nemesis]');
     field.value = arguments[0]; field.dispatchEvent(new Event('change', { bubbles: true }));";
 
@@ -132,6 +132,7 @@ pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
         disabled_presets == "Membership and leadership",
         format!("only membership faults should be disabled for a ring, found {disabled_presets}"),
     )?;
+    // `place` only computes where keys would go, so it has no running nodes to inject faults into.
     lab.set_text("title    Placement\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
     lab.wait_for("a reason", |lab| {
         Ok(text_of(lab, "nemesis-description")?.contains("no simulated nodes"))

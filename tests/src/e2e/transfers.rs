@@ -2,7 +2,9 @@
 //!
 //! `lab::open` returns the opened page, whose field `.0` is the `TestContext`. A button acts by
 //! adding a statement to the scenario text. Names such as `n1`, `g1` and `s0` denote nodes, Raft
-//! groups and shards.
+//! groups and shards; `a.n7` is a node of cluster `a`. `.lanes` is the playback timeline, and
+//! `spacetime` the message diagram. `BANK` crashes the two-phase commit coordinator after a
+//! prepare.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -32,12 +34,14 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
     accessibility::audit_both_themes(lab.0)?;
+    // The button forces a heuristic commit on the in-doubt shard `n1`.
     lab.focus_and_press("[data-role=resolve]", "Enter")?;
     lab.wait_for_scenario_text("resolve n1 commit")
 }
 
 /// Starts, pauses and reverses shard moves and drains a machine, using the keyboard.
 pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    // The slow network keeps the migration of `s0` in its copy phase when the run ends.
     let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance group-per-shard\n\
                 load 400 keys, values 2kB\nat 1s move s0 to g2\nend 1200ms\n";
     let lab = lab::open(ctx, text)?;
@@ -72,7 +76,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
         lab.wait_for_scenario_text(statement)?;
     }
     seek_to_end(&lab)?;
-    // Any shard will do: all shard names start with "s".
+    // The added machines form the new group `g3`, which must receive some shard (`s` and a number).
     lab.wait_for_text("[data-group=g3] [data-role=shard]", "s")?;
     lab.wait_for_text("[data-role=throttle]", "Remove migration limit")
 }
@@ -92,7 +96,8 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
         &[],
     )?;
     lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before sending")?;
-    // Step to the next message, a vote, and then back to the prepare request.
+    // Step to the next message, a vote, and then back to the prepare request. The coordinator
+    // receives the vote instead of sending it, so the crash button's label changes.
     lab.focus_and_press("[data-role=spacetime]", "ArrowDown")?;
     lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before this")?;
     let is_selected = format!("return {prepare_message}.classList.contains('selected')");
@@ -105,7 +110,7 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.wait_for("a lost message", |lab| Ok(!lab.0.window.find_all(".arrow.lost")?.is_empty()))
 }
 
-/// Scans that fan out to every group raise a scatter alert.
+/// An alert appears when the scatter ratio, the share of requests that fan out, is too high.
 pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(
         ctx,

@@ -1,9 +1,11 @@
 //! `cargo xtask previews`: records gallery previews from real runs in Chromium. It also records a
 //! *still* (a static HTML picture) of the *hero*, the simulation at the top of the landing page.
 //!
-//! `static/previews` has one JSON Lines file per lab, with one record per scenario. A record is
-//! stale if its scenario's text or trace hash has changed. The expected hashes come from the
-//! snapshots of the gallery tests, so finding stale records does not run the gallery.
+//! The gallery lists example scenarios, grouped by lab (kind of simulated system), and shows a
+//! preview on each one's card. `static/previews` has one JSON Lines file per lab, with one record
+//! per scenario. A record is stale if its scenario's text or trace hash (a hash of all events of
+//! its run) has changed. The expected hashes come from the `insta` snapshots of the gallery tests,
+//! so finding stale records does not run the gallery.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -21,7 +23,7 @@ const HERO_STILL: &str = "static/previews/hero.html";
 struct Scenario {
     name: String,
     text: String,
-    /// The native trace hash.
+    /// The trace hash of a run outside the browser, which the browser's run must reproduce.
     trace_hash: String,
 }
 
@@ -135,7 +137,7 @@ pub fn update(dist: &Path, all: bool) -> Result<(), String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
-    // This route runs no simulation of its own.
+    // Load the app on a page without a simulation of its own (the shard key advisor).
     window.navigate(&format!("{}#choose-key", server.address()))?;
     window.wait_until("window.wasmBindings")?;
 

@@ -73,7 +73,7 @@ const TRACK_CLICK: &str = "const intended = document.querySelector(arguments[0])
 /// Whether the tracked click missed, after a grace period. False after navigation.
 const CLICK_MISSED: &str = "for (let poll = 0; poll < 20 && window.pressMissed; poll++)
         await new Promise(resolve => setTimeout(resolve, 50));
-    // Disarms the listeners.
+    // Disarms the listeners of TRACK_CLICK, which act only while their ID is current.
     window.pressId++;
     return window.pressMissed === true;";
 
@@ -83,6 +83,7 @@ const ELEMENT_ID_KEY: &str = "element-6066-11e4-a52e-4f735466cecf";
 /// A browser session. Dropping it closes the browser and its driver.
 #[derive(Debug)]
 pub struct Window {
+    /// The browser engine, such as Chromium or WebKit.
     pub engine: Engine,
     agent: Agent,
     session_url: String,
@@ -97,6 +98,7 @@ impl Window {
     /// Starts the engine and opens one empty window.
     pub fn open(engine: Engine) -> Result<Self, String> {
         let (mut driver, capabilities) = engine::start(engine)?;
+        // The HTTP client waits longer than the driver, so that the driver reports a timeout first.
         let agent = agent(COMMAND_TIMEOUT + Duration::from_secs(20));
         let address = driver.address();
         await_driver(&agent, &address, || driver.is_running())?;
@@ -355,6 +357,7 @@ impl Window {
         let body = json!({ "script": script, "args": [timeout.as_millis() as u64] });
         match self.diagnostic_call("POST", "/execute/async", &body) {
             Ok(response) => response == "drawn",
+            // A failed call says nothing about rendering, so it is not reported as a hang.
             Err(_) => true,
         }
     }

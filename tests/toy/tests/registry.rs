@@ -2,6 +2,9 @@
 //!
 //! A lab is a plug-in that simulates one kind of system. The toy lab's nodes pass a token in a
 //! circle, and its `one-token` invariant says that at most one node holds the token.
+//!
+//! A verdict is the result of an `expect` line. Its basis is `Measured` if the checker decided it
+//! from observations, as opposed to, say, a run in which nothing relevant happened.
 
 use shardlab::lab::Registry;
 use shardlab::labs::{ids, quorum, raft, ring};
@@ -143,6 +146,7 @@ fn lab_command_reaches_its_node() {
     let session = run(&format!("{THREE_NODES}\nat 150ms hold n2 600ms"));
     let trace = session.events(0, session.event_count());
     assert!(trace.iter().any(|it| it.text == "hold the token for 600ms"));
+    // Holding the token for 600 ms costs at least three passes.
     assert!(events(&session, "passed").len() + 3 <= events(&run(THREE_NODES), "passed").len());
 }
 

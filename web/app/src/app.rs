@@ -60,7 +60,7 @@ pub fn App(
     start_page_labs: &'static Labs,
     /// All labs, once they have loaded.
     all_labs: Signal<Option<&'static Labs>>,
-    /// Shown in place of a lab until then.
+    /// Shown in place of a lab until `all_labs` has loaded.
     #[prop(into)]
     loading: ViewFn,
 ) -> impl IntoView {
@@ -108,6 +108,7 @@ pub fn App(
 /// Mounts a fresh lab page for each scenario that the user navigates to.
 #[component]
 fn LabRoute(url_state: ReadSignal<UrlState>) -> impl IntoView {
+    // `For` remounts its child when the key changes, so a new generation discards the old player.
     let generation = RwSignal::new(0_u32);
     let reopen = Callback::new(move |()| generation.update(|count| *count += 1));
     view! {
@@ -180,7 +181,8 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
         .set(url_state.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
 }
 
-/// Writes the player's state to the URL. Only an edit of the text adds a history entry.
+/// Writes the player's state to the URL. A changed scenario adds a history entry, unless it
+/// replaces a gallery link. All other changes overwrite the current entry.
 fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
     let current = url::current();
     // An unexpected link may be a navigation whose `hashchange` event is still pending. Skip one
@@ -222,7 +224,7 @@ fn resolve_link(link: &str) -> (String, Option<Notice>) {
     }
 }
 
-/// Two texts count as revisions of one scenario if they share their first line.
+/// Two texts count as revisions of one scenario if they share their first non-blank line.
 fn same_scenario(a: &str, b: &str) -> bool {
     let [a, b] = [a, b].map(|text| text.lines().find(|line| !line.trim().is_empty()));
     a == b

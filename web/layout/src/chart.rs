@@ -71,7 +71,7 @@ impl Axis {
         }
     }
 
-    /// Round values at least `gap` pixels apart.
+    /// Tick positions: round numbers that lie at least `gap` pixels apart.
     #[must_use]
     pub fn ticks(self, gap: f64) -> Vec<f64> {
         let max_ticks = ((self.end_px - self.start_px).abs() / gap).max(1.0);
@@ -111,7 +111,7 @@ fn round_up(value: f64) -> f64 {
     next.unwrap_or(power * 10.0)
 }
 
-/// A round step of at least `min`. Unlike `round_step` alone, it may be below one.
+/// A round step of at least `min`. `round_step` never goes below one, so `round_up` covers that.
 fn tick_step(min: f64) -> f64 {
     if min >= 1.0 { round_step(min) } else { round_up(min.max(1e-9)) }
 }
@@ -119,7 +119,7 @@ fn tick_step(min: f64) -> f64 {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AxisSpec {
     pub title: &'static str,
-    /// As accepted by `format_value` in the `unit` module.
+    /// A unit for `unit::format_value`, such as `us`, `%` or `/s`; empty for a plain number.
     pub unit: &'static str,
     pub log: bool,
 }
@@ -215,7 +215,7 @@ impl Plot {
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> (Axis, Axis) {
         let points = || self.lines.iter().flat_map(|line| &line.points);
         let mut x_axis = Axis::fit(points().map(|(x, _)| *x), self.x_axis.log, left, right);
-        // End the x axis at the last point instead of rounding up.
+        // End the x axis at the last point instead of rounding up, but keep it above `low`.
         x_axis.high = points().map(|(x, _)| *x).fold(0.0, f64::max).max(x_axis.low * 2.0);
         x_axis.high = x_axis.high.max(f64::MIN_POSITIVE);
         let y_axis = Axis::fit(points().filter_map(|(_, y)| *y), self.y_axis.log, bottom, top);
@@ -239,8 +239,8 @@ impl Plot {
         self.lines.iter().map(end).collect()
     }
 
-    /// Counts later series that share a segment with this one, which must be drawn wider to stay
-    /// visible.
+    /// Counts the later series that share a segment with series `index`. They are drawn on top of
+    /// it, so it needs a wider line to stay visible.
     #[must_use]
     pub fn overlap_count(&self, index: usize) -> usize {
         let Some(line) = self.lines.get(index) else { return 0 };
@@ -377,6 +377,7 @@ pub fn place_scatter_labels(
             vertical_offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
         let free = sides.map(|(dx, dy)| (x + dx, y + dy)).find(|(left, middle)| {
             let is_clear = |(other_left, other_middle, width): &(f64, f64, f64)| {
+                // Labels may overlap vertically by up to 2 px.
                 (middle - other_middle).abs() >= LABEL_HEIGHT - 2.0
                     || left + label_width <= *other_left
                     || other_left + width <= *left
@@ -391,8 +392,8 @@ pub fn place_scatter_labels(
 
 pub const SHADES: usize = 5;
 
-/// One SVG path per shade, lightest first; zero cells are omitted. Shades divide the maximum
-/// equally or, with `log`, by successive halving.
+/// One SVG path per shade, lightest first; zero cells are omitted. Each shade covers an equal part
+/// of `0..=max`. With `log`, a cell is instead one shade lighter for each halving from `max`.
 #[must_use]
 pub fn heat_map_paths(
     rows: &[&[u64]],

@@ -1,4 +1,7 @@
 //! Compares metrics across clusters and ranks the best and worst values.
+//!
+//! A `ComparisonSpec` lists the metrics of the main table, with their column headers. A metric's
+//! base unit is its unprefixed one, such as seconds or bytes.
 
 use super::comparison_spec::ComparisonSpec;
 
@@ -23,7 +26,7 @@ pub enum Rank {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComparedMetric {
     pub name: String,
-    /// Column header; empty if the comparison does not list this metric.
+    /// Column header; empty if the `ComparisonSpec` does not list this metric.
     pub header: &'static str,
     pub description: &'static str,
     /// One per cluster.
@@ -102,8 +105,9 @@ pub fn compare_clusters<'m>(
         let higher_is_better = metric.name == "throughput";
         rank_cells(&mut metric.cells, higher_is_better);
     }
+    // Re-rank the metric `moved`, so that a badly imbalanced cluster cannot win by moving no keys.
     super::placement_comparison::rank_by_keys_moved(&mut primary);
-    // For unlisted metrics it is unknown whether higher or lower is better.
+    // For metrics that `spec` does not list, it is unknown whether higher or lower is better.
     for metric in primary.iter_mut().filter(|metric| metric.header.is_empty()) {
         metric.cells.iter_mut().for_each(|cell| cell.rank = None);
     }
@@ -165,8 +169,9 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
     }
 }
 
-/// Clears ranks that may be noise. A rank stays only if the cluster's range over other seeds lies
-/// strictly on the same side of the range of every differently ranked cluster.
+/// Clears ranks that may be noise. `ranges` holds each cluster's (min, max) over runs with other
+/// seeds. A rank stays only if the cluster's range overlaps that of no differently ranked cluster,
+/// and the ranges are ordered as the displayed values are.
 pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<(f64, f64)>]) {
     let original: Vec<_> = cells.iter().map(|cell| (cell.rank, cell.value)).collect();
     for (cell, range) in cells.iter_mut().zip(ranges) {
@@ -258,6 +263,7 @@ mod tests {
         assert_eq!(names(&primary), ["throughput", "read-p50", "stale-reads"]);
         assert_eq!(names(&rest), ["keys", "failed"]);
         assert_eq!(rest[0].cells[1].formatted, "–");
+        // This spec does not list `read-p50`, and all-zero metrics are never primary in it.
         assert_eq!(names(&comparison(&REQUEST_COMPARISON).0), ["throughput"]);
         let expected = ["keys".to_owned(), "stale-reads".to_owned()];
         let (primary, _) = compare_clusters(measurements(), 3, &REQUEST_COMPARISON, &expected);

@@ -44,9 +44,10 @@ pub struct HistoryReport {
     pub keys: u32,
     /// Selectable keys with their operation counts.
     pub busiest_keys: Vec<(String, u32)>,
-    /// The displayed key. Keys that share an atomic batch are checked and displayed together.
+    /// The displayed key, or several keys if atomic batches connect them: those are checked and
+    /// displayed together.
     pub key: String,
-    /// Number of keys in `key`.
+    /// Number of keys that `key` stands for.
     pub displayed_key_count: u32,
     /// Number of operations on `key`.
     pub key_operations: u32,
@@ -164,6 +165,7 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
                 })
                 .fold(0.0, f64::max);
             let chars_to_left = ((end - previous_end_x).max(0.0) / BOLD_CHAR_WIDTH) as usize;
+            // Two extra characters allow for the "✗ " before an unlinearizable operation's label.
             let needed = bar.label.chars().count() + 2;
             let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
             let max_chars = if align_end { chars_to_left } else { chars_to_right };
@@ -314,6 +316,7 @@ mod tests {
             );
             points.len()
         };
+        // The count includes the point of the operation at time 0.
         assert_eq!(visible_point_count(2), 3, "two adjacent operations should both show a point");
         assert!((5..20).contains(&visible_point_count(30)));
     }

@@ -1,7 +1,8 @@
 //! Compares placement strategies by load balance and data movement.
 //!
 //! `primary` holds the metrics of the main comparison table, with one cell per cluster. The metric
-//! `balance` is max/mean load, so lower is better.
+//! `balance` is max/mean load, so lower is better. A *curve* plots a metric against the parameter
+//! that a scenario varies. Cell values are in millionths.
 
 use super::chart::{AxisSpec, Plot, PlotSeries};
 use super::comparison::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};

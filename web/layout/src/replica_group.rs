@@ -1,4 +1,7 @@
 //! Layout of a replica group: nodes on an ellipse (the "ring"), clients to the left, logs below.
+//!
+//! The logs are a table with one row per replica's Raft log. A *thumbnail* is a small preview, laid
+//! out with `with_labels` false. Lengths are in pixels.
 
 use std::f64::consts::TAU;
 
@@ -46,8 +49,9 @@ pub fn angles(count: usize) -> Vec<f64> {
     (0..count).map(|index| step * index as f64).collect()
 }
 
-/// Fits `count` nodes on an ellipse, reserving `title_height` pixels on top and optionally space for
-/// labels and clients. The result's `radius` and `band_width` hold the x and y radii.
+/// Fits `count` nodes on an ellipse, reserving `title_height` pixels on top and optionally space
+/// for labels and clients. The result reuses the hash ring's geometry type, which has only one
+/// radius: `radius` holds the x radius, and `band_width` the y radius.
 #[must_use]
 pub fn fit(
     frame: Rect,
@@ -93,6 +97,7 @@ pub fn fit(
         .into_iter()
         .map(|angle| {
             let center = ellipse_point(center, (radius_x, radius_y), angle);
+            // The tolerance puts the labels of the top and bottom nodes on the right.
             let is_on_right = angle.sin() > -0.01;
             let offset = if is_on_right { node_radius + 13.0 } else { -(node_radius + 13.0) };
             let label = Point::new(center.x + offset, center.y - 3.0);
@@ -135,6 +140,7 @@ pub fn client_positions(frame: Rect, title_height: f64, count: usize) -> Vec<Poi
 /// A fraction of a circle around the origin, starting at twelve o'clock.
 #[must_use]
 pub fn arc_path(radius: f64, fraction: f64) -> String {
+    // SVG draws nothing for an arc whose ends coincide, so stop just short of a full circle.
     let sweep = fraction.clamp(0.0, 0.999) * TAU;
     if sweep < 0.01 {
         return String::new();
@@ -151,7 +157,7 @@ pub fn arc_path(radius: f64, fraction: f64) -> String {
     )
 }
 
-/// Arcs along the member nodes; adjacent members are joined.
+/// An SVG path along the ellipse through each node `i` with `members[i]`, joining adjacent ones.
 #[must_use]
 pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> String {
     let step = TAU / members.len().max(1) as f64;

@@ -1,4 +1,7 @@
 //! Hash ring geometry: ownership slices, node angles and SVG paths.
+//!
+//! An *owner* is a node index, and a *position* is a 64-bit hash. Angles run clockwise from twelve
+//! o'clock.
 
 use std::f64::consts::TAU;
 use std::fmt::Write as _;
@@ -135,6 +138,7 @@ pub fn push_sector(
     path.push('Z');
 }
 
+/// An SVG path with one radial tick mark per position.
 #[must_use]
 pub fn ticks_path(
     positions: &[u64],
@@ -285,6 +289,7 @@ mod tests {
 
     #[test]
     fn partitions_keep_order_and_contain_their_keys() {
+        // (owner, width): owner 0 has two separate slices, and owner 2 an empty one.
         let slices = partition_slices(&[(0, 1), (1, 2), (0, 1), (2, 0)]);
         let owners: Vec<usize> = slices.iter().map(|slice| slice.owner).collect();
         assert_eq!(owners, [0, 1, 0]);

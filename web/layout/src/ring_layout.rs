@@ -1,7 +1,8 @@
 //! Fits a hash ring, its nodes and their labels into a rectangle.
 //!
 //! The ring is drawn as a band that shows key ownership, with the nodes on a larger circle around
-//! it. Lengths are in pixels, and angles in radians clockwise from twelve o'clock.
+//! it. Lengths are in pixels, and angles in radians clockwise from twelve o'clock. A node's *name*
+//! is drawn inside its circle, and its two-line *label* outside.
 
 use std::f64::consts::TAU;
 
@@ -21,12 +22,12 @@ pub struct RingGeometry {
     /// In input order.
     pub nodes: Vec<NodePosition>,
     pub show_labels: bool,
-    /// The y above which the title is drawn.
+    /// The y coordinate of the drawing's upper edge, labels included. The title goes above it.
     pub top: f64,
 }
 
 impl RingGeometry {
-    /// `None` if the name would overlap its neighbor's.
+    /// The font size for a node's name; `None` if the name would overlap its neighbor's.
     #[must_use]
     pub fn name_font_size(&self, name: &str) -> Option<f64> {
         let size = (self.node_radius * 0.62).clamp(7.0, 14.0);
@@ -46,6 +47,12 @@ pub struct NodePosition {
 
 /// Width and height of a two-line node label.
 const LABEL_SIZE: (f64, f64) = (68.0, 27.0);
+/// Distance from a label's upper edge to the baseline of its first line.
+const LABEL_ASCENT: f64 = 10.0;
+const MIN_FRAME_SIDE_FOR_LABELS: f64 = 300.0;
+const MAX_LABELED_NODES: usize = 16;
+/// Labels go above and below the nodes only if that adds more than this to the ring's radius.
+const MIN_STACKED_RADIUS_GAIN: f64 = 6.0;
 
 /// Places nodes near `angles`, reserving `title_height` pixels on top. Labels go beside the nodes
 /// or above and below them, whichever leaves the larger ring. They are omitted if they would
@@ -53,10 +60,10 @@ const LABEL_SIZE: (f64, f64) = (68.0, 27.0);
 #[must_use]
 pub fn fit(frame: Rect, title_height: f64, angles: &[f64]) -> RingGeometry {
     let side = frame.width.min(frame.height - title_height);
-    if side >= 300.0 && angles.len() <= 16 {
+    if side >= MIN_FRAME_SIDE_FOR_LABELS && angles.len() <= MAX_LABELED_NODES {
         let [beside, stacked] =
             [false, true].map(|stacked| lay_out(frame, title_height, angles, Some(stacked)));
-        let is_larger = stacked.radius > beside.radius + 6.0;
+        let is_larger = stacked.radius > beside.radius + MIN_STACKED_RADIUS_GAIN;
         let candidates = if is_larger { [stacked, beside] } else { [beside, stacked] };
         if let Some(geometry) =
             candidates.into_iter().find(|it| !labels_overlap(&it.nodes, it.node_radius))
@@ -77,7 +84,7 @@ pub fn labels_overlap(nodes: &[NodePosition], node_radius: f64) -> bool {
             "end" => width,
             _ => width / 2.0,
         };
-        Point::new(node.label.x - anchor_offset, node.label.y - 10.0)
+        Point::new(node.label.x - anchor_offset, node.label.y - LABEL_ASCENT)
     };
     let collides = |node: &NodePosition, other: &NodePosition| {
         let (own_corner, other_corner) = (label_top_left(node), label_top_left(other));
@@ -97,14 +104,18 @@ pub fn labels_overlap(nodes: &[NodePosition], node_radius: f64) -> bool {
     })
 }
 
-/// `stacked` puts labels above and below the nodes instead of beside them; `None` omits labels.
+/// `stacked` is `Some(true)` for labels above and below the nodes, `Some(false)` for labels beside
+/// them, and `None` for no labels.
 fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>) -> RingGeometry {
     let count = angles.len().max(1) as f64;
     let (width, height) = (frame.width, (frame.height - title_height).max(80.0));
     let side = width.min(height);
     let show_labels = stacked.is_some();
     let preferred_node_radius = (side * 0.052).clamp(9.0, 24.0);
-    let node_radius = preferred_node_radius.min(side * 0.36 * TAU / count * 0.38).max(5.0);
+    let estimated_arc_per_node = side * 0.36 * TAU / count;
+    // A radius below half of the arc leaves a gap between neighbors.
+    let node_radius = preferred_node_radius.min(estimated_arc_per_node * 0.38).max(5.0);
+    // The margins separate the node centers from the frame's edge, leaving room for the labels.
     let margin_x = match stacked {
         Some(true) => node_radius.max(44.0) + 2.0,
         Some(false) => node_radius + 90.0,
@@ -135,7 +146,8 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>
     RingGeometry { center, radius, band_width, node_radius, spacing, nodes, show_labels, top }
 }
 
-/// Labels go outside the ring: to the side, or above or below when stacked or near the poles.
+/// Returns a label's position and `text-anchor`. Labels go outside the ring: beside the node, or
+/// above or below it if `stacked` or if the node is near the top or bottom of the ring.
 fn label_position(
     node_center: Point,
     angle: f64,
@@ -160,7 +172,7 @@ pub fn inner_positions(center: Point, radius: f64, count: usize) -> Vec<Point> {
         1 => vec![center],
         _ => {
             let node_circle_radius = (radius * 0.34).clamp(11.0, 90.0);
-            // Two nodes end up side by side, so that their names do not touch.
+            // The angles start half a step from the top, so two nodes end up side by side.
             ring::even_angles(count)
                 .into_iter()
                 .map(|angle| center.polar(angle, node_circle_radius))

@@ -2,6 +2,7 @@
 //!
 //! The model is X(N) = λN / (1 + σ(N − 1) + κN(N − 1)). N / X is linear in 1, N − 1 and N(N − 1),
 //! so linear least squares yields the coefficients.
+//! As in the formula, `x` in this module is a throughput, not a horizontal coordinate.
 
 use super::unit;
 
@@ -64,12 +65,13 @@ fn plateau_start(points: &[(f64, f64)]) -> Option<f64> {
     points.iter().map(|&(n, _)| n).filter(is_plateau).reduce(f64::min)
 }
 
-/// Minimizes squared relative error using only the `enabled` terms of [base, contention,
-/// coherency]; `None` if a coefficient is negative.
+/// Fits N / X = base + contention · (N − 1) + coherency · N(N − 1), using only the `enabled` ones
+/// of these three terms; `None` if a coefficient is negative.
 fn fit_terms(samples: &[(f64, f64)], enabled: [bool; 3]) -> Option<UslModel> {
     // The normal equations, as an augmented matrix.
     let mut rows = [[0.0; 4]; 3];
     for (n, x) in samples {
+        // Dividing the equation by N / X makes the error relative and the target value 1.
         let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * x / n);
         for i in (0..3).filter(|i| enabled[*i]) {
             for j in (0..3).filter(|j| enabled[*j]) {
@@ -78,6 +80,7 @@ fn fit_terms(samples: &[(f64, f64)], enabled: [bool; 3]) -> Option<UslModel> {
             rows[i][3] += terms[i];
         }
     }
+    // A disabled term gets the equation `coefficient = 0`.
     (0..3).filter(|i| !enabled[*i]).for_each(|i| rows[i][i] = 1.0);
     let [base, contention, coherency] = solve(rows)?;
     let model = UslModel { lambda: 1.0 / base, sigma: contention / base, kappa: coherency / base };
@@ -130,7 +133,7 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
             "Throughput levels off at {rate}: there is no gain beyond {from} {parameter}.{model}"
         ));
     }
-    // The coefficients are not meaningful as fractions if X(2) ≤ X(1).
+    // X(2) ≤ X(1) means σ + 2κ ≥ 1, so the coefficients no longer read as fractions of the work.
     let Some(model) = fit(points).filter(|model| model.throughput(2.0) > model.throughput(1.0))
     else {
         let best_n = unit::count(n_at_max);

@@ -1,4 +1,6 @@
 //! Short prose summaries of a run's results.
+//!
+//! An *expectation* is an assertion in the scenario, on a metric or an invariant.
 
 use super::comparison::{ComparedMetric, MetricCell, Rank};
 use super::unit;
@@ -12,7 +14,7 @@ pub struct RequestStats {
     pub stale_reads: u64,
     pub p50: f64,
     pub p99: f64,
-    /// The client timeout, if it accounts for `p99`.
+    /// The client timeout, if `p99` is that high because requests timed out and were retried.
     pub timeout: Option<f64>,
     /// Each client waits for a response before sending its next request.
     pub closed_loop: bool,
@@ -148,8 +150,8 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     )
 }
 
-/// Describes where latency first exceeds three times its minimum. `latencies` pairs each parameter
-/// value with its p99 in microseconds.
+/// Describes where latency first exceeds three times its minimum in a sweep of `parameter`, such as
+/// the request rate. `latencies` pairs each parameter value with its p99 in microseconds.
 #[must_use]
 pub fn describe_knee(latencies: &[(String, f64)], parameter: &str) -> Option<String> {
     const KNEE_FACTOR: f64 = 3.0;
@@ -185,7 +187,7 @@ pub fn summarize_expected(
     expected_metrics: &[String],
 ) -> String {
     const MAX_LISTED_CLUSTERS: usize = 3;
-    // `summarize_requests` covers latency and throughput.
+    // If the first such metric is latency or throughput, `summarize_requests` says enough.
     let is_performance =
         |name: &str| matches!(name, "p50" | "p99" | "p999" | "latency" | "throughput");
     if primary
@@ -199,7 +201,8 @@ pub fn summarize_expected(
     let sentence = |metric: &ComparedMetric| {
         let cells: Vec<(&MetricCell, &String)> =
             metric.cells.iter().zip(cluster_names).filter(|(cell, _)| cell.is_present).collect();
-        // Ignore unranked extremes: a strategy that leaves all keys on one node moves none.
+        // If the table marks a best and a worst cell, use those rather than the raw extremes, which
+        // can mislead: a placement strategy that leaves all keys on one node also moves the fewest.
         let has_rank = |rank| cells.iter().any(|(cell, _)| cell.rank == Some(rank));
         let is_ranked = has_rank(Rank::Best) && has_rank(Rank::Worst);
         let candidates = || cells.iter().filter(|(cell, _)| !is_ranked || cell.rank.is_some());

@@ -1,4 +1,6 @@
 //! The time axis: pixel mapping, ticks and grouping of dense marks.
+//!
+//! A *mark* is an event drawn on the axis. Times are in microseconds.
 
 use super::{point, unit};
 

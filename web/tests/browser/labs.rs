@@ -1,7 +1,9 @@
-//! One case per lab: its view, an interaction, the share link and the trace hash.
+//! One case per lab (simulated system): its view, an interaction, the share link and the trace
+//! hash.
 //!
 //! Counts, cluster names (`rush`, `many`, `aware`) and values come from each case's scenario in
 //! `static/scenarios`. `many.n21` is node `n21` of cluster `many`.
+//! `data-sheet` marks a lab's panel of details.
 
 use include_dir::{Dir, include_dir};
 use shardlab::session::Session;
@@ -63,7 +65,7 @@ impl Case {
         file.unwrap().contents_utf8().unwrap()
     }
 
-    /// The trace hash that the native gallery test pins.
+    /// The trace hash that the native gallery test pins; it follows the name in the snapshot file.
     fn native_hash(&self) -> &'static str {
         let file = SNAPSHOTS.get_file(format!("suites__gallery__{}_traces.snap", self.lab));
         let words = file.unwrap().contents_utf8().unwrap().split_whitespace();
@@ -107,6 +109,7 @@ fn every_registered_lab_has_a_case() {
 async fn commit() {
     const IN_DOUBT: &str = "[data-sheet=transfers] .tile.in-doubt";
     expect_count(IN_DOUBT, 2).await;
+    // Resolving forces a decision on one of the two in-doubt participants.
     click("[data-role=resolve]").await;
     expect_count(IN_DOUBT, 1).await;
 }
@@ -115,6 +118,7 @@ async fn ids() {
     expect_count("[data-sheet=ids]", 2).await;
     expect_text("[data-sheet=ids]", "rush: snowflake").await;
     click("[data-role=section-ids] .collapsible-head button").await;
+    // A Snowflake ID, whose timestamp falls on the date below.
     fill("[data-role=id]", "1541815603606036480").await;
     expect_text("[data-role=id-decoded]", "2022-06-28").await;
 }
@@ -126,6 +130,7 @@ async fn placement() {
 }
 
 async fn quorum() {
+    // Concurrent writes have left two sibling values. `wishlist` is a key that was never written.
     expect_text("[data-role=key-replicas] tbody", "milk, bread").await;
     expect_text("[data-role=key-replicas] tbody", "milk, eggs").await;
     fill("[data-role=key-replicas-input]", "wishlist").await;

@@ -15,14 +15,15 @@ const INDEX_HTML: &str = include_str!("../../../static/index.html");
 static STYLESHEETS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../static/style");
 
 thread_local! {
-    /// The unmount handle. A failed test does not unwind, so the next test has to drop it.
+    /// Dropping this handle unmounts the application. A panic in WebAssembly runs no destructors,
+    /// so the handle is global, where the next test can drop it after a failure.
     static MOUNTED: RefCell<Option<Box<dyn Any>>> = const { RefCell::new(None) };
 }
 
 #[wasm_bindgen(module = "/tests/browser/probe.js")]
 extern "C" {
     pub(crate) async fn sleep(ms: u32);
-    /// The number of timeouts and animation frames scheduled, plus interval ticks.
+    /// A running count of scheduled timeouts, requested animation frames and `setInterval` ticks.
     pub(crate) fn timer_activity() -> u32;
     /// The event types of all listeners on the window and the document.
     pub(crate) fn global_listeners() -> Vec<String>;
@@ -147,7 +148,7 @@ pub(crate) async fn focus(selector: &str) -> Element {
     element
 }
 
-/// Starts or pauses playback. Some commands start it by themselves.
+/// Starts or pauses playback. The button toggles, so it is clicked only if the state differs.
 pub(crate) async fn set_playing(playing: bool) {
     let button = find("[data-role=play]").await;
     if (button.get_attribute("aria-label").unwrap() == "Pause") != playing {

@@ -57,6 +57,7 @@ fn download_url(name: &str, url: &str) {
     anchor.set_download(name);
     anchor.click();
     let url = url.to_owned();
+    // The download starts asynchronously, so the URL must stay valid for a while.
     set_timeout(
         move || {
             let _ = Url::revoke_object_url(&url);
@@ -85,6 +86,8 @@ pub struct Captions<'a> {
 
 const CAPTION_HEIGHT: f64 = 28.0;
 const LINE_HEIGHT: f64 = 18.0;
+const NORMAL_FONT_WEIGHT: u32 = 400;
+const BOLD_FONT_WEIGHT: u32 = 600;
 /// Upper estimate of the mean caption character width, in pixels.
 const CHAR_WIDTH: f64 = 7.5;
 const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
@@ -119,7 +122,8 @@ pub fn capture_stage(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImag
 }
 
 impl SvgImage {
-    /// Copies an SVG element with its styles inlined, adding blank space and a wrapped note below.
+    /// Copies an SVG element with its styles inlined. From top to bottom, the image has the title,
+    /// the drawing, `extra_height` blank pixels for the caller, the wrapped `note` and the footer.
     #[must_use]
     pub fn capture(
         source: &Element,
@@ -130,6 +134,7 @@ impl SvgImage {
         inline_styles(source, &copy);
         let bounds = source.get_bounding_client_rect();
         let (width, mut height) = (bounds.width(), bounds.height() + extra_height);
+        // The title lies at negative y, so that the drawing keeps its coordinates.
         let top = CAPTION_HEIGHT;
         let background = document().create_element_ns(Some(SVG_NAMESPACE), "rect").ok()?;
         let root = document().body()?.parent_element()?;
@@ -157,13 +162,13 @@ impl SvgImage {
                 fitting_prefix.rfind(' ').map_or(rest.len(), |at| at + 1)
             });
             height += LINE_HEIGHT;
-            copy.append_child(&text_line(&rest[..line_end], height - 4.0, 400)?).ok()?;
+            copy.append_child(&text_line(&rest[..line_end], height - 4.0, NORMAL_FONT_WEIGHT)?).ok()?;
             rest = &rest[line_end..];
         }
         let link = document().create_element_ns(Some(SVG_NAMESPACE), "a").ok()?;
         link.set_attribute("href", captions.link).ok()?;
-        link.append_child(&text_line(captions.footer, height + LINE_HEIGHT, 400)?).ok()?;
-        copy.append_child(&text_line(captions.title, -9.0, 600)?).ok()?;
+        link.append_child(&text_line(captions.footer, height + LINE_HEIGHT, NORMAL_FONT_WEIGHT)?).ok()?;
+        copy.append_child(&text_line(captions.title, -9.0, BOLD_FONT_WEIGHT)?).ok()?;
         copy.append_child(&link).ok()?;
         height += 2.0 * CAPTION_HEIGHT;
         copy.set_attribute("xmlns", SVG_NAMESPACE).ok()?;
@@ -183,11 +188,12 @@ fn inline_styles(source: &Element, copy: &Element) {
             .iter()
             .filter_map(|name| {
                 let value = style.get_property_value(name).ok()?;
+                // Keep `none` for paints, which would otherwise be inherited or default to black.
                 (!value.is_empty() && value != "none" || *name == "fill" || *name == "stroke")
                     .then(|| format!("{name}:{value};"))
             })
             .collect();
-        // The Content Security Policy forbids setting the `style` attribute.
+        // The Content Security Policy blocks the `style` attribute, but allows this API.
         copy.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&css);
     }
     let (from, to) = (source.children(), copy.children());

@@ -1,6 +1,8 @@
 //! The interface between the application and the views of a lab: stage layers, panels and legend.
 //!
-//! The stage is the central area of the page, in which the clusters are drawn.
+//! A *lab* is one kind of simulated system, such as Raft. The *stage* is the central area of the
+//! page, in which the clusters are drawn, and the *inspector* shows details of the selected item.
+//! A `Session` is a scenario and its run; a `Player` is the reactive handle that plays it back.
 
 use crate::player::session::{MessageClass, NodeSnapshot, Session};
 use crate::player::{Player, SelectedItem};
@@ -49,8 +51,9 @@ pub struct LabUi {
     pub footer_height: fn(f64) -> f64,
     /// Label of the button that switches the stage to this lab's drawing. Defaults to "Nodes".
     pub stage_label: Option<&'static str>,
-    /// A scenario line suggested as a starting point.
+    /// A line that declares a cluster of this lab, offered when the scenario has none.
     pub starter_line: &'static str,
+    /// The lab's label for each class of message drawn on the stage.
     pub legend: &'static [(MessageClass, &'static str)],
     /// Metrics plotted over time, default first. Empty if the lab does not simulate time.
     pub time_series: &'static [&'static str],
@@ -77,7 +80,7 @@ pub struct LabUi {
     pub lane: Option<TimelineLane>,
     /// Suggested queries for the "Run until" field, most useful first.
     pub run_until_suggestions: &'static [&'static str],
-    /// "Run until" normally searches the text of events. These terms must match the event's
+    /// "Run until" normally searches the text of events. These terms match the event's
     /// kind instead, because the text of unrelated events may mention them.
     pub event_kinds: &'static [&'static str],
     pub supports_key_lookup: bool,
@@ -122,7 +125,7 @@ impl LabUi {
 /// Lab-specific additions to the node inspector.
 #[derive(Clone, PartialEq)]
 pub struct NodeDetails {
-    /// CSS class and label.
+    /// CSS class and label of the node's status badge.
     pub state: (&'static str, &'static str),
     /// Offered in addition to the generic node actions.
     pub actions: Vec<ScenarioAction>,

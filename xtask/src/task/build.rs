@@ -65,8 +65,8 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
     Tool::WasmOpt.install()?;
     let dist = root().join("dist");
     let mut trunk = trunk("build", &dist)?;
-    // Without `--release`, Trunk leaves wasm-opt to the post-build hook, which first splits the
-    // wasm module into separately loaded parts.
+    // `--release` would make Trunk run wasm-opt. The post-build hook must first split the module
+    // into separately loaded parts, so select the profile directly and let the hook optimize.
     trunk.args(["--cargo-profile=wasm-release", "--features=split"]);
     let module = target_dir().join(WASM_TARGET).join("wasm-release/shardlab-web.wasm");
     run(remap_paths(trunk.env(SPLIT_INPUT_VARIABLE, module)))?;
@@ -96,14 +96,15 @@ pub(crate) fn package() -> Result<PathBuf> {
     for file in shell::files(&root().join("web/package/js"))?.iter().chain(&licenses) {
         shell::copy(file, &dist.join(file.file_name().unwrap_or_default()))?;
     }
-    // Edited as text because the key order of `exports` is significant.
+    // Fill in the version as text: reserializing could reorder `exports`, whose order matters.
     let (manifest, version) = (dist.join("package.json"), env!("CARGO_PKG_VERSION"));
     shell::write(&manifest, replace_once(&shell::read(&manifest)?, "0.0.0", version)?)?;
     inspect_artifacts(&dist)?;
     Ok(dist)
 }
 
-/// Builds the `vector_checker` crate, a wasm module that checks test vectors and histories in a browser.
+/// Builds the `oracle` crate as a wasm module, which checks test vectors and histories in a
+/// browser. Returns its directory.
 pub(super) fn vector_checker() -> Result<PathBuf> {
     install_wasm_tools()?;
     // Selecting the page too makes Cargo resolve the same features and reuse its build.
@@ -116,7 +117,8 @@ pub(super) fn vector_checker() -> Result<PathBuf> {
     Ok(dist)
 }
 
-/// Cargo's directory of dependency sources, if a compiler flag can name it.
+/// Cargo's directory of dependency sources. `None` if the path contains a space or `=`, which are
+/// separators in RUSTFLAGS and `--remap-path-prefix`.
 fn registry_dir() -> Option<String> {
     let home = env::var_os("CARGO_HOME").map(PathBuf::from);
     let dir = home.or_else(|| Some(env::home_dir()?.join(".cargo")))?.join("registry/src");

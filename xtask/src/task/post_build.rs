@@ -1,6 +1,9 @@
 //! Trunk's post-build hook. Adds everything that depends on the built files: the download size
 //! for the progress bar, the Content-Security-Policy and the service worker's file list. Also
 //! adds the files that the wasm module loads: the web worker and the gallery previews.
+//!
+//! Trunk is the bundler that builds the page into `dist`. Sizes and URLs reach the page as `data-`
+//! attributes of its `<link rel="engine">` element.
 
 use std::fs;
 use std::path::Path;
@@ -23,20 +26,21 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     // Browsers normalize line endings before hashing inline elements.
     let html = merge_styles(&shell::read(&index)?.replace("\r\n", "\n"));
 
-    // Trunk puts content hashes only in the names of files that the HTML loads directly.
+    // Trunk adds content hashes only to files that the HTML loads directly, so hash these here.
     let worker = shell::read(&root().join("static/worker.js"))?;
     let worker_url = format!("./worker-{}.js", short_hash(&worker));
     shell::write(&dist.join(&worker_url), worker)?;
     let previews = bundle_previews()?;
     let previews_url = format!("./previews-{}.json", short_hash(&previews));
     shell::write(&dist.join(&previews_url), previews)?;
+    // `fingerprint` covers every file, so that the build ID changes whenever any of them does.
 
     let (mut urls, mut wasm_attributes, mut fingerprint) =
         (Vec::new(), String::new(), html.clone());
     for file in shell::files(dist)?.iter().filter(|file| **file != index) {
         let url = format!("./{}", file.strip_prefix(dist)?.display());
         let size = fs::metadata(file)?.len();
-        // The HTML already contains the hash of the wasm files.
+        // The wasm files need no fingerprint: the HTML already contains their hash, in a URL.
         if url.ends_with("_bg.wasm") {
             wasm_attributes += &format!(r#"data-bytes="{size}" "#);
         } else if url.ends_with("_labs.wasm") {
@@ -89,6 +93,7 @@ fn content_security_policy(html: &str) -> String {
          form-action 'none'"
     )
 }
+/// The policy's hash sources for the contents of all inline `tag` elements.
 
 fn inline_hashes(html: &str, tag: &str) -> String {
     let (open, close) = (format!("<{tag}"), format!("</{tag}>"));

@@ -1,7 +1,9 @@
-//! `cargo xtask test`: the CI tier and the full tier.
+//! `cargo xtask test`: runs the checks of CI (the "CI tier") or, with `--full`, all checks.
 //!
 //! The "page" is the web application, and a "flow" is one end-to-end test of it. `harness` is the
 //! binary in `tests/` that drives the browsers.
+//! An `Engine` is a browser engine. "Sweeps" run many seeds, and "oracles" are other databases and
+//! checkers whose results ours must match.
 
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
@@ -43,7 +45,7 @@ enum Part {
     Fmt,
     /// Lints, with warnings denied.
     Clippy,
-    /// The engine compiles without the standard library.
+    /// The simulator compiles without the standard library.
     NoStd,
     /// Native tests of the whole workspace.
     Native,
@@ -53,7 +55,7 @@ enum Part {
     E2e,
     /// Rustdoc, with warnings denied (full tier).
     Doc,
-    /// Test vectors and histories in a browser (full tier).
+    /// Known-answer tests and the history checkers, run as wasm in a browser (full tier).
     Vectors,
     /// The JavaScript package under Node, TypeScript and Vite (full tier).
     Package,
@@ -136,6 +138,7 @@ impl Runner<'_> {
         if self.options.full {
             tools::install_target(WASM_TARGET)?;
             clippy(format!("-p shardlab-web --all-targets --target {WASM_TARGET}"))?;
+            // The benchmarks against other libraries are a separate workspace.
             shell::run(&mut cargo("check --locked --manifest-path tests/peers/Cargo.toml"))?;
         }
         Ok(())
@@ -158,7 +161,7 @@ impl Runner<'_> {
                 // wasm-pack cannot drive WebKitGTK.
                 Engine::WebKit => continue,
             };
-            // The driver would not find a browser in the tool cache or in CHROME_BIN.
+            // Name the binary: the driver searches neither our download cache nor CHROME_BIN.
             let mut capabilities: serde_json::Value =
                 shell::read(&root().join("web/webdriver.json"))?.parse()?;
             capabilities[browser_options_key]["binary"] = browser.binary.to_string_lossy().into();
@@ -185,7 +188,7 @@ impl Runner<'_> {
         let mut e2e = harness("e2e")?;
         e2e.arg(dist).args(engines).arg(format!("--slower={cpu_slowdown}"));
         e2e.args(only.iter().map(|text| format!("--only={text}")));
-        // The CI tier runs only the smoke-test subset of the flows.
+        // The CI tier runs only the smoke tests, which `--main` selects.
         e2e.args((!full && only.is_empty()).then_some("--main"));
         self.run_tests(&mut e2e)
     }
@@ -249,6 +252,7 @@ impl Report {
             self.failed += count("failed");
             self.skipped += count("ignored");
         } else if line.contains("... FAIL") || line.starts_with("note: ") {
+            // Tests announce skipped checks with `note:`. Rust's backtrace hint starts the same way.
             self.notes.extend((!line.contains("RUST_BACKTRACE")).then(|| line.to_owned()));
         }
     }

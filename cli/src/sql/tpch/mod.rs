@@ -125,6 +125,7 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
         eprintln!("skipped the comparison: the Python module `duckdb` is not installed");
     }
     for key in &args.key {
+        // `Placement::Key` shards tables without a SHARD BY clause by their primary key.
         let mut cluster =
             Cluster::new(settings(args.shards, DialectArg::Postgresql, Placement::Key)?);
         load(&mut cluster, &tables, *key)?;

@@ -128,7 +128,7 @@ impl Client<'_> {
                 cost.messages += reply.traffic.messages;
                 cost.scatters += u64::from(reply.traffic.scatters);
                 cost.rolled_back += u64::from(reply.command_tag == "ROLLBACK");
-                // A commit takes four messages per written shard.
+                // Two-phase commit takes four messages per written shard, so more imply several.
                 cost.distributed +=
                     u64::from(reply.command_tag == "COMMIT" && reply.traffic.messages > 4);
             }

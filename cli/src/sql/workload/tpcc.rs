@@ -3,7 +3,9 @@
 //!
 //! Variables follow the specification's column prefixes: `w`, `d`, `c` and `o` are warehouse,
 //! district, customer and order IDs; `c_w` and `c_d` are the customer's warehouse and district.
-//! `args.scale` is the number of warehouses.
+//! `args.scale` is the number of warehouses. `args.remote_lines` and `args.remote_payments` are the
+//! percentages of order lines and payments that involve another warehouse. `query_scalar` returns
+//! the first value of a result, and fails if there is none.
 
 use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 
@@ -11,7 +13,7 @@ const ITEMS: u64 = 1_000;
 const CUSTOMERS_PER_DISTRICT: u64 = 30;
 
 /// Queries for rows that violate consistency conditions 1 to 5, 8 and 12 of clause 3.3.2, and for
-/// stock that does not match the orders.
+/// stock that does not match the orders placed by the run (those with IDs above 30).
 const CONSISTENCY_CHECKS: [&str; 8] = [
     "select w_id from warehouse where w_ytd <> (select sum(d_ytd) from district where d_w_id = w_id)",
     "select d_id from district where d_next_o_id - 1 <> (select max(o_id) from orders where o_w_id = d_w_id and o_d_id = d_id)",
@@ -44,6 +46,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
     let tables = include_str!("tpcc.sql").replace(":bounds", &range_split_points.join(", "));
     client.run(&tables.replace(":warehouses", &args.scale.to_string()))?;
     for second in 0..args.transactions {
+        // The transactions are stamped one second apart.
         let now = format!("timestamptz '2024-01-02' + interval '{second} seconds'");
         let terminal = Terminal {
             args,

@@ -39,6 +39,7 @@ impl SweepSummary {
                 "untested": untested,
             })
         };
+        // Each seed contributes a metric's numeric value and its formatted text.
         let metric = |(name, mut values): (String, Vec<(f64, String)>)| {
             values.sort_by(|(left, _), (right, _)| left.total_cmp(right));
             let at_percentile = |percentile: usize| {
@@ -68,6 +69,8 @@ impl SweepSummary {
             "metrics": self.metrics().into_iter().map(metric).collect::<serde_json::Map<_, _>>(),
         })
     }
+    /// Seed counts by outcome and by expectation, then warnings, metric ranges and the seeds that
+    /// did not pass.
 
     #[must_use]
     pub fn render_counts(&self) -> String {

@@ -1,4 +1,4 @@
-//! Platform-independent hashing for trace digests.
+//! Platform-independent hashing of simulation traces, to check that two runs were identical.
 
 use super::mix;
 use crate::wide::mul_wide;
@@ -65,7 +65,7 @@ impl WordSink for Accumulator {
     }
 }
 
-/// Records the words for later replay.
+/// Records the words, so that `Prehashed` can feed them to another hasher later.
 impl WordSink for Vec<u8> {
     fn push_word(&mut self, word: u64) {
         self.push_words(&[word.to_le_bytes()]);
@@ -138,8 +138,8 @@ impl<S: WordSink> Hasher for WordHasher<S> {
     }
 }
 
-/// A shared immutable value with cached hasher input, so that a broadcast traverses it once rather
-/// than once per message.
+/// A shared immutable value with cached hasher input. The trace hashes every message, so a value
+/// broadcast to many nodes would otherwise be traversed once per recipient.
 #[derive(Debug)]
 pub struct Prehashed<T>(Rc<PrehashedInner<T>>);
 
@@ -149,8 +149,8 @@ struct PrehashedInner<T> {
     hasher_input: Vec<u8>,
 }
 
-/// Above this size only the digest is cached; otherwise broadcasting a cluster map takes quadratic
-/// time.
+/// Above this size only the digest is cached. Hashing the cached input takes linear time, so
+/// sending a description of n nodes to all n of them would otherwise take quadratic time.
 const MAX_CACHED_BYTES: usize = 1 << 16;
 
 impl<T: Hash> Prehashed<T> {

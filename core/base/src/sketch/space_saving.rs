@@ -1,7 +1,8 @@
 //! The Space-Saving top-k algorithm (Metwally, Agrawal and El Abbadi, 2005).
 //!
-//! An untracked key evicts the smallest counter and inherits its count. Counts overestimate by at
-//! most the inherited amount, and every key with more than 1/k of the stream is tracked.
+//! There are k counters. Once all are in use, an untracked key takes over the smallest one and
+//! inherits its count. Counts overestimate by at most the inherited amount, and every key with more
+//! than 1/k of the stream is tracked.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,7 +20,7 @@ pub struct HeavyHitter {
 pub struct SpaceSaving {
     capacity: usize,
     total: u64,
-    /// Indexes are stable; `heap` orders them.
+    /// A counter never moves, so its index serves as its ID.
     counters: Vec<HeavyHitter>,
     /// The hash of each counter's key, parallel to `counters`.
     hashes: Vec<u64>,
@@ -66,6 +67,7 @@ impl CounterIndex {
         while self.0[slot] > 0 {
             let ideal_slot = self.ideal_slot(hashes[self.0[slot] as usize - 1]);
             let distance = |from: usize| slot.wrapping_sub(from) & (self.0.len() - 1);
+            // Move the entry only if the hole lies on its probe path, so that lookups still find it.
             if distance(ideal_slot) >= distance(hole) {
                 self.0.swap(hole, slot);
                 hole = slot;
@@ -95,6 +97,7 @@ impl SpaceSaving {
     pub fn total(&self) -> u64 {
         self.total
     }
+    /// Counts `weight` occurrences of `key`. Keys are identified by `hash` alone.
 
     pub fn add(&mut self, hash: u64, key: &str, weight: u64) {
         self.total = self.total.saturating_add(weight);
@@ -149,6 +152,7 @@ impl SpaceSaving {
             node = parent;
         }
     }
+    /// Replaces the heap element at `node` by `entry`, a (count, counter ID), and restores the order.
 
     fn sift_down(&mut self, mut node: usize, entry: (u64, u32)) {
         let (heap, positions) = (&mut self.heap[..], &mut self.heap_positions[..]);
@@ -186,7 +190,7 @@ mod tests {
         let mut sketch = SpaceSaving::new(50);
         let mut exact_counts: BTreeMap<u64, u64> = BTreeMap::new();
         for _ in 0..20_000 {
-            // The product of two numbers is skewed: small ones are frequent.
+            // The product of two uniform numbers is skewed toward small values.
             let key = rng.below(100) * rng.below(30);
             *exact_counts.entry(key).or_default() += 1;
             let text = format!("{key}");

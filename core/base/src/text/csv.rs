@@ -48,7 +48,7 @@ impl CellReader {
         if self.complete {
             (self.length, self.quoted, self.complete) = (0, None, false);
         }
-        // `csv_core` treats empty input as end of file.
+        // `csv_core` treats empty input as end of file, so pass it only for the last chunk.
         while is_last || !chunk.is_empty() {
             if self.quoted.is_none() {
                 let first = chunk.iter().find(|byte| !SKIPPED_PREFIX.contains(byte));
@@ -79,7 +79,8 @@ impl CellReader {
 
     fn first_row(mut self, mut prefix: &[u8]) -> Vec<Vec<u8>> {
         let mut row = Vec::new();
-        while let Some(ends_row) = self.next(&mut prefix, true) {
+        let is_last_chunk = true;
+        while let Some(ends_row) = self.next(&mut prefix, is_last_chunk) {
             row.push(self.cell().to_vec());
             if ends_row {
                 break;

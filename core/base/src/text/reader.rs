@@ -1,4 +1,4 @@
-//! Parsing primitives over the tokens of one statement.
+//! Parsing primitives over the tokens of one scenario statement.
 
 use super::Diagnostic;
 use super::keyword::{KeywordDoc, nearest};
@@ -92,6 +92,7 @@ impl<'l, 't> Reader<'l, 't> {
     pub fn statement_span(&self) -> (u32, u32) {
         let start = self.line.tokens.first().map_or(self.line.start, |token| token.start);
         let end = self.line.tokens.last().map_or(start, Token::end);
+        // `rest_end` covers the untokenized text of a `title` or `summary` statement.
         (start, end.max(self.line.rest_end))
     }
 
@@ -164,8 +165,7 @@ impl<'l, 't> Reader<'l, 't> {
         Err(ErrorReported)
     }
 
-    /// The closest keyword. Disabled after `MAX_SUGGESTIONS` diagnostics to bound the time spent on
-    /// garbage input.
+    /// The closest keyword. Disabled after many diagnostics to bound the time spent on garbage.
     pub fn suggest(&self, word: &str, keywords: &[KeywordDoc]) -> Option<&'static str> {
         let within_limit = self.diagnostics.len() < MAX_SUGGESTIONS;
         within_limit.then(|| nearest(word, keywords.iter().map(|(word, _)| *word))).flatten()
@@ -187,8 +187,10 @@ impl<'l, 't> Reader<'l, 't> {
     /// Reads one of `keywords`.
     ///
     /// In `n1 latncy 5ms`, `names` has already consumed the misspelled keyword as a node name. The
-    /// error therefore points at the previous token if it does not look like a node name and is
-    /// followed by a value or the end of the line.
+    /// error therefore points at the previous word if all of these hold:
+    /// - A value or the end of the line follows it.
+    /// - It does not end in a digit, as node names do.
+    /// - It is the last of several names, or resembles one of `keywords`.
     pub fn option(&mut self, keywords: &[&str]) -> ParseResult<&'t str> {
         let next = self.peek();
         if let Some(token) = next.filter(|token| keywords.contains(&token.raw)) {

@@ -52,7 +52,7 @@ pub struct Line<'t> {
     pub tokens: Vec<Token<'t>>,
     /// Verbatim text after one of `RAW_KEYWORDS`.
     pub rest: String,
-    /// End offset of `rest`; 0 for other keywords.
+    /// Source offset at which `rest` ends; 0 unless the line starts with one of `RAW_KEYWORDS`.
     pub rest_end: u32,
     /// The trailing comment, without `#`.
     pub comment: Option<String>,
@@ -113,7 +113,7 @@ fn scan(source_line: &str, line_start: u32) -> Line<'_> {
     let mut line = Line { start: line_start, ..Line::default() };
     let mut offset = 0;
     while let Some(next) = source_line[offset..].chars().next() {
-        // Skip a leading byte order mark.
+        // Skip whitespace, and a byte order mark (BOM) at the very start of the source.
         if next.is_whitespace() || next == '\u{feff}' && line_start == 0 && offset == 0 {
             offset += next.len_utf8();
             continue;

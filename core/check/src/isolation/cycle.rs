@@ -5,6 +5,13 @@
 //! the class's `CycleShape`, its arrangement of anti-dependencies (`rw`); `CycleShape::Any` adds no
 //! constraint. *Hubs* are synthetic nodes that stand for many-to-many dependencies between
 //! transactions. As in Elle, *process* edges are session order.
+//!
+//! An anomaly *class* specifies the kind of a cycle's first edge, the kinds of its other edges, and
+//! its shape. `NonAdjacent` has several `rw` but no two in a row. `Adjacent` starts with two `rw`,
+//! and in `AdjacentPredicate` the second comes from a predicate read. The remaining shapes are
+//! special cases of Adya's G-single (exactly one `rw`). In `SingleKey`, all edges are on one key.
+//! In `EarlierRead` and `SameRead`, the cycle returns to a read before, or in, the statement at
+//! which the `rw` starts.
 
 use super::Anomaly;
 use super::class::{CLASSES, CycleShape, DATA_EDGES};
@@ -15,9 +22,10 @@ use super::level::{Level, violated_levels};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// Path state bits. `AFTER_RW`: the last edge was `rw` (for adjacent shapes, the next must be too).
-/// `SECOND_RW`: the path has a second `rw`.
+/// A path state bit. For `NonAdjacent`, the last edge was `rw`, so the next must not be. For the
+/// adjacent shapes, the path has only its first `rw` so far, so the next edge must be `rw` too.
 const AFTER_RW: u8 = 1;
+/// A path state bit for `NonAdjacent`: the path has at least two `rw`.
 const SECOND_RW: u8 = 2;
 /// Number of combinations of the path state bits.
 const PATH_STATES: usize = 4;
@@ -25,8 +33,8 @@ const PATH_STATES: usize = 4;
 /// Edges traversed before the search gives up.
 const MAX_WORK: u64 = 200_000_000;
 
-/// Weakest level that forbids a cycle, indexed by order (session, real time) and by whether two
-/// `rw` are adjacent.
+/// The weakest isolation level that forbids a cycle with session edges (first row) or real-time
+/// edges (second row). The second column is for two adjacent `rw`, which snapshot isolation allows.
 const ORDERED_LEVELS: [[Level; 2]; 2] = [
     ["strong-session-snapshot-isolation", "strong-session-serializable"],
     ["strong-snapshot-isolation", "strict-serializable"],
@@ -63,7 +71,8 @@ pub(super) fn find(
             if class.shape.refines_g_single() && !anomalies.iter().any(is_g_single) {
                 continue;
             }
-            // Skip the class if the level that forbids it is already violated.
+            // A session or real-time cycle adds nothing if the level that forbids it is already
+            // violated. The search with data edges only (`order` 0) is never skipped for this.
             let levels = order.checked_sub(1).map(|order| ORDERED_LEVELS[order]);
             let adjacent = usize::from(class.shape == CycleShape::Adjacent);
             if levels.is_some_and(|levels| is_violated(anomalies, levels[adjacent])) {
@@ -99,6 +108,7 @@ fn is_violated(anomalies: &[Anomaly], level: Level) -> bool {
 
 struct CycleSearch<'g> {
     graph: &'g DependencyGraph,
+    /// The kinds of edge that may follow the first one.
     kinds: EdgeKinds,
     shape: CycleShape,
     /// Generation of the last visit, by node and path state.
@@ -110,7 +120,8 @@ struct CycleSearch<'g> {
     /// Component ID by node.
     component: Vec<u32>,
     component_id: u32,
-    /// Topological heights. A node below the target cannot reach it, which keeps the search local.
+    /// Height by node, such that no allowed edge leads upward. A node lower than the start of the
+    /// cycle cannot lead back to it, so the search skips that node.
     heights: Vec<u32>,
 }
 
@@ -163,6 +174,7 @@ impl<'g> CycleSearch<'g> {
     fn transition(&self, state: u8, kind: EdgeKind) -> Option<u8> {
         let after_rw = state & AFTER_RW != 0;
         match (self.shape, kind) {
+            // An edge out of a hub only continues the dependency that entered the hub.
             (_, EdgeKind::FromHub)
             | (
                 CycleShape::Any
@@ -240,7 +252,9 @@ impl<'g> CycleSearch<'g> {
                 }
                 let Some(next_state) = self.transition(state, edge.kind) else { continue };
                 if edge.to == first.from {
-                    // Passing the same hub twice is a lost update, which is reported separately.
+                    // The cycle must not return through the hub by which it left. That means that
+                    // two transactions each read a version that the other overwrote: a lost update,
+                    // which is reported separately.
                     if node == first.to && graph.is_hub(node)
                         || !self.accepts(next_state, first, edge)
                     {

@@ -6,6 +6,8 @@
 //!
 //! Edges are write-write (`ww`), write-read (`wr`) or read-write (`rw`) dependencies. The
 //! `premise_txn` of an `rw` edge is the writer of the version that was read.
+//!
+//! Keys and values are interned as `Symbol`s.
 
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
 use super::{
@@ -62,8 +64,10 @@ struct InstalledVersion {
 struct VersionChain {
     all: Vec<(Version, bool)>,
     installed: Vec<InstalledVersion>,
-    /// Last search positions in `all` and `installed`.
-    hints: [Cell<usize>; 2],
+    /// Where the last search of `all` ended.
+    all_hint: Cell<usize>,
+    /// Where the last search of `installed` ended.
+    installed_hint: Cell<usize>,
 }
 
 /// Like `partition_point`, but starts at the previous result: reads arrive roughly in version
@@ -83,13 +87,13 @@ fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -
 impl VersionChain {
     /// The version with this number, and whether it is its writer's final one.
     fn find(&self, number: u64) -> Option<(Version, bool)> {
-        let index = galloping_search(&self.all, &self.hints[0], |(it, _)| it.number < number);
+        let index = galloping_search(&self.all, &self.all_hint, |(it, _)| it.number < number);
         self.all.get(index).filter(|(it, _)| it.number == number).copied()
     }
 
     /// Counts the installed versions with a lower number.
     fn installed_before(&self, number: u64) -> usize {
-        galloping_search(&self.installed, &self.hints[1], |it| it.number < number)
+        galloping_search(&self.installed, &self.installed_hint, |it| it.number < number)
     }
 }
 
@@ -102,7 +106,8 @@ struct ExactChecker<'h> {
     statement_counts: Vec<u32>,
 }
 
-/// Finds anomalies from `versions` and `statements`. Ignores the accesses in `history`.
+/// Finds anomalies from `versions` and `statements`. `history` supplies each transaction's outcome,
+/// session and times; the reads and writes that it lists are ignored.
 #[must_use]
 pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     history: &TxnHistory,
@@ -122,7 +127,8 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
         }
     }
     checker.check_lost_updates(versions, statements);
-    // Add session-order and real-time edges if any return time is known; `OPEN` means none.
+    // Add session-order and real-time edges if any transaction has a known return time. `OPEN`
+    // stands for an unknown one.
     if history.transactions.iter().any(|it| it.return_time != OPEN) {
         checker.graph.add_session_and_real_time_edges(&history.transactions, |index| {
             history.transactions[index].outcome == TxnOutcome::Committed
@@ -144,8 +150,8 @@ fn version_chains(
     for version in versions {
         keys.entry(version.key).or_default().push(*version);
     }
-    // The key on which each transaction was last seen; identifies final writes in a newest-first
-    // scan.
+    // Per transaction, the last key for which the scan below met one of its retained writes. Keys
+    // are scanned one at a time, newest version first, so the first such write is the final one.
     let mut last_key: Vec<Option<Symbol>> = alloc::vec![None; history.transactions.len()];
     let chain = |(key, mut all): (Symbol, Vec<Version>)| {
         if !all.is_sorted_by_key(|version| version.number) {
@@ -255,7 +261,8 @@ impl ExactChecker<'_> {
             let seen =
                 seen.iter().take_while(|(seen_key, _)| *seen_key == key).map(|(_, number)| *number);
             let newest = seen.clone().max();
-            // A transaction that reinserts a row it can still see observes two versions of the key.
+            // If a row is deleted after a transaction's snapshot and the transaction reinserts the
+            // key, it sees both the old row and its own. Both versions are checked.
             let is_older_match = |number: &u64| {
                 let is_match =
                     |it: &Version| it.value != ABSENT && (statement.predicate)(key, it.value);
@@ -282,7 +289,8 @@ impl ExactChecker<'_> {
             None => (None, true),
         };
         let is_relevant = |value: Symbol| statement.keys.is_some() || is_match(value);
-        // A rolled-back version may have hidden a matching row.
+        // Seeing a non-matching version that never committed is still a dirty read if the version
+        // hid a committed one that matches.
         let hides_match = |version: &Version| {
             let before =
                 chain.installed_before(version.number).checked_sub(1).map(|index| installed[index]);

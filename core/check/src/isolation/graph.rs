@@ -19,7 +19,8 @@ pub(super) enum EdgeKind {
     Process,
     /// The target began after the source ended.
     Realtime,
-    /// Continues the edge that entered a hub.
+    /// Leaves a hub. A path from one transaction through hubs to another counts as one dependency,
+    /// of the kind of its first edge.
     FromHub,
     /// The target made a row match the source's predicate read.
     PredicateRw,
@@ -54,7 +55,7 @@ impl EdgeKinds {
     }
 }
 
-/// A dependency, with the key and value that witness it.
+/// A dependency, with the key and value that witness it; `ABSENT` for session and real-time order.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edge {
     pub(super) from: u32,
@@ -64,8 +65,9 @@ pub(super) struct Edge {
     pub(super) value: Symbol,
     /// Index of the reading statement, or `UNKNOWN_STATEMENT`.
     statement_index: u16,
-    /// For `Rw`, the writer of the version read. For an inferred `Ww`, the transaction whose read
-    /// reveals the order. `NO_PREMISE_TXN` if there is none.
+    /// A third transaction from which the edge was deduced. For `Rw`, the writer of the version
+    /// read. For `Ww`, the transaction whose read reveals the order of the two writes.
+    /// `NO_PREMISE_TXN` if there is none.
     premise_txn: u32,
 }
 
@@ -93,7 +95,7 @@ pub(super) struct Evidence {
     pub(super) premise_txn: Option<u32>,
 }
 
-/// Nodes `0..transactions` are transactions; the rest are hubs.
+/// Nodes `0..transaction_count` are transactions; the rest are hubs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DependencyGraph {
     pub(super) transaction_count: u32,
@@ -270,6 +272,7 @@ impl DependencyGraph {
         let count = self.node_count as usize;
         let (mut discovery, mut lowlink) = (alloc::vec![UNSEEN; count], alloc::vec![0_u32; count]);
         let mut on_stack = alloc::vec![false; count];
+        // `path` replaces the recursion: it holds each node being visited and its next edge.
         let (mut stack, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
         let mut next_discovery = 0;
         for root in 0..self.node_count {

@@ -2,6 +2,16 @@
 //!
 //! Names follow Adya (1999) and Elle. The suffixes `-process` and `-realtime` mark cycles that need
 //! a session-order or real-time edge; `-item` marks those that need no predicate read.
+//!
+//! The `G` names are Adya's phenomena. The others mean:
+//! - `duplicate-elements`: a list contains an appended element twice.
+//! - `incompatible-order`: reads disagree on the order of a list.
+//! - `cyclic-versions`: a key's inferred version order has a cycle.
+//! - `unwritten-read`: a read returned a value that no transaction wrote.
+//! - `dirty-update`: a write built on an aborted write.
+//! - `future-read`: a transaction read a value that it wrote only later.
+//! - `internal`: a read contradicts its own transaction's earlier reads or writes.
+//! - `predicate-read-miss`: a predicate read omitted a row that matches in every version.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -141,6 +151,7 @@ const IMPLIES: [(&str, &[&str]); 18] = [
     ("G-nonadjacent-item", &["G-nonadjacent", "G2-item"]),
     ("G-nonadjacent", &["G2", "G-SI"]),
     ("G2-item", &["G2"]),
+    // Elle treats a lost update as the special case of write skew on a single key.
     ("lost-update", &["write-skew", "G2-item"]),
     ("write-skew", &["G2"]),
     ("incompatible-order", &["G1a"]),

@@ -10,9 +10,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
+// Values for the `is_list_append` argument of `check_history`.
+const LISTS: bool = true;
+const REGISTERS: bool = false;
+
 /// Checks sequential transactions in shorthand. `0 ok a1:1 r2:[]`: process 0 appends 1 to key 1,
-/// reads an empty key 2 and commits. `w1:2` writes 2 to register 1. Process `-` stands for a new
-/// process. Keys hold lists if `is_list_append`, and registers otherwise.
+/// reads an empty key 2 and commits; `fail` would abort. `w1:2` writes 2 to register 1. Process `-`
+/// stands for a new process. In reports, `T1` is the first line and "write of 1" refers to key 1.
 fn check_history(lines: &[&str], is_list_append: bool) -> IsolationReport {
     let mut text = String::new();
     for (index, line) in lines.iter().enumerate() {
@@ -49,38 +53,38 @@ fn detects_each_anomaly_and_violated_level() {
     for (lines, is_list_append, anomaly, weakest) in [
         (
             &["- ok a1:1 a2:1", "- ok a1:2 a2:2", "- ok r1:[1,2] r2:[2,1]"][..],
-            true,
+            LISTS,
             "G0",
             "read-uncommitted",
         ),
-        (&["- fail a1:1", "- ok r1:[1]"], true, "G1a", "read-committed"),
-        (&["- ok a1:1 a1:2", "- ok r1:[1]"], true, "G1b", "read-committed"),
-        (&["- ok a1:1 r2:[1]", "- ok a1:2 a2:1", "- ok r1:[1,2]"], true, "G1c", "read-committed"),
+        (&["- fail a1:1", "- ok r1:[1]"], LISTS, "G1a", "read-committed"),
+        (&["- ok a1:1 a1:2", "- ok r1:[1]"], LISTS, "G1b", "read-committed"),
+        (&["- ok a1:1 r2:[1]", "- ok a1:2 a2:1", "- ok r1:[1,2]"], LISTS, "G1c", "read-committed"),
         (
             &["- ok a1:1 a2:1", "- ok a1:2 r2:[]", "- ok r1:[1,2]"],
-            true,
+            LISTS,
             "G-single-item",
             "consistent-view",
         ),
-        (&["- ok r1:[] a2:1", "- ok r2:[] a1:1"], true, "G2-item", "repeatable-read"),
-        (&["- ok a1:2", "- ok a1:1 r1:[2]"], true, "internal", "read-atomic"),
-        (&["- ok r1:[1] a1:1"], true, "future-read", "read-committed"),
-        (&["- ok r1:1 w1:1"], false, "future-read", "read-committed"),
-        (&["- fail a1:1", "- ok a1:2", "- ok r1:[1,2]"], true, "dirty-update", "read-committed"),
-        (&["- ok r1:2 w1:1", "- ok r1:1 w1:2"], false, "cyclic-versions", "read-uncommitted"),
-        (&["- ok w1:1 r1:2", "- ok w1:2"], false, "internal", "read-atomic"),
-        (&["- ok r1:null w2:1", "- ok r2:null w1:1"], false, "G2-item", "repeatable-read"),
-        (&["- ok w1:1 w2:1", "- ok r2:null r1:1"], false, "G-single-item", "consistent-view"),
-        (&["- ok w1:1 w2:1", "- ok r1:1 r2:null"], false, "G-monotonic", "monotonic-view"),
-        (&["- ok w1:1", "- ok r1:1 r1:null"], false, "G-monotonic", "monotonic-view"),
-        (&["- ok w1:1", "- ok r1:null r1:1"], false, "G-single-item", "consistent-view"),
+        (&["- ok r1:[] a2:1", "- ok r2:[] a1:1"], LISTS, "G2-item", "repeatable-read"),
+        (&["- ok a1:2", "- ok a1:1 r1:[2]"], LISTS, "internal", "read-atomic"),
+        (&["- ok r1:[1] a1:1"], LISTS, "future-read", "read-committed"),
+        (&["- ok r1:1 w1:1"], REGISTERS, "future-read", "read-committed"),
+        (&["- fail a1:1", "- ok a1:2", "- ok r1:[1,2]"], LISTS, "dirty-update", "read-committed"),
+        (&["- ok r1:2 w1:1", "- ok r1:1 w1:2"], REGISTERS, "cyclic-versions", "read-uncommitted"),
+        (&["- ok w1:1 r1:2", "- ok w1:2"], REGISTERS, "internal", "read-atomic"),
+        (&["- ok r1:null w2:1", "- ok r2:null w1:1"], REGISTERS, "G2-item", "repeatable-read"),
+        (&["- ok w1:1 w2:1", "- ok r2:null r1:1"], REGISTERS, "G-single-item", "consistent-view"),
+        (&["- ok w1:1 w2:1", "- ok r1:1 r2:null"], REGISTERS, "G-monotonic", "monotonic-view"),
+        (&["- ok w1:1", "- ok r1:1 r1:null"], REGISTERS, "G-monotonic", "monotonic-view"),
+        (&["- ok w1:1", "- ok r1:null r1:1"], REGISTERS, "G-single-item", "consistent-view"),
         (
             &["- ok a1:1", "- ok r1:[1] a2:1", "- ok r2:[1] r1:[]"],
-            true,
+            LISTS,
             "G-monotonic",
             "monotonic-view",
         ),
-        (&["- ok a1:1", "- ok r1:[] a1:2", "- ok r1:[1,2]"], true, "G-cursor", "cursor-stability"),
+        (&["- ok a1:1", "- ok r1:[] a1:2", "- ok r1:[1,2]"], LISTS, "G-cursor", "cursor-stability"),
     ] {
         let report = check_history(lines, is_list_append);
         assert!(anomaly_names(&report).contains(&anomaly), "{lines:?}: {report:?}");
@@ -88,15 +92,15 @@ fn detects_each_anomaly_and_violated_level() {
         assert!(weakest_violated.contains(&weakest), "{lines:?}: {weakest_violated:?}");
     }
     // On lists, a lost update is also reported as G2-item.
-    let report = check_history(&["- ok a1:0", "- ok r1:[0] a1:1", "- ok r1:[0] a1:2"], true);
+    let report = check_history(&["- ok a1:0", "- ok r1:[0] a1:1", "- ok r1:[0] a1:2"], LISTS);
     assert_eq!(anomaly_names(&report), ["lost-update", "G2-item"]);
-    let report = check_history(&["- ok w1:0", "- ok r1:0 w1:1", "- ok r1:0 w1:2"], false);
+    let report = check_history(&["- ok w1:0", "- ok r1:0 w1:1", "- ok r1:0 w1:2"], REGISTERS);
     assert_eq!(anomaly_names(&report), ["lost-update"]);
 }
 
 #[test]
 fn describes_cycle_edges() {
-    let report = check_history(&["- ok r1:[] a2:1", "- ok r2:[] a1:1"], true);
+    let report = check_history(&["- ok r1:[] a2:1", "- ok r2:[] a1:1"], LISTS);
     let cycle = &report.anomalies[0].cycle;
     assert_eq!(cycle.len(), 2, "{report:?}");
     assert_eq!(
@@ -108,8 +112,8 @@ fn describes_cycle_edges() {
 #[test]
 fn distinguishes_session_and_realtime_order() {
     // A write is missed by its own client, or by another one.
-    let same_client = check_history(&["0 ok a1:1", "0 ok r1:[]"], true);
-    let other_client = check_history(&["0 ok a1:1", "1 ok r1:[]"], true);
+    let same_client = check_history(&["0 ok a1:1", "0 ok r1:[]"], LISTS);
+    let other_client = check_history(&["0 ok a1:1", "1 ok r1:[]"], LISTS);
     assert_eq!(
         (anomaly_names(&same_client), anomaly_names(&other_client)),
         (["G-single-item-process"].into(), ["G-single-item-realtime"].into())
@@ -199,6 +203,7 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
         for (key_index, value) in written {
             state[key_index].push(value);
         }
+        // Start up to three ticks early, so that some transactions overlap in real time.
         let call_time = (2 * txn as u32).saturating_sub(rng.below(4) as u32);
         let client = symbols.intern(&format!("c{txn}"));
         let (return_time, outcome) = (2 * txn as u32 + 1, TxnOutcome::Committed);
@@ -234,7 +239,7 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
 #[test]
 fn matches_brute_force_given_full_version_order() {
     let mut rng = Rng::derive(7, 7);
-    // Histories that are not serializable, only serializable, and strictly serializable.
+    // Counts of histories that are: not serializable, serializable but not strictly, and strictly.
     let mut counts = [0; 3];
     for round in 0..20_000 {
         let history = random_history(&mut rng);
@@ -254,10 +259,10 @@ fn matches_brute_force_given_full_version_order() {
 
 #[test]
 fn stronger_levels_imply_weaker_ones() {
-    let clean = check_history(&["- ok a1:1", "- ok r1:[1]"], true);
+    let clean = check_history(&["- ok a1:1", "- ok r1:[1]"], LISTS);
     assert!(LEVELS.iter().all(|level| clean.allows(level)) && clean.anomalies.is_empty());
     let with_g0 =
-        check_history(&["- ok a1:1 a2:1", "- ok a1:2 a2:2", "- ok r1:[1,2] r2:[2,1]"], true);
+        check_history(&["- ok a1:1 a2:1", "- ok a1:2 a2:2", "- ok r1:[1,2] r2:[2,1]"], LISTS);
     assert!(LEVELS.iter().all(|level| !with_g0.allows(level)), "{:?}", with_g0.violated_levels());
 }
 
@@ -275,16 +280,16 @@ fn an_anomaly_implies_the_more_general_ones() {
 #[test]
 fn a_long_fork_lies_between_forward_consistent_view_and_snapshot_isolation() {
     let report =
-        check_history(&["- ok a1:1", "- ok a2:1", "- ok r1:[1] r2:[]", "- ok r2:[1] r1:[]"], true);
+        check_history(&["- ok a1:1", "- ok a2:1", "- ok r1:[1] r2:[]", "- ok r2:[1] r1:[]"], LISTS);
     assert!(report.allows("forward-consistent-view") && !report.allows("snapshot-isolation"));
-    let report = check_history(&["- ok a1:1 a2:1", "- ok r1:[] r2:[1]"], true);
+    let report = check_history(&["- ok a1:1 a2:1", "- ok r1:[] r2:[1]"], LISTS);
     assert!(report.allows("monotonic-snapshot-read") && !report.allows("forward-consistent-view"));
 }
 
 #[test]
 fn inferred_edges_report_premises() {
     let report =
-        check_history(&["- ok a1:1", "- ok a1:2", "- ok r1:[1] a1:3", "- ok r1:[1,2,3]"], true);
+        check_history(&["- ok a1:1", "- ok a1:2", "- ok r1:[1] a1:3", "- ok r1:[1,2,3]"], LISTS);
     let super::Anomaly { cycle, edges, .. } = &report.anomalies[0];
     assert_eq!(cycle[0].reasons, ["wr: T3 read T1's write of 1", "ww: T2 wrote 1 after T1"]);
     assert_eq!(cycle[1].reasons, ["order inferred from T4's read of 1"]);
@@ -292,9 +297,9 @@ fn inferred_edges_report_premises() {
     // zero-based: T1 to T3, and T1 to T2.
     let endpoints = edges[0].premises().map(|both| both.map(|it| (it.from, it.to)));
     assert_eq!((endpoints, edges[1].premises()), (Some([(0, 2), (0, 1)]), None));
-    let report = check_history(&["- ok w1:1", "- ok r1:1 w1:2 w2:1", "- ok r1:1 r2:1"], false);
+    let report = check_history(&["- ok w1:1", "- ok r1:1 w1:2 w2:1", "- ok r1:1 r2:1"], REGISTERS);
     assert_eq!(report.anomalies[0].cycle[0].reasons, cycle[0].reasons);
-    // T2 overwrote the version it read, which adds no `rw` edge.
+    // T2 overwrote the version that it read itself, which adds no `rw` edge and no further anomaly.
     assert_eq!(anomaly_names(&report), ["G-single-item"]);
 }
 

@@ -34,8 +34,8 @@ struct Write {
     is_intermediate: bool,
 }
 
-/// Above this many edges from a list's last readers to its unobserved appenders, a hub replaces
-/// them.
+/// Every reader of a list's longest version precedes every *unobserved appender*, a transaction
+/// whose element no read contains. Above this many such edges, a hub replaces them.
 const MAX_DIRECT_EDGES: usize = 4_096;
 
 struct Analyzer<'h> {
@@ -95,7 +95,7 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
 }
 
 impl<'h> Analyzer<'h> {
-    /// Excludes inferred commits, whose reads are unknown.
+    /// Transactions whose client saw the commit. Excludes inferred commits, whose reads are unknown.
     fn committed_transactions(&self) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
         let transactions = (0..).zip(&self.history.transactions);
         transactions.filter(|(txn_index, it)| {
@@ -235,6 +235,8 @@ impl<'h> Analyzer<'h> {
     /// Reports a cycle in a register's version order. `predecessors` maps (key, writer) to the
     /// previous version's writer.
     fn check_cyclic_versions(&mut self, predecessors: &BTreeMap<(Symbol, u32), u32>) {
+        // Maps each visited write to the start of the walk that first reached it. A walk that ends
+        // at one of its own writes has found a cycle.
         let mut reached_from: BTreeMap<(Symbol, u32), u32> = BTreeMap::new();
         for &(key, start) in predecessors.keys() {
             let mut txn_index = start;
@@ -405,6 +407,7 @@ impl<'h> Analyzer<'h> {
                     Some(Some(next)) => {
                         self.graph.add_edge_with_evidence((txn_index, *next), EdgeKind::Rw, read);
                     }
+                    // No transaction wrote the next element; `check_read` reports that.
                     Some(None) => {}
                     None => last_readers.push((txn_index, read)),
                 }
@@ -506,6 +509,8 @@ impl<'h> Analyzer<'h> {
                     );
                 }
             }
+            // An overwriter's own read proves the order. The index of that statement is not kept,
+            // so the evidence uses 0.
             for txn_index in &next_writers {
                 if let Some(writer) = writer {
                     self.graph.add_edge_with_evidence(

@@ -1,14 +1,14 @@
 //! Rewrites appends into more constrained effects before the search.
 //!
 //! If only one append can have produced an observed value, the key's prior value must have been
-//! that value without the suffix. The append is then *bound*: it becomes a `CompareAndSwap` between the two,
-//! and the argument repeats for the prior value. An append whose text occurs in no observed value
-//! becomes `Set(UNOBSERVED)`. All other appends remain *unbound*.
+//! that value without the suffix. The append is then *bound*: it becomes a `CompareAndSwap` from the
+//! prior value to the observed one, and the same reasoning is applied to the prior value. An append
+//! whose text occurs in no observed value becomes `Set(UNOBSERVED)`. All others remain *unbound*.
 //!
-//! A state is a value of the key, and `space` numbers the states. `CompareAndSwap` is a compare-and-set
-//! between two states, and `UNOBSERVED` stands for every value that is no prefix of an observed one.
-//! `consumers` counts the completed operations that require each state. An *open* operation never
-//! returned. A *class* is a group of operations with the same effect.
+//! A state is a value of the key, and `space` numbers the states. `UNOBSERVED` stands for every
+//! value that is no prefix of an observed one. An operation *requires* the state that it read or
+//! compared against, and `consumers` counts the completed operations that require each state. An
+//! *open* operation never returned. A *class* is a group of operations with the same effect.
 
 use super::key_history::{Effect, KeyHistory, OpenOp};
 use super::space::{StateId, UNOBSERVED};
@@ -23,6 +23,7 @@ const MAX_WORK: usize = 20_000_000;
 pub(super) struct AppendIndex {
     /// Sorted texts, each with its offset in `appenders`.
     texts: Vec<(Symbol, u32)>,
+    /// The IDs given to `new` (operation or class indexes), grouped by text.
     appenders: Vec<u32>,
     /// Distinct text lengths.
     lengths: Vec<usize>,
@@ -41,7 +42,7 @@ impl AppendIndex {
         appends.sort_by_key(|&(suffix, appender)| (text(suffix), appender));
         let mut append_index = Self::default();
         for (index, (symbol, appender)) in (0..).zip(appends) {
-            // Appending `ABSENT` is the same as appending the empty string.
+            // Compare texts, not symbols: the missing value `ABSENT` has the empty string as its text.
             if append_index.texts.last().is_none_or(|(last, _)| text(*last) != text(symbol)) {
                 append_index.texts.push((symbol, index));
                 append_index.lengths.push(text(symbol).len());
@@ -107,7 +108,8 @@ impl KeyHistory {
             let mut candidates =
                 text.into_iter().flat_map(|text| appends.suffix_matches(text, symbols)).peekable();
             while let Some((class, prefix)) = candidates.next() {
-                // Feasibility matters only if there are several candidates.
+                // The reachability test only narrows a choice, so skip it for a sole candidate.
+                // Listing an impossible producer is safe; it merely weakens pruning.
                 let is_only_candidate = candidates.peek().is_none()
                     && producers.last().is_none_or(|(_, it)| *it != state as StateId);
                 if is_only_candidate || self.may_be_reachable(prefix, &appends, &written, symbols) {
@@ -170,6 +172,7 @@ impl KeyHistory {
             }
         }
         let (appender, prefix) = candidate;
+        // An empty prefix leaves two possible prior states: an absent key and the empty string.
         (!prefix.is_empty()).then(|| (appender as usize, self.space.prefix_state(prefix, symbols)))
     }
 
@@ -182,6 +185,7 @@ impl KeyHistory {
             return true;
         }
         let written = self.directly_written(effects.iter());
+        // States for which no appender is sought: written directly, initial or already visited.
         let mut resolved = written.clone();
         resolved[self.initial_state as usize] = true;
         let required: Vec<StateId> =
@@ -201,13 +205,15 @@ impl KeyHistory {
         let is_unbound =
             |appender: &&u32| matches!(effects[**appender as usize], Effect::Append(_));
         let max_suffix_len = appends.lengths.last().copied().unwrap_or(0);
-        // The fragments are the observed values, less the prefixes that they repeat.
+        // Observed values share long prefixes, so search only the part that each one adds. Fragments
+        // overlap by the longest appended text, so that no occurrence is cut in two.
         let fragments = self.space.distinct_suffixes(symbols, max_suffix_len);
         let mut unobserved = Vec::new();
         let mut any_unbound = false;
         for index in 0..appends.texts.len() {
             let (symbol, _) = appends.texts[index];
             let text = symbols.text(symbol).as_bytes();
+            // Assume that these appends are unobserved, and retract that if their text occurs.
             let previous_len = unobserved.len();
             unobserved.extend(appends.appenders_at(index).iter().filter(is_unbound).copied());
             let occurs = |fragment: &&[u8]| {

@@ -24,7 +24,8 @@ pub struct Violation {
     pub prefix_linearization: Vec<u32>,
     /// A small non-linearizable subset that includes the culprit, in call order.
     pub counterexample: Vec<u32>,
-    /// Whether dropping any further removable operation makes the counterexample linearizable.
+    /// Whether removing any further operation would make the counterexample linearizable. Writes
+    /// that a remaining operation observes are never candidates for removal.
     pub is_minimal: bool,
 }
 
@@ -33,8 +34,8 @@ pub struct Violation {
 pub(super) struct Explainer {
     violation: Violation,
     operations: Vec<u32>,
-    /// Sorted (return time, operation). Invariant: the first `low` are linearizable, the first
-    /// `high` are not.
+    /// Sorted (return time, operation). Invariant: the history is linearizable if cut off after its
+    /// first `low` returns, but not after its first `high`.
     returns: Vec<(u32, u32)>,
     low: usize,
     high: usize,
@@ -57,7 +58,8 @@ enum Phase {
     Done,
 }
 
-/// A probe that exceeds this limit is treated as linearizable.
+/// A probe that exceeds this limit is treated as linearizable. That is safe, because the violation
+/// is narrowed only by probes that prove it; the result may merely be larger than necessary.
 const MAX_PROBE_WORK: u64 = 20_000_000;
 /// Limit for all probes together.
 const MAX_WORK: u64 = 400_000_000;
@@ -71,6 +73,7 @@ impl Explainer {
         max_memory_words: usize,
     ) -> Self {
         let operation = |op_index: u32| &history.operations[op_index as usize];
+        // A failed operation had no effect, so it cannot be the culprit.
         let returned = operations.iter().filter(|op_index| {
             operation(**op_index).return_time != OPEN
                 && operation(**op_index).output != Output::Failed
@@ -147,21 +150,22 @@ impl Explainer {
         // A probe is a set of operations and the time at which their history is cut off.
         let probe = match &mut self.phase {
             Phase::Bisect if self.high - self.low > 1 && !exhausted => {
-                let cutoff_time = self.returns[(self.low + self.high) / 2 - 1].0;
+                let (cutoff_time, _) = self.returns[(self.low + self.high) / 2 - 1];
                 Some((self.operations.clone(), cutoff_time))
             }
             Phase::Bisect => {
-                self.violation.culprit = self.returns[self.high - 1].1;
+                (_, self.violation.culprit) = self.returns[self.high - 1];
                 self.phase = Phase::FindPrefix;
                 None
             }
             Phase::FindPrefix => {
+                // The culprit is at index `high - 1`; cut off at the return before it.
                 let cutoff_time =
                     self.high.checked_sub(2).map_or(0, |previous| self.returns[previous].0);
                 Some((self.operations.clone(), cutoff_time))
             }
             Phase::Shrink(shrinker) => {
-                let cutoff_time = self.returns[self.high - 1].0;
+                let (cutoff_time, _) = self.returns[self.high - 1];
                 match shrinker.next_candidate(history).filter(|_| !exhausted) {
                     Some(candidate) => Some((candidate, cutoff_time)),
                     None => {
@@ -198,7 +202,7 @@ impl Explainer {
             }
             Phase::FindPrefix => {
                 self.violation.prefix_linearization = linearization.unwrap_or_default();
-                let cutoff_time = self.returns[self.high - 1].0;
+                let (cutoff_time, _) = self.returns[self.high - 1];
                 let Violation { keys, culprit, .. } = &self.violation;
                 let shrinker =
                     Shrinker::new(history, keys, &self.operations, cutoff_time, *culprit);

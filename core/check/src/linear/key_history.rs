@@ -5,6 +5,9 @@
 //! - A state's *consumers* are legal only in that state; its *producers* may result in it.
 //! - A *dead write* stores a value that no remaining operation observes.
 //! - `UNOBSERVED` is the one state for all values that no operation observes (see `space`).
+//! - `MISSING` is the state of an absent key.
+//! - A *batch* is one atomic operation with several accesses.
+//! - A *negative read*, such as a failed CAS, observes only that the key lacks some value.
 
 use super::rows::OperationTable;
 use super::space::{MISSING, StateId, StateSpace, UNOBSERVED};
@@ -62,7 +65,7 @@ impl Effect {
     }
 }
 
-/// One access of a batch. The flag marks comparisons, which see the state before the batch.
+/// `(is_comparison, effect)` of one access. A comparison (CAS) sees the state before the batch.
 type BatchStep = (bool, Effect);
 
 /// An operation without a return: history index, call time and effect.
@@ -86,21 +89,21 @@ pub(super) struct KeyHistory {
     pub(super) consumers: Vec<u32>,
     /// Per state, the number of operations that may produce it.
     pub(super) producers: Vec<u32>,
-    /// Classes that become dead writes once their value has no consumers. A dead write can be
-    /// linearized directly before any overwrite.
+    /// Per class, whether it becomes a dead write once its value has no consumers. A dead write can
+    /// be linearized directly before any overwrite, where nothing can observe it.
     pub(super) may_be_dead: Vec<bool>,
     /// Number of operations that may move the key out of the `UNOBSERVED` state.
     pub(super) resets: u32,
     /// False if `producers` is incomplete and must not be used for pruning.
     pub(super) producers_known: bool,
-    /// Whether any `Append` remains after `bind_appends` has rewritten those it can.
+    /// Whether any `Append` remains after `bind_appends` has replaced those whose result is known.
     has_appends: bool,
     pub(super) space: StateSpace,
 }
 
 impl KeyHistory {
-    /// Projects `operations`, given in call order, onto `key`. Operations that return after `cutoff_time`
-    /// count as open.
+    /// Projects `operations`, given in call order, onto `key`. Operations that return after
+    /// `cutoff_time` count as open.
     pub(super) fn new(
         history: &History,
         key: Symbol,
@@ -182,7 +185,8 @@ impl KeyHistory {
             }
         }
         key_history.producers_known = key_history.sequences.is_empty();
-        // A sequential history has one candidate order, so there is nothing to prune.
+        // Replacing appends with exact transitions only serves to prune the search, which is
+        // pointless for a sequential history with its single candidate order.
         if has_appends && key_history.producers_known && !key_history.is_sequential(&open_ops) {
             key_history.has_appends = key_history.bind_appends(&mut open_ops, symbols);
         }
@@ -243,6 +247,7 @@ impl KeyHistory {
         let precondition = |(index, (is_comparison, effect)): (usize, &BatchStep)| {
             effect.required_state().filter(|_| *is_comparison || index < first_write)
         };
+        // If a step fixes the state before the batch, running the batch from it gives the result.
         if let Some(before) = sequence.iter().enumerate().find_map(precondition) {
             return match self.apply_sequence(&sequence, before, history) {
                 None => Effect::Impossible,
@@ -250,7 +255,7 @@ impl KeyHistory {
                 Some(after) => Effect::CompareAndSwap { from: before, to: after },
             };
         }
-        // After a blind write, the prior state is irrelevant.
+        // A blind write erases the prior state and earlier appends, so any start state will do.
         let first_set = sequence.iter().position(|(_, effect)| matches!(effect, Effect::Set(_)));
         let only_appends = |steps: &[BatchStep]| {
             steps.iter().all(|(_, effect)| matches!(effect, Effect::Append(_)))
@@ -342,8 +347,8 @@ impl KeyHistory {
         useful
     }
 
-    /// Whether an open operation can always be omitted: it is read-only or writes an unobserved
-    /// value.
+    /// Whether an open operation can be assumed never to take effect: it is read-only, or its
+    /// result enables no operation, not even after appends extend it.
     pub(super) fn can_omit(&self, effect: Effect, useful: &[bool]) -> bool {
         match effect {
             Effect::Set(to) | Effect::CompareAndSwap { to, .. } => {
@@ -408,6 +413,7 @@ impl KeyHistory {
         }
         self.produced_offsets.push(self.produced_states.len() as u32);
         self.producers = alloc::vec![0; self.space.len()];
+        // Open operations are stored in groups, one per class.
         let open_groups = self.rows.groups.iter();
         let open_counts = open_groups.map(|group| (group.class, group.call_times.len() as u32));
         let completed_counts = self.rows.classes.iter().map(|class| (*class, 1));

@@ -4,7 +4,8 @@
 //! order, are encoded as a *frontier* (one past the last linearized operation) and the unlinearized
 //! *holes* before it, whose number is bounded by the concurrency. Open operations, which never
 //! returned, are grouped by effect and encoded as a use count per group. Of two otherwise equal
-//! configurations, the one that used fewer open operations dominates.
+//! configurations, one *dominates* the other if it used no more operations of any group. Open
+//! operations are optional, so it can continue in every way that the other can.
 
 use super::space::StateId;
 use alloc::vec::Vec;

@@ -2,22 +2,25 @@
 //! effect between its call and its return.
 //!
 //! The algorithm is the backtracking search of Wing and Gong (1993) with the memoization of Lowe
-//! (2017). Keys are checked independently (P-compositionality; Horn and Kroening, 2015). Keys
-//! connected by batches are first checked alone, a cheap necessary condition, and then together
-//! (`multi_key`).
+//! (2017). A *batch* is an atomic operation on several keys, and a *partition* is a set of keys
+//! connected by batches. Partitions are checked independently (P-compositionality; Horn and
+//! Kroening, 2015). The keys of a partition are first checked alone, a cheap necessary condition,
+//! and then together (`multi_key`).
 //!
 //! Our optimizations, all of which preserve the verdict:
 //!
 //! - Legal read-only operations are linearized greedily.
 //! - A set of linearized operations is stored as a prefix minus exceptions, not a bit set (`memo`).
-//! - Open (never returned) operations with equal effects are only counted; using fewer is never
-//!   worse.
+//! - Open (never returned) operations with equal effects are interchangeable, so the search only
+//!   counts those used. Having used fewer is never worse, since the rest need not take effect.
 //! - If two operations have equal effects and one was both called and completed earlier, it is
 //!   linearized first.
-//! - All unobserved values share one state (`space`).
-//! - An append that alone can produce a value is bound to its prior state (`append`).
-//! - A value with a single producer is current for one interval (`zone`).
-//! - A branch is pruned once a value still to be read has no producer left.
+//! - Values that no read or compare-and-set can tell apart share one model state (`space`).
+//! - If only one append can have produced an observed value, the value before it is known, so the
+//!   append is treated as a compare-and-set (`append`).
+//! - A value that only one operation writes is current for one contiguous interval, and such
+//!   intervals cannot overlap (`zone`).
+//! - A branch is pruned once no remaining operation can write a value that is still to be read.
 //!
 //! The problem is NP-complete. Exceeding the work or memory budget yields `Verdict::Unknown`, which
 //! must never be treated as a pass.
@@ -94,7 +97,7 @@ impl ModelKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// Maximum number of operation visits.
+    /// Limit on work units. The search spends one each time it considers an operation.
     pub work: u64,
     /// Memory limit per search, in 32-bit words.
     pub max_memory_words: usize,
@@ -134,7 +137,7 @@ pub struct LinearizabilityChecker {
     history: Rc<History>,
     budget: Budget,
     partitions: Vec<KeyPartition>,
-    /// Pending searches. Those that exceed `FIRST_ATTEMPT_WORK` are requeued.
+    /// Pending searches. One that exceeds `FIRST_ATTEMPT_WORK` starts over after all the others.
     tasks: VecDeque<Task>,
     /// Number of tasks that have not had a first attempt.
     untried: usize,
@@ -253,7 +256,7 @@ impl LinearizabilityChecker {
         (self.work, self.configurations)
     }
 
-    /// Numbers of decided and total operations.
+    /// The number of operations in partitions that have a verdict, and the number of all operations.
     #[must_use]
     pub fn progress(&self) -> (u32, u32) {
         let decided = self.partitions.iter().filter(|partition| partition.verdict.is_some());
@@ -329,7 +332,7 @@ impl LinearizabilityChecker {
             (SearchOutcome::OutOfMemory, Task::WholePartition { partition }) => {
                 self.partitions[*partition].verdict = Some(Verdict::Unknown);
             }
-            // A single-key projection can only refute its partition.
+            // One key checked alone can show that its partition fails, but not that it passes.
             (
                 SearchOutcome::Linearizable | SearchOutcome::OutOfMemory,
                 Task::KeyProjection { .. },

@@ -1,4 +1,4 @@
-//! The search model for keys connected by atomic batches.
+//! The linearizability search's model of keys that are connected by atomic batches.
 //!
 //! Linearizability is compositional only for single-key operations. If a batch writes `x = 1` and
 //! `y = 1` while `get x = 1` precedes `get y = 0`, each key alone is linearizable, but the batch
@@ -7,10 +7,13 @@
 //! A state is an interned tuple of per-key states. Per-key pruning stays valid, because a
 //! linearization of all keys projects onto a linearization of each.
 //!
-//! - An *open* operation has not returned; each completed operation has a *row*.
-//! - A *class* is a set of operations with the same effect.
+//! - An *open* operation has not returned. A *row* is a completed operation's index in the
+//!   `OperationTable`.
+//! - A *class* is a set of operations with the same effect. A class of this model consists of one
+//!   per-key class for each key that it accesses.
 //! - A *dead write* stores a value that no remaining operation observes.
 //! - The *target* is the state required by the row that the search is trying to linearize.
+//! - A *candidate* is a class that may be linearized before that row, and so produce the target.
 
 use super::key_history::{KeyHistory, OpenOp};
 use super::rows::OperationTable;
@@ -116,6 +119,7 @@ impl MultiKeyModel {
             table: alloc::vec![0; 64],
             targets: Vec::new(),
         };
+        // The initial tuple is interned first, so it gets state ID 0.
         model.intern_next();
         model
     }
@@ -161,7 +165,8 @@ impl MultiKeyModel {
     }
 }
 
-/// Drops open operations that cannot enable another operation on any key.
+/// Drops open operations that produce no state that another operation needs, on any key. An open
+/// operation need not take effect, so a linearization can leave these out.
 fn drop_omittable_open_ops(key_histories: &mut [(KeyHistory, Vec<OpenOp>)]) {
     let mut useful_ops: Vec<u32> = Vec::new();
     for (key_history, open) in key_histories.iter() {
@@ -226,7 +231,7 @@ impl SearchModel for MultiKeyModel {
             let (key_model, next) =
                 (&mut self.key_models[*key as usize], &mut self.next_states[*key as usize]);
             let after = key_model.step(*next, *class, history)?;
-            // Prune a write if some other value must be written and read before this one.
+            // Prune a write if real-time order requires another value to be written first.
             if !key_model.is_read_only(*class) && !key_model.may_begin(after) {
                 return None;
             }
@@ -249,6 +254,7 @@ impl SearchModel for MultiKeyModel {
             let key_model = &self.key_models[*key as usize];
             let Some(required) = key_model.effect(*class).required_state() else { continue };
             let reached = self.key_states[offset + *key as usize] == required;
+            // Without knowing every operation that can produce a state, assume it is reachable.
             self.targets.push((*key, required, reached || !key_model.key_history.producers_known));
         }
     }
@@ -276,6 +282,7 @@ impl SearchModel for MultiKeyModel {
         }
     }
 
+    /// Whether the class includes a blind write.
     fn overwrites(&self, class: u32) -> bool {
         self.key_effects(class).any(|(key_model, _, class)| key_model.overwrites(class))
     }
@@ -290,6 +297,7 @@ impl SearchModel for MultiKeyModel {
             .all(|(key_model, key, class)| key_model.is_dead_write(class) && is_overwritten(key))
     }
 
+    /// Updates the pruning counters when an operation is linearized or, on backtracking, undone.
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
         for (key, class) in &self.effects[class as usize] {
             self.key_models[*key as usize].update_counts(*class, is_completed, is_linearized);

@@ -20,7 +20,8 @@ use alloc::vec::Vec;
 
 // Moves are tried in ascending order of rank, then of return time.
 const RANK_REACHES_TARGET: u64 = 0;
-/// The row that returns first, or an open operation that reaches the target.
+/// The row that returns first, which must be linearized before any operation called after that
+/// return. An open operation that reaches the target shares this rank.
 const RANK_UNBLOCKS: u64 = 1;
 const RANK_OTHER_ROW: u64 = 2;
 const RANK_OTHER_OPEN: u64 = 3;
@@ -61,19 +62,21 @@ pub(super) trait SearchModel {
     /// The successor state, or `None` if the class is illegal.
     fn step(&mut self, state: StateId, class: u32, history: &History) -> Option<StateId>;
     /// Returns `None` if the move is illegal, or writes a value while real-time order requires
-    /// another value to be written first (see `zone`).
+    /// another value to be written first (see the `zone` module).
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead>;
     /// Targets the state that `row` requires.
     fn set_target(&mut self, row: u32, state: StateId);
     /// Records that the class may precede the target row.
     fn add_candidate(&mut self, class: u32);
+    /// False if the classes passed to `add_candidate` cannot lead to the target.
     fn is_target_reachable(&self) -> bool;
     fn dead_write(&self, class: u32) -> DeadWrite;
     /// Whether the class includes a blind write.
     fn overwrites(&self, class: u32) -> bool;
     /// Whether `class` is a dead write that `overwriter` overwrites completely.
     fn is_masked_by(&self, class: u32, overwriter: u32) -> bool;
-    /// Updates the pruning counters when an operation is linearized or, on backtracking, undone.
+    /// Updates the model's counts of remaining operations, which drive pruning, when an operation
+    /// is linearized or, on backtracking, undone.
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool);
     /// Whether some required state can no longer be reached.
     fn is_dead_end(&self, state: StateId) -> bool;
@@ -111,6 +114,7 @@ pub(super) struct Search<S> {
     class_seen: Vec<(u32, u32)>,
     /// Per key: the last round that saw a dead write.
     dead_write_round: Vec<u32>,
+    /// Number of `generate_moves` calls. Stamping entries with it avoids clearing the tables above.
     round: u32,
     /// Scratch list of (sort key, move).
     candidates: Vec<(u64, u32)>,
@@ -234,6 +238,7 @@ impl<S: SearchModel> Search<S> {
             &mut self.work,
         );
         match inserted {
+            // Already visited, with the same or fewer open operations used up.
             MemoInsert::Dominated => {}
             MemoInsert::Full => self.outcome = Some(SearchOutcome::OutOfMemory),
             MemoInsert::New(config) => {
@@ -304,7 +309,8 @@ impl<S: SearchModel> Search<S> {
         self.work += index as u64;
     }
 
-    /// Linearizes the eligible dead writes that the next move overwrites.
+    /// Linearizes the dead writes that real-time order allows now and that the next move overwrites.
+    /// No operation can observe them there, so other positions need not be tried.
     fn linearize_dead_writes(&mut self, move_id: u32, overwriter: u32) {
         let is_masked = |search: &Self, row: u32| {
             let class = search.model.rows().classes[row as usize];
@@ -371,13 +377,15 @@ impl<S: SearchModel> Search<S> {
                 continue;
             }
             let (seen_round, seen_return_time) = self.class_seen[class as usize];
-            // Of two equal effects, the one that was called and returned first goes first.
+            // Skip a row if another of its class was called and returned no later. They have the
+            // same effect, and linearizing the more urgent one first rules out no order.
             if seen_round == self.round && seen_return_time <= return_time {
                 continue;
             }
             self.class_seen[class as usize] = (self.round, return_time);
             self.model.add_candidate(class);
-            // A key's dead writes are linearized together, so one represents all.
+            // Trying one dead write per key suffices: `linearize_dead_writes` places the others
+            // just before it.
             if let DeadWrite::SingleKey(key) = self.model.dead_write(class)
                 && core::mem::replace(&mut self.dead_write_round[key], self.round) == self.round
             {
@@ -402,7 +410,8 @@ impl<S: SearchModel> Search<S> {
                 continue;
             }
             self.model.add_candidate(class);
-            // Prefer a completed operation with the same effect. An open dead write never helps.
+            // Open operations are optional. Skip one if a completed operation, which is mandatory,
+            // has the same effect, or if nothing would observe its write.
             let (seen_round, _) = self.class_seen[class as usize];
             if seen_round == self.round || self.model.dead_write(class) != DeadWrite::No {
                 continue;

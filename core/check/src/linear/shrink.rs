@@ -1,11 +1,12 @@
 //! Minimizes a non-linearizable history by removing chunks of decreasing size, as in delta
 //! debugging.
 //!
-//! Invariant: a removal never introduces a violation. Read-only operations are always removable. A
-//! write is removable if no remaining operation observes its value or an extension of it and there
-//! is no negative read, or if it was definitely overwritten before all such observers were called.
-//! The last write of an observed value is always retained, so that every read has a visible source.
-//! A batch must be removable on each of its keys.
+//! Invariant: a removal never introduces a violation. Read-only operations are always removable. An
+//! operation *observes* a write if it sees the written value or an extension of it, or if it is a
+//! negative or versioned read of that key. A write is removable if no remaining operation observes
+//! it, or if it was definitely overwritten before all its observers were called. The last write of
+//! an observed value is always retained, so that every read has a visible source. A batch (an
+//! operation with several accesses) must be removable on each of its keys.
 //!
 //! A *negative read* is a failed comparison: it observes only that a value is not present. The
 //! *culprit* is the operation whose return, at `cutoff_time`, makes the history non-linearizable.
@@ -117,8 +118,8 @@ impl Shrinker {
         }
         let mut removed: Vec<u32> = Vec::new();
         let mut op_accesses: Vec<TimedAccess> = Vec::new();
-        // Iterate backwards: a retained write may depend on an earlier one. Reads are always
-        // removed, so they pin nothing.
+        // Iterate backwards: a retained write, such as a compare-and-set, may observe an earlier
+        // one, which must then stay too. The chunk's reads are all removed, so they need no write.
         let writes = |index: u32| {
             let operation = self.truncate(&history.operations[index as usize]);
             history.accesses_of(&operation).any(|access| may_write(&access))
@@ -164,7 +165,8 @@ impl TimedAccess {
         let later_overwrites = same_key()
             .filter(|other| other.call_time > self.return_time && overwrites(&other.access));
         let value = written_value(&self.access);
-        // An overwrite hides this write only if a later write can supply the same value.
+        // Ignore overwrites unless a later write stores the same value. Otherwise removing this
+        // write would turn a stale read into a read of a value that was never written.
         let rewritten = value.is_some()
             && same_key().any(|other| {
                 other.call_time > self.call_time && written_value(&other.access) == value

@@ -1,11 +1,16 @@
 //! The model of one key in the linearizability search, with the counters used for pruning.
 //!
-//! A *class* is a set of operations with the same effect. A state's *consumers* are legal only in
-//! that state; its *producers* may result in it.
+//! A *state* is a value of the key; `UNOBSERVED` stands for all values that no operation observes.
+//! A state's *consumers* are the completed operations that are legal only in that state, such as
+//! reads that returned it. Its *producers* are the operations that may result in it. If
+//! `producers_known` is false, the producer counts are incomplete and cannot be used for pruning.
 //!
-//! A *row* is an operation's index in the `OperationTable`. The state `UNOBSERVED` stands for all
-//! values that no operation observes. A *zone* is the interval in which a value with a single
-//! producer is current; zones cannot overlap.
+//! A *row* is an operation's index in the `OperationTable`, and a *class* is a set of operations
+//! with the same effect. A *candidate* is a class that may be linearized before the next operation
+//! to return.
+//!
+//! A value with a single producer is current only once, so it must stay current from that write
+//! until its last consumer. That interval is its *zone*, and zones cannot overlap.
 
 use super::key_history::{Effect, KeyHistory};
 use super::rows::OperationTable;
@@ -27,7 +32,7 @@ pub(super) struct SingleKeyModel {
     /// Number of states that have consumers but no producer left.
     unproducible: u32,
     zones: Zones,
-    /// The state required by the next operation to return.
+    /// The state required by the earliest-returning operation that is not yet linearized.
     target: Option<StateId>,
     /// False if `target` is known to be neither the current state nor produced by any candidate.
     target_reachable: bool,
@@ -141,10 +146,13 @@ impl SearchModel for SingleKeyModel {
     fn overwrites(&self, class: u32) -> bool {
         matches!(self.effect(class), Effect::Set(_))
     }
+    /// With a single key, any overwrite completely hides a dead write.
 
     fn is_masked_by(&self, class: u32, _overwriter: u32) -> bool {
         self.is_dead_write(class)
     }
+    /// `is_linearized` is false when backtracking undoes the operation. An operation that never
+    /// completed need not be linearized at all, so it is not a consumer.
 
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
         let effect = self.effect(class);
@@ -170,12 +178,15 @@ impl SearchModel for SingleKeyModel {
     }
 
     fn is_dead_end(&self, state: StateId) -> bool {
-        // The current state needs no producer.
+        // The search is stuck if a consumer needs a state that nothing left can produce (the
+        // current state needs no producer), or if consumers remain but the key can never leave
+        // `UNOBSERVED`.
         let exempt_count =
             u32::from(self.key_history.producers_known && self.is_unproducible(state));
         self.key_history.producers_known && self.unproducible > exempt_count
             || state == UNOBSERVED && self.total_consumers > 0 && self.resets == 0
     }
+    /// The memory of states that counts against the search's limit. This model reports none.
 
     fn memory_words(&self) -> usize {
         0

@@ -1,8 +1,9 @@
 //! Interns a key's states, merging those that no operation can distinguish.
 //!
 //! A value is *observed* if a read returned it or a CAS compared with it. A state is a prefix of an
-//! observed value, `MISSING` or `UNOBSERVED`. Merging all other values is exact: they match no
-//! read, and no append can change that.
+//! observed value, `MISSING` or `UNOBSERVED`. Prefixes matter because appends may extend them to an
+//! observed value. Merging all other values into `UNOBSERVED` loses nothing: they match no read,
+//! and no append can change that. A `Symbol` is an interned string, and `ABSENT` means no value.
 //!
 //! These states serve the linearizability search. A history with version-conditional writes uses
 //! *versioned* states instead: pairs of version and value, which are never merged.
@@ -74,8 +75,9 @@ impl StateSpace {
         symbols.text(*self.observed.get(value_index as usize)?).get(..len as usize)
     }
 
-    /// Each observed value without the prefix that it shares with its predecessor. At least the
-    /// last `overlap` bytes of that prefix are kept.
+    /// Each observed value without the prefix that it shares with the previous one in sorted order.
+    /// At least the last `overlap` bytes of that prefix are kept, so that every substring of up to
+    /// that length still occurs in one of the results.
     pub(super) fn distinct_suffixes<'a>(
         &self,
         symbols: &'a SymbolTable,
@@ -93,8 +95,8 @@ impl StateSpace {
     }
 
     /// Interns a versioned state.
-    pub(super) fn versioned_state(&mut self, versioned_state: u32, value: Symbol) -> StateId {
-        self.intern((versioned_state, value.0))
+    pub(super) fn versioned_state(&mut self, version: u32, value: Symbol) -> StateId {
+        self.intern((version, value.0))
     }
 
     /// Valid only for versioned states.
@@ -205,7 +207,8 @@ impl StateSpace {
 
     fn insert_cached(&mut self, entry: (u32, u32, u32)) {
         let mask = self.append_cache.len() - 1;
-        let mut slot = mix(u64::from(entry.0) << 32 | u64::from(entry.1)) as usize & mask;
+        let (from, suffix_id, _) = entry;
+        let mut slot = mix(u64::from(from) << 32 | u64::from(suffix_id)) as usize & mask;
         while self.append_cache[slot].2 > 0 {
             slot = (slot + 1) & mask;
         }

@@ -2,6 +2,8 @@
 //!
 //! `OPEN` is the return time of an operation that never returned; as a cutoff, it selects the whole
 //! history. A violation's *culprit* is the operation whose return first breaks linearizability.
+//! Values are interned as `Symbol`s, and `ABSENT` is the value of a missing key. `Output::Failed`
+//! marks an operation that certainly had no effect.
 
 use super::*;
 use crate::model::replay;
@@ -72,7 +74,7 @@ impl HistoryGenerator {
                 history.symbols.intern(["c0", "c1", "c2", "c3", "c4", "c5"][client as usize]);
             history.clients.push(name);
         }
-        // Per client: the open operation and, once applied, its correct output.
+        // Per client: the running operation's index and, once applied, its correct output.
         let mut open: Vec<Option<(usize, Option<Output>)>> = alloc::vec![None; clients as usize];
         let (mut state, mut version) = (ABSENT, 0_u32);
         let mut time = 0;
@@ -450,6 +452,7 @@ fn empty_append_creates_key() {
     let [empty, a] = ["", "a"].map(|text| symbols.intern(text));
     let get = |found| (Input::Get, Output::Found(found));
     let append = |suffix| (Input::Append(suffix), Output::Done);
+    // Appending `ABSENT` is the same as appending the empty string.
     for (ops, expected) in [
         (alloc::vec![append(empty), get(empty)], Verdict::Linearizable),
         (alloc::vec![append(ABSENT), get(empty)], Verdict::Linearizable),

@@ -1,10 +1,13 @@
 //! Zone constraints (Gibbons and Korach, *Testing Shared Memories*, 1997).
 //!
 //! A value that only one operation (its *producer*) can write is current for one contiguous
-//! interval, its *zone*. Among the operations that write or read the value, the zone starts by the
-//! earliest return and lasts at least until the latest call. Zones cannot overlap: if two fit in
-//! neither order, the history is not linearizable, and no zone may begin while a pending one must
-//! precede it.
+//! interval, its *zone*. Each operation that writes or reads the value takes effect within the zone.
+//! The zone thus starts no later than their earliest return and ends no earlier than their latest
+//! call. Zones cannot overlap, so zone A must precede zone B if A's earliest return is before B's
+//! latest call. If each must precede the other, the history is not linearizable.
+//!
+//! During the search, a zone *begins* when its producer is linearized and is *pending* until then.
+//! No zone may begin while a pending one must precede it.
 //!
 //! A *state* is an interned value of the key, and its *consumers* are the operations that require
 //! it. `KeyHistory` has a *row* per completed operation; those with equal effects share a *class*.
@@ -27,7 +30,9 @@ pub(super) struct Zones {
 const NONE: u32 = u32::MAX;
 
 impl Zones {
-    /// Creates a zone for each required state with exactly one producer.
+    /// Creates a zone for each state with a consumer and exactly one producer. The initial state
+    /// gets none, because it is also current before its producer runs. `producers` and `consumers`
+    /// are counts by state; `producers_known` is false if the former is incomplete.
     pub(super) fn new(key_history: &KeyHistory) -> Self {
         let states = key_history.producers.len();
         let mut bounds = alloc::vec![(OPEN, 0); states];
@@ -47,7 +52,8 @@ impl Zones {
                 include(state, call_time, return_time);
             }
         }
-        // Groups hold the operations that never returned; `OPEN` is an infinite return time.
+        // Operations that never returned have no row and are kept in `groups`, by class. `OPEN` is
+        // their infinite return time.
         for group in &key_history.rows.groups {
             for state in key_history.produces(group.class) {
                 group.call_times.iter().for_each(|call_time| include(*state, *call_time, OPEN));
@@ -71,6 +77,7 @@ impl Zones {
         let intervals: Vec<_> = sorted.iter().map(|(_, state)| bounds[*state as usize]).collect();
         let mut pending = alloc::vec![u64::MAX; intervals.len().div_ceil(64)];
         if let Some(last) = pending.last_mut() {
+            // Clear the bits beyond the last zone.
             *last >>= (64 - intervals.len() % 64) % 64;
         }
         Self { zone_of, intervals, pending }
@@ -78,7 +85,9 @@ impl Zones {
 
     /// Whether two zones fit in neither order.
     pub(super) fn has_conflict(&self) -> bool {
-        // The two latest calls, as (call time, zone index), in each prefix of `intervals`.
+        // The zones that must precede a given zone form a prefix of `intervals`. There is a conflict
+        // if it must also precede the one with the latest call. The prefix may include the zone
+        // itself, so record each prefix's two latest calls, as (call time, zone index).
         let (mut latest, mut second_latest) = ((0, NONE), (0, NONE));
         let mut latest_calls = Vec::with_capacity(self.intervals.len());
         for (index, (_, max_call)) in (0..).zip(&self.intervals) {
@@ -116,6 +125,7 @@ impl Zones {
             return true;
         };
         let (_, max_call) = self.intervals[*index as usize];
+        // Zones are sorted by earliest return, so checking the first other pending one suffices.
         let other = self.pending().find(|other| other != index);
         other.is_none_or(|other| {
             let (other_min_return, _) = self.intervals[other as usize];
@@ -166,7 +176,8 @@ mod tests {
             names.iter().zip(ops).for_each(|(name, it)| complete(&mut recorder, name, *it));
         }
         let operations: Vec<u32> = (0..ops.len() as u32).collect();
-        Zones::new(&KeyHistory::new(&recorder.into_history(), key, &operations, OPEN))
+        let cutoff_time = OPEN;
+        Zones::new(&KeyHistory::new(&recorder.into_history(), key, &operations, cutoff_time))
     }
 
     #[test]

@@ -192,7 +192,7 @@ impl<'f> JepsenEvent<'f> {
             return Ok(());
         }
         let invoked = recorder.pending_batch(self.process).map_err(to_message)?.to_vec();
-        // A failed batch has no effect and observes nothing.
+        // A batch that failed, or whose outcome is unknown, has no per-operation results.
         if self.kind != EventType::Ok {
             let output =
                 if self.kind == EventType::Fail { Output::Failed } else { Output::Unknown };
@@ -252,7 +252,8 @@ impl<'f> JepsenEvent<'f> {
     }
 
     fn output(&self, value: &Form<'_>, recorder: &mut HistoryRecorder) -> Output {
-        // A keyword such as `:timed-out` in place of the value marks an unknown outcome.
+        // A `fail` event may carry a keyword such as `:timed-out` in place of the value. Without an
+        // `error` field, such a write counts as unknown, since it may still have taken effect.
         let is_error_keyword =
             matches!(value, Form::Atom(name) if name.starts_with(|c: char| c.is_alphabetic()));
         match (self.kind, self.function) {
@@ -261,6 +262,7 @@ impl<'f> JepsenEvent<'f> {
                 Output::Found(intern(value, recorder))
             }
             (EventType::Ok, _) => Output::Done,
+            // A `cas` that failed with no sign of an error ran, and found a different value.
             (EventType::Fail, Function::Cas) if !self.has_error && !is_error_keyword => {
                 Output::Mismatch
             }

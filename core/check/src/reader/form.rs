@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 pub(super) enum Form<'t> {
     /// `nil` or `null`.
     Nil,
-    /// A number, a symbol, a keyword without its colon.
+    /// An unquoted token: a number, a boolean, an EDN symbol, or a keyword without its colon.
     Atom(Cow<'t, str>),
     /// A quoted string.
     Text(Cow<'t, str>),
@@ -29,7 +29,7 @@ impl Form<'_> {
         }
     }
 
-    /// Interns a scalar's text, or a collection's printed form.
+    /// Interns a scalar's text, or a collection's printed text. `Nil` stands for a missing value.
     pub(super) fn symbol(&self, mut intern: impl FnMut(&str) -> Symbol) -> Symbol {
         match self {
             Self::Nil => ABSENT,
@@ -85,7 +85,7 @@ pub(super) struct FormParser<'t> {
     offset: usize,
     line: u32,
     is_json: bool,
-    /// The open bracket of an enclosing top-level list, with its line.
+    /// The opening bracket and line of the top-level list that `next` has entered; at most one.
     outer_brackets: Vec<(char, u32)>,
 }
 
@@ -101,7 +101,8 @@ impl<'t> FormParser<'t> {
         self.line
     }
 
-    /// The next form and its line, descending into a top-level list.
+    /// The next form and its line. A history may wrap its operations in one top-level list, whose
+    /// elements are then returned one by one.
     pub(super) fn next(&mut self) -> Result<Option<(u32, Form<'t>)>, HistoryParseError> {
         loop {
             self.skip_trivia();

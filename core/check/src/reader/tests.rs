@@ -1,4 +1,8 @@
 //! Tests of each history format, including malformed input.
+//!
+//! `Etcd` is Jepsen's text log. `KnossosCas` and `PorcupineKv` are EDN, and `Jepsen` and `Elle` are
+//! JSON. Keys and values are interned in `history.symbols`. `ABSENT` is the value of a missing key,
+//! and `Output::Mismatch` is a compare-and-set whose comparison failed.
 
 use super::*;
 use crate::{ABSENT, Input, OPEN, Output};
@@ -68,7 +72,7 @@ fn key_comes_from_field_or_pair() {
 }
 
 #[test]
-fn porcupine_keys_start_empty() {
+fn porcupine_initial_value_is_the_empty_string() {
     let text = r#"{:process 0, :type :invoke, :f :get, :key "0", :value nil}
 {:process 0, :type :ok, :f :get, :key "0", :value ""}"#;
     let history = Format::PorcupineKv.read(text.as_bytes()).expect("EDN should parse");
@@ -77,7 +81,7 @@ fn porcupine_keys_start_empty() {
 }
 
 #[test]
-fn parses_transactions_for_display() {
+fn elle_transaction_is_kept_as_text() {
     let text = r#"[{"index": 0, "process": 0, "type": "invoke", "value": [["append", 1, 1], ["r", 2, null]]},
 {"index": 1, "process": 0, "type": "ok", "value": [["append", 1, 1], ["r", 2, []]]}]"#;
     let history = Format::Elle.read(text.as_bytes()).expect("JSON should parse");

@@ -24,16 +24,19 @@ pub fn parse_transactions(
     let text = core::str::from_utf8(bytes)
         .map_err(|_| error(1, String::from("input is not valid UTF-8")))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    // JSON quotes its field names, whereas EDN writes `:type`.
     let is_json = text.contains("\"type\"");
     let mut forms = FormParser::new(text, is_json);
     let mut history = TxnHistory::default();
     let mut pending: BTreeMap<String, usize> = BTreeMap::new();
+    // Logical time: the number of client events read so far.
     let mut time = 0;
     while let Some((line, form)) = forms.next()? {
         let text = |name: &str| form.get(name).and_then(Form::text);
         let Some(process) = text("process") else {
             return Err(error(line, String::from("missing event field `process`")));
         };
+        // The nemesis is Jepsen's fault injector, not a client.
         if process == "nemesis" {
             continue;
         }

@@ -3,6 +3,11 @@
 //! An *open* operation never returned and has the return time `OPEN`; as a cutoff, `OPEN` selects
 //! the whole history. A violation's *culprit* is the operation whose return first breaks
 //! linearizability. A *partition* is a set of keys that the checker treats together.
+//!
+//! A *batch* is an atomic operation of several *accesses*, each to one key. A `Symbol` is an
+//! interned string, and `ABSENT` is the value of a missing key. `Output::Failed` means that the
+//! operation had no effect. A CAS that does not match returns `Mismatch` or the value that it
+//! found.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -20,7 +25,7 @@ fn text(history: &History, symbol: Symbol) -> Option<String> {
     (symbol != ABSENT).then(|| history.symbols.text(symbol).to_owned())
 }
 
-/// Applies an operation's accesses to `keys`. Returns `None` if an output is illegal.
+/// Applies those of the accesses that touch `keys`. Returns `None` if an output is illegal.
 fn step(
     history: &History,
     state: &KeyStates,
@@ -490,7 +495,8 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
                     && written.iter().any(|write| write.key == access.key)
             })
         };
-        // Writes may be retained to explain a read; everything else must be necessary.
+        // The minimizer may keep a write to show where an observed value came from. Removing any
+        // other operation must make the counterexample linearizable.
         if !remaining.iter().any(observes) {
             let is_linearizable = brute_force(history, &remaining, keys, return_time);
             assert!(
@@ -514,7 +520,8 @@ fn multi_key_histories_match_brute_force() {
         let mut checker =
             LinearizabilityChecker::new(history.clone(), ModelKind::Store, Budget::default())
                 .expect("model should support all operations");
-        while !checker.advance(5) {}
+        let steps_per_call = 5;
+        while !checker.advance(steps_per_call) {}
         let expected = brute_force(&history, &all_ops, &keys, OPEN);
         let multi_key = checker.partitions().iter().any(|partition| partition.keys.len() > 1);
         counts.multi_key += u32::from(multi_key);

@@ -1,4 +1,7 @@
 //! Property tests: IDs are unique and decodable, and malformed input is rejected.
+//!
+//! An ID's text does not identify its scheme, so `decode` returns one *candidate* per valid
+//! interpretation. Clocks are in Unix milliseconds, and `node` is the generator's worker ID.
 
 use std::collections::BTreeSet;
 
@@ -124,6 +127,7 @@ proptest! {
         }
         prop_assert_eq!(leaves.len(), expected.len() as u64);
         prop_assert_eq!(leaves.leaf_sizes().sum::<usize>(), expected.len());
+        // A capacity below 2 is raised to 2, so that a leaf can split.
         prop_assert!(leaves.leaf_sizes().all(|size| size <= capacity.max(2)));
         prop_assert!(leaves.fill_ppm() <= 1_000_000 && leaves.rightmost_ppm() <= 1_000_000);
         prop_assert_eq!(leaves.leaf_count(), leaves.splits() + 1);

@@ -2,6 +2,10 @@
 //!
 //! A level is a database's implementation of isolation. A model, named by a string, is a
 //! specification that the checker knows; `report.allows(model)` means that the run satisfies it.
+//! Levels without a database prefix are PostgreSQL's, except for the textbook `Locking*` and
+//! `Optimistic`. A planted bug (`Bug`) is a deliberate engine defect that the checker must detect.
+//! A `RandomRun` records a random interleaving of a few transactions; its `histories` are the
+//! statements and results of those that committed.
 
 use super::{RandomRun, has_serial_order, random_run, random_run_with_bugs};
 use crate::{
@@ -31,7 +35,8 @@ fn reinserts_deleted_key(run: &RandomRun) -> bool {
     })
 }
 
-/// Runs the isolation checker. Transaction IDs start at 1, after the initial load.
+/// Converts the run to the checker's format, in which keys and values are interned symbols, and
+/// checks it. The engine's transaction 0 is the initial load, so transaction `n` has index `n - 1`.
 pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
     let (mut symbols, mut interned) = (SymbolTable::default(), Vec::new());
     let mut symbol = |number: i64| {
@@ -91,6 +96,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
         StatementRead { reader: txn_index, keys, predicate: matches, visible }
     };
     let reads: Vec<_> = reads.into_iter().map(to_read).collect();
+    // No transaction has a return time (`OPEN`), so the checker infers no real-time order.
     let transactions = (0..run.txn_count as u32).map(|index| Transaction {
         client: ABSENT,
         call_time: index,
@@ -165,13 +171,19 @@ fn every_planted_bug_is_caught() {
         (Bug::IgnoreConcurrentDeletes, IsolationLevel::RepeatableRead, "snapshot-isolation"),
         (Bug::IgnoreConcurrentDeletes, IsolationLevel::Optimistic, "serializable"),
         (Bug::SnapshotPerStatement, IsolationLevel::RepeatableRead, "snapshot-isolation"),
+        // Each row is read from its own snapshot, taken at first access.
         (Bug::RowSnapshots, IsolationLevel::RepeatableRead, "snapshot-isolation"),
+        // Garbage collection removes versions that a snapshot still needs.
         (Bug::EarlyGc, IsolationLevel::RepeatableRead, "read-committed"),
         (Bug::UntrackedPredicateReads, IsolationLevel::Serializable, "serializable"),
         (Bug::EarlyUnlock, IsolationLevel::ReadCommitted, "read-committed"),
+        // There are two timestamp oracles, and a transaction sees the other one's commits late.
         (Bug::TwoOracles, IsolationLevel::RepeatableRead, "snapshot-isolation"),
+        // A writer's timestamp is not pushed past earlier reads of the rows that it overwrites.
         (Bug::SkipTimestampPush, IsolationLevel::CockroachSerializable, "serializable"),
+        // A transaction whose timestamp was pushed commits without revalidating its reads.
         (Bug::SkipReadRefresh, IsolationLevel::CockroachSerializable, "serializable"),
+        // SSI detects dangerous structures of two transactions, but not of three.
         (Bug::TwoCyclesOnly, IsolationLevel::Serializable, "serializable"),
     ] {
         let mut rng = Rng::derive(15, 17);
@@ -214,6 +226,8 @@ fn reused_timestamp_is_caught() {
             StatementStatus::Done(StatementOutput::Ended { committed: true })
         );
         assert_eq!(engine.commit(second), StatementStatus::Failed(TxnError::SerializationFailure));
+        // With the bug, the retry reads at the aborted attempt's timestamp and misses the write of
+        // `first`.
         let retry = engine.begin_after(second, level);
         engine.execute(retry, Statement::Read(Filter::All));
         engine.execute(retry, Statement::Update(Filter::Key(2), Assignment::To(0)));
@@ -307,7 +321,9 @@ fn assert_guarantees(levels: &[Guarantee]) {
                 run.rows,
                 run.accesses
             );
-            // Levels that abort on a statement error, like PostgreSQL, are excused on re-inserts.
+            // PostgreSQL can violate its model when a deleted key is re-inserted (see
+            // `reinserts_deleted_key`), so such runs are exempt. Statement errors play no part:
+            // aborting on them only serves to identify the PostgreSQL-like levels.
             assert!(
                 report.allows(guarantee)
                     || !level.survives_statement_error() && reinserts_deleted_key(&run),
@@ -319,7 +335,8 @@ fn assert_guarantees(levels: &[Guarantee]) {
             runs_with_aborts += u32::from(run.aborted);
         }
         assert_eq!(rejected == 0, serializable, "{level:?}: {rejected}");
-        // A cyclic history may still have a serial order when values coincide.
+        // The checker compares versions, but the search compares only values. If two versions have
+        // equal values, a run with a dependency cycle may therefore still have a serial order.
         assert!(
             false_positives * 2 <= rejected.max(1),
             "{level:?}: {false_positives} of {rejected}"

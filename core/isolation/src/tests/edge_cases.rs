@@ -1,8 +1,11 @@
-//! Cases Hermitage omits: failed statements, locking reads, mixed levels and long runs.
+//! Cases that Kleppmann's Hermitage isolation tests omit: failed statements, locking reads, mixed
+//! levels and long runs.
 //!
 //! Scripted schedules start with the rows 1=10 and 2=20, and `lock` is SELECT FOR UPDATE. Each step
 //! yields one outcome. `blocked` means that it waits, and a later `T2:ok` is its result on
 //! resuming; `locked` means that it failed on a lock instead of waiting.
+//! `none` is a read without rows, and `conflict` is a serialization failure. `update 1+1` adds 1 to
+//! row 1, and `read *` reads all rows. `run_with_levels` takes the levels of T1, T2 and T3.
 
 use super::checker::check_run;
 use super::{INITIAL_ROWS, RandomRun, Schedule, random_statement};
@@ -70,6 +73,8 @@ fn serializable_commit_preserves_weaker_snapshots() {
     assert_eq!(outcomes("T1 read 1; T2 update 1=11; T2 commit; T1 read 1"), "1=10 ok ok 1=10");
     assert_eq!(outcomes("T2 update 1=11; T1 read 1; T2 commit; T1 read 1"), "ok 1=10 ok 1=10");
 }
+/// Some levels record locks in a lock table. Others lock a row *implicitly*, by an uncommitted
+/// version or a mark on the row. Transactions of both kinds must respect each other's locks.
 
 #[test]
 fn lock_table_and_implicit_locks_conflict() {

@@ -3,7 +3,10 @@
 //!
 //! Schedules start from the rows `1=10` and `2=20`. `update 1=12` sets key 1, `update 2+5` adds to
 //! key 2, and `read *` reads all rows. Each step has one outcome; an extra `T2:ok` means that T2's
-//! blocked statement resumed and succeeded.
+//! blocked statement resumed and succeeded. T1 is older than T2, whichever acts first.
+//!
+//! A *conflict report* explains an abort: it names the other transaction, the two statements and
+//! the key. Under SSI, a read-only snapshot is *safe* if it cannot be part of an anomaly.
 
 use super::{INITIAL_ROWS, Schedule, TxnHistory, has_serial_order, random_statement};
 use crate::statement::read_filter;
@@ -69,7 +72,8 @@ fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
         ),
         "blocked ok ok T3:1=0,2=25"
     );
-    // The first snapshot turns out to be safe, and is kept.
+    // T1 did not read the row that T2 wrote, so T1 need not precede T2. T3's original snapshot is
+    // therefore safe, and T3 keeps it instead of taking a new one as above.
     assert_eq!(
         outcomes(
             "T1 read 1; T2 update 2+5; T2 commit; T3 begin-deferrable; T3 read *; \
@@ -105,7 +109,7 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
         if client.ended || client.is_blocked {
             continue;
         }
-        // Odd seeds use hybrid timestamps, by feeding the engine wall-clock readings.
+        // Odd seeds feed the engine wall-clock readings, which makes its clock a hybrid logical one.
         if seed % 2 == 1 {
             engine.observe(Timestamp::from_wall_micros(timestamps.len() as u64 + rng.below(4)));
         }
@@ -116,7 +120,7 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
                 ReadOnlyMode::Deferrable,
                 ReadOnlyMode::AsOf(timestamps[timestamps.len() / 2]),
             ];
-            // One transaction in three is read-only.
+            // Only three of the nine indexes select a mode, so one transaction in three is read-only.
             client.mode = modes.get(rng.below(9) as usize).copied();
             match client.mode {
                 Some(mode) => engine
@@ -149,6 +153,7 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
                 && !matches!(failure, TxnError::Aborted | TxnError::DuplicateKey)
             {
                 assert!(failure != TxnError::Deadlock || deadlock_policy == DeadlockPolicy::Detect);
+                // A deferrable reader has a safe snapshot, so SSI never aborts it.
                 assert!(
                     level != IsolationLevel::Serializable
                         || clients[index].mode != Some(ReadOnlyMode::Deferrable)
@@ -169,8 +174,9 @@ fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32
                     .iter()
                     .filter(|it| read_filter(**it).is_some_and(|it| it.covers_key(report.key)))
                     .count();
-                // Both statements must cover the key, except at the lock-based levels (those that
-                // survive statement errors), where a gap lock covers keys that were not asked for.
+                // Both statements must cover the key, except at the lock-based levels, where a gap
+                // lock covers keys that were not asked for. Among the levels tested here,
+                // `survives_statement_error` happens to identify exactly the lock-based ones.
                 assert!(
                     covering == 2 || covering == 1 && level.survives_statement_error(),
                     "{level:?} {seed}: {report:?}"

@@ -11,6 +11,10 @@
 //! of T2's `blocked` statement when it resumes. A statement fails with `conflict` on a concurrent
 //! update, with `locked` instead of waiting for a lock, and with `aborted` after an earlier failure;
 //! the commit of a failed transaction yields `rolled-back`.
+//! `unserializable` is a serialization failure, and `none` an empty result.
+//!
+//! In case names, `-predicate` reads by predicate, `-write` writes by predicate, and `g2-two-edges`
+//! has a cycle with two anti-dependency edges.
 
 use super::Schedule;
 use crate::IsolationLevel;
@@ -293,7 +297,7 @@ fn sql_server_matches_hermitage() {
              T1 commit",
             "none none blocked deadlock T1:ok ok",
         ),
-        // Hermitage has T3 read 2 = 20, although 25 is already committed.
+        // Differs from Hermitage, whose transcript has T3 read `2=20` although T2 has committed 25.
         (
             "g2-two-edges",
             Serializable,
@@ -339,9 +343,10 @@ fn oracle_matches_hermitage() {
         ),
         ("g2-item", Serializable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
         ("g2", Committed, G2, "none none ok ok ok ok 3=30,4=42"),
-        // Hermitage reports one abort here that it could not reproduce.
+        // Hermitage saw an abort here once but could not reproduce it, so none is expected.
         ("g2", Serializable, G2, "none none ok ok ok ok 3=30,4=42"),
-        // Aborts in Hermitage: Oracle detects conflicts per block, and this table has one block.
+        // Differs from Hermitage, where T1 aborts: Oracle detects conflicts per disk block, and both
+        // rows share one. This model detects them per row, so T1 commits.
         (
             "g2-two-edges",
             Serializable,
@@ -506,8 +511,8 @@ fn yugabytedb_matches_hermitage() {
     ]);
 }
 
-/// Derived from the documentation, not Hermitage: reads lock, and at equal priority the requester
-/// aborts.
+/// Derived from the documentation, not Hermitage. Reads take locks, and YugabyteDB resolves a lock
+/// conflict by transaction priority. Priorities are equal here, so the later requester aborts.
 #[test]
 fn yugabytedb_serializable_fails_on_conflict() {
     let level = IsolationLevel::YugabyteSerializable;

@@ -9,8 +9,9 @@ use shardlab_base::Rng;
 
 #[test]
 fn savepoints_work_as_in_postgresql() {
-    // The table starts as 1=10, 2=20. Each step yields one outcome. `T2:ok` is an additional
-    // outcome: that of T2's blocked statement when it resumes.
+    // The table starts as 1=10, 2=20, and savepoints are named by numbers. Each step yields one
+    // outcome; `aborted` means that its transaction had already failed. `T2:ok` and `T2:blocked`
+    // are additional outcomes: those of T2's blocked statement when it is retried.
     for (name, steps, expected) in [
         (
             "ROLLBACK TO undoes later writes",
@@ -109,7 +110,8 @@ fn random_op(rng: &mut Rng) -> Op {
 
 type TxnHistory = Vec<(Op, StatementOutput)>;
 
-/// Searches for a serial order that reproduces all results and the final rows.
+/// Searches for a serial order that reproduces all results and the final `rows`. The order must
+/// begin with `prefix`, a list of indexes into `histories`.
 fn has_serial_order(
     histories: &[TxnHistory],
     prefix: &mut Vec<usize>,

@@ -3,11 +3,15 @@
 //! Each case is `name: steps => one outcome per step` and starts from the rows `1=10` and `2=20`.
 //! `update 1=11` sets row 1, `update 1+-5` adds -5 to it, and `*` means all rows. `begin-as-of 2`
 //! reads the state after two commits. The outcome `T2:ok` is that of T2's resumed statement.
+//! `multiple-of:3` selects rows by value. The outcomes `locked` and `conflict` are failures due to
+//! another transaction's uncommitted and committed write, respectively; `blocked` is a wait.
+//! A read of an unrelated row, such as `T3 read 9`, only makes the transaction take its snapshot.
 //!
 //! toyDB aborts the second writer of a row immediately, like Memgraph's snapshot level. 21 of its
-//! 24 scripts are ported here; `storage::mvcc` tests key encoding, and `resume` and
-//! `unversioned` have no counterpart. TinyKV's timestamped gets and scans are also tested in
-//! `storage::mvcc`. Its lock expiry and resolution tests apply only to cross-shard commits.
+//! 24 scripts are ported here; `storage::mvcc` covers the one on key encoding, and the scripts
+//! `resume` and `unversioned` have no counterpart. TinyKV's timestamped gets and scans are also
+//! tested in `storage::mvcc`. Its lock expiry and resolution tests are omitted, because they apply
+//! only to cross-shard commits.
 
 use super::Schedule;
 use crate::IsolationLevel;
@@ -77,6 +81,9 @@ scripts! { MemgraphSnapshot;
         "T3 read 1; T1 update 1=11; T2 update 1=12; T1 commit; T3 update 1=13"
         => "1=10 ok locked ok conflict",
 }
+
+// TinyKV's tests. "Prewrite" is the first phase of its Percolator commit. At this level, writes do
+// not block, and conflicts surface at `commit`.
 
 scripts! { TiDbOptimistic;
     prewrite_written:

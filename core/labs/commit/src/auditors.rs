@@ -1,10 +1,11 @@
 //! Audits: read-only transactions that sum all accounts on all shards.
 //!
-//! With snapshot reads, the read timestamp comes from the oracle, the Calvin sequencer or the
-//! auditor's clock. A hybrid clock may lag a completed commit, so shards report commits within the
-//! uncertainty interval and the audit restarts at the newest, as in CockroachDB. One restart
-//! suffices: a commit that no shard knew in the first round cannot have completed before the audit
-//! began.
+//! With snapshot reads, the read timestamp comes from the timestamp oracle, the Calvin sequencer or
+//! the auditor's clock. A hybrid clock may lag the timestamp of a completed commit. Shards
+//! therefore report any commit in the *uncertainty interval*, between the read timestamp and
+//! `uncertainty_limit`, and the audit restarts at the newest such commit, as in CockroachDB. One
+//! restart suffices: a commit that no shard knew in the first round cannot have completed before
+//! the audit began.
 
 use super::clients::Clients;
 use super::clock::{TimestampSource, timestamp_at};
@@ -75,6 +76,7 @@ impl Clients {
         let auditor =
             Auditor { attempt: audit.attempt, started_at: Some(ctx.now), shard_reads: Vec::new() };
         self.auditors.insert(auditor_id, auditor);
+        // An event's cost is its count of messages and forced writes, which audits leave at zero.
         ctx.trace(BankEvent::without_cost(audit, BankEventKind::AuditStarted));
         ctx.set_timer(Timer::Audit { auditor_id }, self.config.attempt_timeout);
         let (read_ts, uncertainty_limit) =
@@ -86,13 +88,15 @@ impl Clients {
                         ctx,
                     );
                 }
-                // Without snapshot reads, each shard returns its current state.
+                // `Oracle` is also the default when snapshot reads are off. No node then timestamps
+                // audits, and each shard returns its current state.
                 (TimestampSource::Oracle, None) => (LATEST, NO_UNCERTAINTY),
                 // This clock may lag by `max_offset` while the writer's leads by `max_offset`.
                 (TimestampSource::Hybrid(max_offset), _) => (
                     timestamp_at(ctx.wall),
                     timestamp_at(ctx.wall + max_offset + max_offset + Duration(1)),
                 ),
+                // Read at the latest possible true time, which no completed commit exceeds.
                 (TimestampSource::CommitWait(max_offset), _) => {
                     (timestamp_at(ctx.wall + max_offset), NO_UNCERTAINTY)
                 }

@@ -1,7 +1,11 @@
 //! Builds a bank cluster (shards, coordinator, oracle and clients) from a scenario.
 //!
-//! The oracle issues timestamps. The shared account (ID 0, which scenarios call account 1) is
-//! divided among all shards by the escrow and counter protocols, and is otherwise on the first.
+//! A bank transfers money between accounts on different shards, using one of several commit
+//! protocols. The oracle issues timestamps, and auditors are clients that sum all balances.
+//!
+//! The shared account is a hot account with ID 0; scenarios count from 1 and call it account 1.
+//! The `escrow` and `counters` protocols (`has_shared_account`) divide its balance among all
+//! shards. Other protocols keep it whole on the first shard.
 
 use super::bugs::Bug;
 use super::clients;
@@ -33,12 +37,14 @@ use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivi
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
-/// The node that represents the cluster: the dedicated coordinator, or else the first shard.
+/// The node that stands for the cluster in the runtime (`Setup::coordinator`): the dedicated commit
+/// coordinator, or else the first shard.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryNode(NodeId);
 
 impl Spec {
     /// Registers the remaining replicas and returns the Raft groups; empty without replication.
+    /// `first_replicas` has one node for each shard, then for the coordinator and oracle, if any.
     fn register_replicas(
         &self,
         first_replicas: &[NodeId],
@@ -57,7 +63,7 @@ impl Spec {
         groups
     }
 
-    /// Initial balances of the node at `index`. Shards have the lowest indexes.
+    /// Initial balances for position `index` of `first_replicas`, in which shards come first.
     fn initial_state(&self, index: u32, initial_shared_balance: i64) -> DurableState {
         let shards = i64::from(self.shards);
         let share = match self.protocol.has_shared_account() {
@@ -109,6 +115,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     commands: keywords::COMMANDS,
     plural: "banks",
     max_clusters: 12,
+    // A bank holds accounts, so the generic key-value `load` statement does not apply.
     holds_keys: false,
     // The generic key-value clients do not apply; a bank runs its own on the node `c`.
     has_clients: false,
@@ -194,6 +201,8 @@ impl Setup for Spec {
             clients: self.clients,
             migration_clients: self.migration_clients,
             auditors: self.auditors,
+            // Audits take their snapshot from the oracle, or else from a coordinator that sequences
+            // transactions.
             timestamp_source: oracle.or(coordinator).filter(|_| self.snapshot_reads),
             debit_shared_account: self.initial_shared_balance.is_some()
                 || self.protocol.has_shared_account(),
@@ -213,6 +222,7 @@ impl Setup for Spec {
 
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        // The placement strategy above is required but unused: accounts are placed by ID.
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
         while reader.peek().is_some() {
             spec.parse_option(reader, &mut common)?;
@@ -256,10 +266,12 @@ impl CommandHooks for Spec {
         cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        command.request(matches!(cluster.config(node)?, ProcessConfig::Clients(_)))
+        let is_client_node = matches!(cluster.config(node)?, ProcessConfig::Clients(_));
+        command.request(is_client_node)
     }
 
     fn unsupported_command(&self, command: &BankCommand) -> Option<String> {
+        // A payment has one leg per account that it debits or credits, starting with the payer.
         let highest_account = match command {
             BankCommand::Pay(legs)
                 if self.protocol.has_shared_account()
@@ -292,7 +304,8 @@ impl RequestHooks for Spec {}
 impl InspectionHooks for Spec {
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
-        // With several Raft groups, this hook reports the number of groups that the node leads.
+        // In a lab with several Raft groups, the rank is the number of groups that the node leads;
+        // here a node is in only one. `member.leader` is the state that it keeps while leading.
         member.leader.as_ref().map(|_| 1)
     }
 }
@@ -304,6 +317,8 @@ impl MetricHooks for Spec {
         node: NodeId,
         fault: Fault,
     ) {
+        // The metrics track locks through trace events, which a crash can lose. An unreplicated
+        // node keeps exactly the locks of its durably prepared transactions, so reset to those.
         // For a Raft group, the next leader's takeover event reports the locks instead.
         if let (Fault::Crashed | Fault::Halted, Some(ProcessConfig::Node(_)), Some(disk)) =
             (fault, cluster.config(node), cluster.durable(node))

@@ -8,6 +8,7 @@
 //! A *leg* is a debit or credit of one account, and a *branch* is one shard's part of a transfer.
 //! Under Calvin, `state.max_timestamp` is the sequence number of the last transfer queued here.
 //! `state.outcomes` maps a finished transfer to its commit timestamp, or to `None` if it aborted.
+//! `state.prepared` holds the branches that have their locks and funds, and await other reads.
 
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
@@ -26,8 +27,8 @@ impl BankNode {
         shards
     }
 
-    /// Whether the transfer commits; `None` while reads are missing. Assumes that `this_node` has
-    /// sufficient funds.
+    /// Whether the transfer commits; `None` while other shards' reads are missing. A shard must
+    /// check its own funds before calling this.
     fn calvin_outcome(&self, transfer: &Transfer, this_node: NodeId) -> Option<bool> {
         if self
             .read_results
@@ -52,10 +53,12 @@ impl BankNode {
             );
         }
         if sequenced.sequence <= self.state.max_timestamp {
+            // The transfer is already queued but unfinished, so a read result may have been lost.
             self.request_missing_reads(txn, ctx);
         } else if let Some(&(_, predecessor)) =
             sequenced.predecessors.iter().find(|(shard, _)| *shard == ctx.id)
         {
+            // Hold the transfer until the previous one that involves this shard has been queued.
             self.reorder_buffer.insert(predecessor, sequenced);
         }
         self.run_queue(ctx);
@@ -92,7 +95,8 @@ impl BankNode {
         }
     }
 
-    /// Stays silent if this shard has not executed the read yet.
+    /// Stays silent if this shard has not executed the read yet. A finished transfer's outcome
+    /// stands in for the read result, because it leads the asking shard to the same outcome.
     pub(super) fn resend_read_result(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let committed = self.state.outcomes.get(&txn).map(Option::is_some);
         if let Some(has_funds) = committed.or(self.state.prepared.get(&txn).map(|_| true)) {
@@ -141,6 +145,8 @@ impl BankNode {
     ) -> Option<bool> {
         let (txn, this_node) = (sequenced.transfer.txn, ctx.id);
         if !self.state.prepared.contains_key(&txn) {
+            // Calvin has no node that decides the outcome, and a zero `start_ts` turns off the
+            // first-committer-wins check.
             let (decider, start_ts) = (None, 0);
             let participants = self.split_by_shard(&sequenced.transfer, decider, start_ts);
             let branch =

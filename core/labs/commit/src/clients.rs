@@ -4,6 +4,10 @@
 //! A transfer moves money between bank accounts, and each of its legs debits or credits one account.
 //! An auditor sums all balances. An account starts on shard `account % shards`, and a migration is
 //! a special transfer that moves it to another shard.
+//!
+//! *Background* clients generate random transfers; *scripted* ones run the scenario's commands.
+//! Each request names the coordinator's *incarnation* (its boot time or Raft term), so that a
+//! restarted coordinator recognizes requests that were meant for its predecessor.
 
 use super::auditors::Auditor;
 use super::escrow::SHARED_ACCOUNT;
@@ -49,7 +53,8 @@ const START_JITTER_MICROS: u64 = 2_000;
 const AMOUNT_LIMIT: u64 = 10;
 const BASE_BACKOFF_MICROS: u64 = 2_000;
 const MAX_BACKOFF_DOUBLINGS: u32 = 5;
-/// Attempts are assumed to take at least this long on average.
+/// After a restart, attempt numbers start at the current time divided by this. They exceed all
+/// earlier numbers, provided that attempts take at least this long on average.
 const MICROS_PER_ATTEMPT: u64 = 256;
 
 #[derive(Clone, Debug, Default)]
@@ -60,6 +65,7 @@ struct Client {
     /// Start of the current transfer's first attempt.
     started_at: Time,
     legs: Rc<[Leg]>,
+    /// An attempt is outstanding, or a scripted client is backing off before a retry.
     is_waiting: bool,
     /// Runs scripted commands only.
     is_scripted: bool,
@@ -76,6 +82,7 @@ pub struct Clients {
     by_id: BTreeMap<u32, Client>,
     /// Shard index of each account known to have migrated.
     location_cache: BTreeMap<u32, u8>,
+    /// The attempt number from which every client counts in this boot.
     pub(super) first_attempt: u32,
     /// Last known incarnation (restart epoch) of each coordinator; zero if absent.
     pub(super) incarnations: BTreeMap<NodeId, Time>,
@@ -139,6 +146,7 @@ impl Clients {
                 self.begin(client_id, legs.clone(), ctx);
             }
             Request::Audit => self.start_manual_audit(ctx),
+            // Forces the outcome of in-doubt transfers, which concerns only shards.
             Request::Resolve { .. } => {}
         }
     }
@@ -228,6 +236,7 @@ impl Clients {
     }
 
     pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
+        // Record the sender as its replica group's leader, and identify it by the group from here on.
         let from = self.router.observe_sender(from);
         if let Message::Response { incarnation, .. } | Message::NewLeader(incarnation) = message {
             let latest_incarnation = self.incarnations.entry(from).or_default();

@@ -1,7 +1,13 @@
 //! Human-readable descriptions of messages, timers and trace events.
 //!
-//! A *leg* is a debit or credit of one account, a *branch* is one shard's part of a transfer, and
-//! an *audit* sums all accounts. Accounts, clients and shards are displayed one-based.
+//! The atomic commit lab simulates a bank. A *leg* is a debit or credit of one account, a *branch*
+//! is one shard's part of a transfer, and an *audit* sums all accounts. A *migration* is a
+//! transaction that moves an account to another shard. Accounts, clients and shards are displayed
+//! one-based.
+//!
+//! Steps and compensations belong to sagas; sequence numbers and read results belong to Calvin.
+//! Under the escrow and counter protocols, every shard holds a *share* of one account's balance and
+//! gossips *counters* of how much it has withdrawn and how much it has granted to each peer.
 
 use super::message::{AttemptId, BankEventKind, Leg, TimestampPurpose, TransferOutcome};
 use super::migration::AccountLocation;
@@ -82,7 +88,7 @@ fn prepare_request(branch_legs: &[Leg]) -> String {
             format!("prepare to receive account {} with balance {delta}", account + 1)
         }
         [leg] if leg.destination().is_some() => format!("prepare to migrate {}", legs(branch_legs)),
-        // An outgoing leg without a destination leaves the account on its current shard.
+        // `destination` is `None` if the account is already on the requested shard.
         [Leg { account, location: AccountLocation::Outgoing { .. }, .. }] => {
             format!("verify the location of account {}", account + 1)
         }
@@ -126,6 +132,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::Read(read) => (read.audit, format!("read balances at timestamp {}", read.read_ts)),
         Message::Sum(response) => {
             let (read, subtotal) = **response;
+            // `uncertain_ts` is 0 unless the read found a commit in its clock uncertainty interval.
             match subtotal.uncertain_ts {
                 0 => (read.audit, format!("subtotal {}", subtotal.sum)),
                 timestamp => (read.audit, format!("uncertain commit at timestamp {timestamp}")),
@@ -193,6 +200,7 @@ pub fn request(request: &Request) -> String {
 #[must_use]
 pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
     let name = if event.is_transfer_event() { txn_name(event.txn) } else { audit_name(event.txn) };
+    // The timeline's `Network` lane also holds routine events. `kind` is a short tag for the event.
     let (lane, kind, text) = match &event.kind {
         BankEventKind::Requested(transfer) => (
             TimelineLane::Network,
@@ -285,7 +293,7 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
     EventDescription::new(lane, kind, text)
 }
 
-/// The `when` keyword that an event triggers, and the node it concerns.
+/// The keyword by which a scenario's `when` statement reacts to the event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     let keyword = match event.kind {
@@ -300,6 +308,7 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
     Some((keyword, node))
 }
 
+/// Whether and how the page's timeline marks the event. `Rejected` marks a refused admin command.
 #[must_use]
 pub fn marker(event: &BankEvent) -> TimelineMarker {
     match event.kind {

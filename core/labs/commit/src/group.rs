@@ -1,11 +1,12 @@
 //! Runs a shard, coordinator or timestamp oracle as a Raft group. The leader hosts the `BankNode`,
 //! which implements the commit protocols, with the Raft log as its WAL. A group is addressed by the
-//! node ID of its first replica (`BankSettings::group`).
+//! node ID of its first replica (`BankSettings::group_address`).
 //!
-//! Effects that follow a record are deferred until it commits. A fence (a wait for earlier writes)
-//! becomes an empty entry, so a deposed leader cannot answer from stale state, for example with a
-//! presumed abort. To the commit protocols, failover looks like a restart with the term as
-//! incarnation, so all of them run unchanged.
+//! Effects that follow a WAL record are deferred until it commits. A fence (a wait for earlier
+//! writes) becomes an empty entry. A deposed leader cannot commit that entry, so it cannot answer
+//! from stale state, for example with a presumed abort. To the commit protocols, failover looks
+//! like a restart, so all of them run unchanged. The *incarnation*, which distinguishes the runs of
+//! a restarted node, is derived from the term.
 
 use super::machine::{DiskWrite, Process};
 use super::message::{AttemptId, BankEvent, BankEventKind, Message, Takeover, Timer};
@@ -139,6 +140,7 @@ impl GroupMember {
             }
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Message { from, message } => {
+                // Remember the sender as its group's leader, and replace it by the group's address.
                 let from = self.router.observe_sender(from);
                 self.buffered_inputs.truncate(MAX_BUFFERED_INPUTS);
                 self.buffered_inputs.push(Input::Message { from, message });
@@ -218,7 +220,7 @@ impl GroupMember {
             match effect {
                 Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
                 Effect::Fence if entries.is_empty() => {
-                    // No state reaches this LSN, so replay skips the entry.
+                    // Replay skips this entry, because its LSN is never the next one expected.
                     entries
                         .push(WalEntry { lsn: u64::MAX, record: WalRecord::Batch(Rc::default()) });
                 }

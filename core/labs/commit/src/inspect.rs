@@ -3,6 +3,10 @@
 //! A bank is a cluster of the atomic commit lab: shards hold accounts, and transfers move money
 //! between them. An audit reads and sums all balances. Under the escrow and counter protocols, one
 //! *shared account* is split across all shards.
+//!
+//! A `Process::Node` is an unreplicated shard, coordinator or timestamp oracle. With replication,
+//! each is a Raft group of `Process::Replica`s, whose leader hosts the node. The `GlobalLedger`
+//! gathers the state of all of them; a group's `address` is the ID of its first replica.
 
 use super::clock::TimestampSource;
 use super::ledger::{GlobalLedger, NodeState};
@@ -74,7 +78,7 @@ pub fn describe_disk(config: &ProcessConfig, BankDisk { state, log }: &BankDisk)
 pub struct BankView {
     pub name: String,
     pub protocol: &'static str,
-    /// The timestamp source, if audits use snapshots.
+    /// A label for how audits get their snapshot timestamp; `None` if they use no snapshots.
     pub clock: Option<&'static str>,
     /// Replicas of the coordinator and the timestamp oracle.
     pub control_groups: Vec<Vec<BankNodeView>>,
@@ -82,8 +86,8 @@ pub struct BankView {
     pub audit_subtotals: Vec<i64>,
     /// Names of two transfers in a waits-for cycle.
     pub deadlock: Option<[String; 2]>,
-    /// Remaining balance of the shared account, and the largest amount withdrawn that some shard
-    /// has not heard of.
+    /// Remaining balance of the shared account, and the total of the withdrawals that the least
+    /// up-to-date shard has not heard of.
     pub shared_account: Option<(i64, u64)>,
     pub shards: Vec<BankShardView>,
     /// Initial sum of all balances.
@@ -155,6 +159,7 @@ fn shard_view(
         }
     };
     let accounts = state.accounts.iter().map(account).collect();
+    // Calvin's queue holds all unfinished transfers; the prepared ones already have their locks.
     let queued = state.queue.len().saturating_sub(state.prepared.len());
     BankShardView { nodes: replica_views(view, ledger, node_state), queued, accounts }
 }

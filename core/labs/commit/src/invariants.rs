@@ -3,6 +3,9 @@
 //! A transfer consists of *legs*, each a debit or credit of one account. An *audit* is a read-only
 //! transaction over the balances. The `GlobalLedger` gives the monitor the state of all nodes. The
 //! escrow and counter protocols split one *shared* account into a *share* per shard.
+//!
+//! Each *attempt* at a transfer is a separate transaction. A replicated shard is identified by its
+//! `group_address`, the ID of its first replica. Events are identified by trace sequence number.
 
 use super::audit_checker::AuditChecker;
 use super::ledger::{GlobalLedger, NodeState};
@@ -137,7 +140,8 @@ impl BankMonitor {
         let record = self.transfer_record_mut(event.txn, ledger);
         match &event.kind {
             BankEventKind::Requested(transfer) => record.legs = transfer.legs.clone(),
-            // Under Calvin the sequencer's log is authoritative, and a shard may re-execute.
+            // Calvin's prepares are not tracked: a shard that forgets one loses nothing, because it
+            // can re-execute the transfer from the sequencer's log.
             BankEventKind::Prepared if ledger.settings.protocol != Protocol::Calvin => {
                 record.forget_prepare(shard);
                 record.prepared_shards.push(shard);
@@ -177,8 +181,9 @@ impl BankMonitor {
         self.check_atomicity(seq, event.txn, &record, ledger) || is_first_overdraft
     }
 
-    /// Records anomalies without reporting them through `MonitorResult::violated`, because sagas
-    /// do not guarantee serializability.
+    /// Records anomalies for `BankInvariant::Serializable`, which is evaluated at the end of the
+    /// run. They are not flagged as violations when they occur, because a correct saga has them
+    /// too.
     fn check_serializability(
         &mut self,
         meta: EventMeta,
@@ -290,6 +295,7 @@ impl Monitor<Process> for BankMonitor {
         };
         let violated = match observation {
             Observation::Lab(event) => self.track_event(meta, event, ledger),
+            // A crash may erase a prepare, so recheck every tracked transfer.
             Observation::Fault(_) => {
                 let mut transfers = core::mem::take(&mut self.transfers);
                 let attempts = transfers.iter_mut().flat_map(|(client, attempts)| {
@@ -423,6 +429,7 @@ impl Invariant<Process> for BankInvariant {
         self.violation(input).is_none()
     }
 
+    /// Explains why the run did not really test the invariant; `None` if it did.
     fn vacuous_reason(self, input: BankCheckInput<'_>) -> Option<&'static str> {
         let monitor = input.monitor;
         match self {

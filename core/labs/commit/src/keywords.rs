@@ -2,6 +2,8 @@
 //!
 //! The text of an option or command ends with a usage example after the colon. Account 1 doubles as
 //! the *stock*, a contended balance that `escrow` and `counters` spread over all shards.
+//! An *audit* is a read-only transaction that sums all balances. *Background* clients run a random
+//! workload, as opposed to the scenario's explicit commands.
 
 use shardlab_base::text::KeywordDoc;
 
@@ -61,7 +63,7 @@ pub const COMMANDS: &[KeywordDoc] = &[
     ("resolve", "heuristically commit or abort a shard's in-doubt transfers: resolve n2 abort"),
 ];
 
-/// Triggers for `when`.
+/// Events that can trigger a statement, as in `when n2 prepared crash coordinator`.
 pub const EVENTS: &[KeywordDoc] = &[
     ("prepared", "a shard prepares a transfer and holds its locks"),
     ("in-doubt", "a prepared shard times out and queries the outcome"),

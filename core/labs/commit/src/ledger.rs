@@ -5,8 +5,10 @@
 //! A transfer consists of legs, each a debit or credit of one account; a branch is one shard's part
 //! of a transfer. The escrow and counter protocols spread one shared account over all shards.
 //!
-//! Money in flight counts where it will end up. A prepared branch counts once any node has recorded
-//! the commit. Partial effects of unfinished sagas and Calvin transfers are excluded.
+//! Totals are corrected for transfers in flight. A prepared branch counts as applied once any node
+//! has recorded the commit. `eventual_total` also leaves out the applied legs of unfinished sagas
+//! and Calvin transfers, since a finished transfer's legs sum to zero. `state.sum` is the sum of
+//! one node's balances.
 
 use super::Process;
 use super::machine::ProcessConfig;
@@ -21,7 +23,7 @@ use shardlab_raft::EntryData;
 use shardlab_runtime::lab::ClusterView;
 
 pub(super) struct NodeState<'w> {
-    /// The node itself, or its group's first replica.
+    /// The ID by which others address this node. A Raft group goes by its first replica's ID.
     pub(super) address: NodeId,
     /// `None` if the node is down or the group has no leader.
     pub(super) running_on: Option<NodeId>,
@@ -50,7 +52,7 @@ fn group_state<'w>(
             return (Some(*replica), Cow::Borrowed(node.state()));
         }
     }
-    // `replay` skips entries that the snapshot covers by their LSN.
+    // The log may overlap the snapshot; `replay` skips such entries by their log sequence number.
     let mut state = latest_disk.snapshot.as_ref().map_or(initial_state, |it| &it.state).clone();
     for (_, entry) in latest_disk.log.iter_from(latest_disk.log.base().index.next()) {
         if let EntryData::Command(wal_entry) = &entry.data {
@@ -63,6 +65,7 @@ fn group_state<'w>(
 fn node_state<'w>(cluster: &ClusterView<'w, Process>, address: NodeId) -> Option<NodeState<'w>> {
     let (running_on, state) = match (cluster.config(address)?, cluster.machine(address)) {
         (_, Some(Process::Node(node))) => (Some(address), Cow::Borrowed(node.state())),
+        // The client process has bank state only if clients coordinate their own transfers.
         (_, Some(Process::Clients(clients))) => {
             (Some(address), Cow::Borrowed(clients.local_coordinator.as_ref()?.state()))
         }
@@ -151,7 +154,7 @@ impl<'w> GlobalLedger<'w> {
         total
     }
 
-    /// The number of accounts once all committed migrations are applied.
+    /// The number of accounts once all committed moves of accounts between shards are applied.
     pub(super) fn eventual_account_count(&self) -> i64 {
         self.states()
             .map(|state| {

@@ -3,6 +3,9 @@
 //! The workload is a bank: clients transfer money between sharded accounts, and audits are
 //! read-only transactions that sum all accounts. `tagged!` implements `Hash` with fixed variant
 //! numbers, which keeps trace hashes stable.
+//!
+//! A coordinator's *incarnation* distinguishes its runs: it is the boot time or, for a coordinator
+//! replicated by Raft, the term counted from zero and stored in a `Time`.
 
 use super::auditors::AuditResult;
 use super::escrow::{PeerCounters, ShareSummary};
@@ -28,8 +31,8 @@ pub struct AttemptId {
 impl AttemptId {
     /// Placeholder for events that concern no transaction.
     pub const NONE: Self = Self { client: 0, attempt: 0 };
-    /// Client IDs from here up belong to transactions that move an account to another shard. A run
-    /// hits its event limit before it can create this many ordinary clients.
+    /// Client IDs from here up belong to *migrations*: transactions that move an account to another
+    /// shard. The simulator's event limit ends a run before ordinary client IDs get this high.
     pub const FIRST_MIGRATION_CLIENT: u32 = 1 << 20;
 
     #[must_use]
@@ -44,6 +47,7 @@ pub struct Leg {
     /// Zero-based account index.
     pub account: u32,
     pub delta: i64,
+    /// The shard that the client believes to hold the account or, in a migration, the move.
     pub location: AccountLocation,
 }
 
@@ -80,7 +84,7 @@ pub struct Transfer {
 pub struct TxnBranch {
     pub txn: AttemptId,
     pub legs: Rc<[Leg]>,
-    /// The coordinator or primary to query when in doubt.
+    /// The node to ask for the outcome when in doubt: the coordinator or Percolator's primary shard.
     pub decider: NodeId,
     /// All participants.
     pub shards: Rc<[NodeId]>,
@@ -88,7 +92,7 @@ pub struct TxnBranch {
     pub start_ts: u64,
 }
 
-/// The transfer and the step's first account.
+/// Identifies a saga step by its transfer and the first account that the step touches.
 pub type SagaStepId = (AttemptId, u32);
 
 impl TxnBranch {
@@ -112,15 +116,17 @@ pub enum TransferOutcome {
     Unknown = 4,
     /// Addressed to an earlier coordinator incarnation, which had not committed it.
     CoordinatorRestarted = 5,
-    /// The commit wait would exceed the timeout.
+    /// A fast clock put the commit timestamp so far ahead that commit wait would exceed the timeout.
     ClockAhead = 6,
+    /// An account has migrated to another shard.
     AccountMoved = 7,
     /// The shard has neither the account nor a forwarding address, as after a disk wipe.
     AccountMissing = 8,
 }
 
-/// Prevents a delayed duplicate of the start timestamp, which may predate the locks, from serving
-/// as the commit timestamp.
+/// Why a timestamp was requested; the timestamp oracle echoes it. Otherwise a delayed duplicate of
+/// the start timestamp could be mistaken for the commit timestamp, which must be issued after the
+/// locks are taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimestampPurpose {
     Start,
@@ -135,7 +141,7 @@ impl Hash for TimestampPurpose {
 
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// A client request, with the coordinator incarnation (restart epoch) that it addresses.
+    /// A client request, with the coordinator incarnation that it addresses.
     Transfer {
         transfer: Rc<Transfer>,
         incarnation: Time,
@@ -166,6 +172,7 @@ pub enum Message {
         timestamp: u64,
         purpose: TimestampPurpose,
     },
+    /// Runs one saga step as a local transaction.
     ExecuteStep(Rc<TxnBranch>),
     /// Undoes a saga step if it ran, and bars it from running later.
     Compensate(Rc<TxnBranch>),
@@ -187,7 +194,7 @@ pub enum Message {
     ReadPositions(AttemptId, Rc<Vec<u64>>),
     /// Calvin: a transfer to run in sequence order.
     Execute(Rc<SequencedTransfer>),
-    /// Calvin: whether the sender has sufficient funds.
+    /// Calvin: tells the other participants whether the sending shard's accounts cover its debits.
     ReadResult {
         txn: AttemptId,
         has_funds: bool,
@@ -199,7 +206,7 @@ pub enum Message {
     Raft(Rc<raft::Message<ReplicatedWal>>),
     /// Announces the sender as its group's leader, with the new incarnation.
     NewLeader(Time),
-    /// The source shard's yes vote, with the account's balance and the minimum commit timestamp.
+    /// The yes vote of the shard that an account is leaving, with the balance to carry over.
     MigrationVote {
         txn: AttemptId,
         balance: i64,
@@ -274,7 +281,7 @@ impl Message {
         }
     }
 
-    /// Determines how the UI draws the message.
+    /// Determines how the UI draws the message. `Heartbeat` is the style of all auxiliary traffic.
     #[must_use]
     pub fn class(&self) -> MessageClass {
         match self {
@@ -310,6 +317,8 @@ impl Message {
     #[must_use]
     pub fn expects_reply(&self, protocol: Protocol) -> bool {
         match self {
+            // Aborts are never acknowledged. Nor is a parallel commit's decision, which participants
+            // can derive from the votes.
             Self::Decision { commit, .. } => *commit && protocol != Protocol::Parallel,
             Self::Transfer { .. }
             | Self::Prepare(_)
@@ -421,6 +430,7 @@ pub enum BankEventKind {
     /// A client started an attempt.
     Requested(Rc<Transfer>),
     Prepared,
+    /// A participant refused its branch for this reason.
     Rejected(TransferOutcome),
     InDoubt,
     /// The coordinator reached its final decision.
@@ -446,7 +456,8 @@ pub enum BankEventKind {
     /// The client's outcome, and the time since its first attempt.
     Completed(TransferOutcome, Duration),
     AuditStarted,
-    /// The audit found a commit within its uncertainty interval.
+    /// The audit found a commit so shortly after its read timestamp that, given the clock error, the
+    /// commit may have come first.
     AuditRestarted,
     AuditCompleted(Rc<AuditResult>),
     AuditFailed,

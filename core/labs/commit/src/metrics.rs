@@ -4,6 +4,10 @@
 //! special transfer that moves an account to another shard. Under the escrow and counter protocols,
 //! each shard holds a *share* of one shared account ("stock" in metric names) and may grant part of
 //! it to other shards.
+//!
+//! The *imbalance* is the error in the total balance that a reader would see, for example after a
+//! debit but before its credit. `seq` is an event's position in the trace. A *takeover* describes
+//! the prepared transfers that a shard's new Raft leader inherits.
 
 use super::Process;
 use super::auditors::AuditResult;
@@ -40,7 +44,8 @@ pub struct TimelineStep {
 #[derive(Clone, Copy, Debug)]
 struct HeldLock {
     since: Time,
-    /// Set once the shard queries the outcome, and backdated to its vote.
+    /// `None` until the shard has to ask for the outcome. The whole time since it prepared then
+    /// counts as in doubt, so this is set to `since`.
     in_doubt_since: Option<Time>,
 }
 
@@ -58,8 +63,9 @@ impl PartialTransfer {
     }
 }
 
-/// Tracks how long readers would see a wrong total. It is driven by events, so a step that was
-/// logged just before a crash and never reported counts as unapplied until its transfer ends.
+/// Tracks how long readers would see a wrong total. The tracker follows trace events. If a shard
+/// logs a balance change and crashes before tracing it, the change counts as unapplied until the
+/// transfer ends and `reconcile_with_state` clears it.
 #[derive(Clone, Debug, Default)]
 struct ImbalanceTracker {
     partials: BTreeMap<AttemptId, PartialTransfer>,
@@ -69,7 +75,8 @@ struct ImbalanceTracker {
     elapsed_imbalanced: Duration,
     /// Combined balance change of the visibly partial transfers.
     net_delta: i64,
-    /// Money created or destroyed. Read from node state, because a lost prepare emits no event.
+    /// Money created or destroyed for good. It is read from node state, because a shard that loses
+    /// a prepared transfer, and so never applies its part, emits no event.
     permanent_imbalance: u64,
     series: ImbalanceSeries,
 }
@@ -153,11 +160,13 @@ pub struct BankMetrics {
     transient_aborts: u64,
     permanent_aborts: u64,
     timeouts: u64,
+    /// Attempts that reached a shard from which the account had migrated.
     misrouted: u64,
     /// By migration client: whether its current attempt changes the account's shard.
     migration_changes_shard: BTreeMap<u32, bool>,
     migrations: u64,
     pub(super) messages: u64,
+    /// Log writes that had to be synced before the protocol could continue.
     pub(super) forced_writes: u64,
     locks: BTreeMap<(AttemptId, NodeId), HeldLock>,
     lock_time: Histogram,
@@ -202,6 +211,7 @@ impl BankMetrics {
     ) {
         let at = cluster.now();
         if !self.imbalance.partials.is_empty() {
+            // Forget transfers that have finished, or whose protocol never exposes a partial state.
             let is_visible = may_be_partly_visible(cluster);
             let find_hidden = |imbalance: &ImbalanceTracker| {
                 imbalance.partials.keys().copied().find(|txn| !is_visible(*txn))
@@ -276,7 +286,8 @@ impl BankMetrics {
         }
     }
 
-    /// The node itself or its group; `None` for a superseded leader.
+    /// The ID under which `node`'s events are recorded: its Raft group's if it has been a leader,
+    /// otherwise its own. Returns `None` for a superseded leader, whose events are ignored.
     fn logical_node(&self, node: NodeId) -> Option<NodeId> {
         let Some(&(group, term)) = self.leaders.get(&node) else { return Some(node) };
         self.leaders
@@ -291,6 +302,7 @@ impl BankMetrics {
             let txn = timeline.transfer.txn;
             let was_locked = self.locks.contains_key(&(txn, takeover.group));
             if was_locked != takeover.prepared.contains(&txn) {
+                // A released lock's outcome is unknown, so the failover itself marks its end.
                 let kind = if was_locked {
                     BankEventKind::BecameLeader(takeover.clone())
                 } else {
@@ -305,6 +317,7 @@ impl BankMetrics {
     /// The largest amount withdrawn from the shared account that some shard has not heard of.
     #[must_use]
     pub fn unseen_withdrawals(&self) -> u64 {
+        // `peers_withdrawn` is what a shard knows of the other shards' withdrawals.
         let total_withdrawn: i64 = self.shares.values().map(|it| it.withdrawn).sum();
         self.shares
             .values()
@@ -312,6 +325,8 @@ impl BankMetrics {
             .fold(0, i64::max)
             .unsigned_abs()
     }
+    /// How far the shared account is below zero. `net_granted` is a shard's grants sent minus those
+    /// received, so adding it includes the grants that are still in transit.
 
     fn shared_overdraft(&self) -> u64 {
         self.shares.values().map(|it| it.share + it.net_granted).sum::<i64>().min(0).unsigned_abs()
@@ -410,7 +425,7 @@ impl MetricsCollector for BankMetrics {
                 self.imbalance.update(txn, at, |partial| partial.net_delta += delta);
             }
             BankEventKind::Requested(transfer) if txn.is_migration() => {
-                // A migration to the account's current shard has only one leg.
+                // A leg is one shard's part of a transfer. A single leg means the account stays.
                 self.migration_changes_shard.insert(txn.client, transfer.legs.len() > 1);
             }
             BankEventKind::Completed(outcome, _) if txn.is_migration() => {
@@ -428,6 +443,7 @@ impl MetricsCollector for BankMetrics {
                 self.last_audit = Some(audit.clone());
             }
             BankEventKind::ShareChanged(summary) => {
+                // A grant is missing from the total between being sent and being received.
                 let before = self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
                 self.imbalance
                     .update(txn, at, |partial| partial.net_delta += before - summary.net_granted);
@@ -483,6 +499,7 @@ impl MetricsCollector for BankMetrics {
                 Some(Number::rate(rate))
             }
             "latency" => if_committed(max_of(&|it| it.latency.mean())),
+            // Quantiles are given in thousandths.
             "p50" => if_committed(max_of(&|it| it.latency.quantile(500))),
             "p99" => if_committed(max_of(&|it| it.latency.quantile(990))),
             "lock-time" => Some(max_of(&|it| it.lock_time.mean())),

@@ -7,7 +7,8 @@
 //!
 //! A *leg* debits or credits one account, and a *branch* holds a transaction's legs on one shard.
 //!
-//! Invariant: at most one shard holds an account unlocked.
+//! Invariant: two shards may both store an account while a migration commits, but at most one of
+//! the copies is unlocked.
 
 use super::message::{AttemptId, Leg, Message, TransferOutcome, TxnBranch};
 use super::node::{BankNode, Ctx};
@@ -29,11 +30,13 @@ pub enum AccountLocation {
     At {
         shard: u8,
     },
-    /// If `from` equals `to`, the migration only verifies the location.
+    /// The source's leg of a migration. If `from` equals `to`, the client believes that the account
+    /// is already at its target; nothing moves, and the shard only confirms that it has the account.
     Outgoing {
         from: u8,
         to: u8,
     },
+    /// The destination's leg of a migration.
     Incoming {
         shard: u8,
     },
@@ -49,10 +52,11 @@ impl Leg {
     }
 }
 
-/// An unrouted migration request; `route_legs` fills in the source.
+/// The legs of a migration request. `from` is a placeholder until `route_legs` fills it in.
 pub(super) fn migration_legs(account: u32, to: u8) -> Rc<[Leg]> {
     [Leg { account, delta: 0, location: AccountLocation::Outgoing { from: to, to } }].into()
 }
+/// The requested shard if `legs` are a migration, even if the account is already there.
 
 pub(super) fn migration_target(legs: &[Leg]) -> Option<u8> {
     match legs.first()?.location {
@@ -61,7 +65,8 @@ pub(super) fn migration_target(legs: &[Leg]) -> Option<u8> {
     }
 }
 
-/// Addresses each leg to its cached shard, and adds the incoming leg of a migration.
+/// Addresses each leg to the shard that the client has cached for its account, or else to the initial
+/// one. Adds the incoming leg of a migration.
 pub(super) fn route_legs(
     legs: &[Leg],
     settings: &super::settings::BankSettings,
@@ -105,7 +110,8 @@ impl DurableState {
         }
         self.adjust_balance(leg.account, sign * leg.delta, timestamp);
         if let Some(to) = leg.destination() {
-            // The balance is zero by now, unless a planted bug ignored the lock.
+            // `sum` is the shard's total balance. The leg has just emptied the account, so this
+            // subtracts zero, unless a planted bug let another transfer ignore the lock.
             self.sum -= self.accounts.remove(&leg.account).map_or(0, |it| it.balance);
             self.forwarding.insert(leg.account, to);
         }
@@ -138,6 +144,7 @@ impl DurableState {
             committed.flat_map(|(_, it)| it.branch.legs.iter()).map(count_delta).sum();
         self.accounts.len() as i64 + net_incoming
     }
+    /// The balance that the prepared migration `txn` takes from this shard, if this is its source.
 
     pub(super) fn migrated_balance(&self, txn: AttemptId) -> Option<i64> {
         let leg = self.prepared.get(&txn)?.branch.legs.first()?;

@@ -31,7 +31,8 @@ pub struct BankNode {
     /// Transfers that this node coordinates.
     pub(super) active: BTreeMap<AttemptId, ActiveTransfer>,
     /// Distinguishes this run of the node from earlier ones: its boot time, on a clock that is
-    /// monotonic across crashes. A Raft leader stores its term minus one here instead.
+    /// monotonic across crashes. If the node is replicated by Raft, a failover acts as a restart,
+    /// and this is not a time but the leader's term, counted from zero.
     incarnation: Time,
     /// Highest timestamp issued or seen in a vote.
     pub(super) last_timestamp: u64,
@@ -56,6 +57,7 @@ pub(super) type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 /// Timestamps that the oracle reserves per log write.
 const TIMESTAMP_BATCH: u64 = 1_000;
+/// Time from a restart until the timeouts of unfinished transfers fire, which resumes them.
 const RECOVERY_DELAY: Duration = Duration::millis(1);
 
 impl BankNode {
@@ -66,6 +68,7 @@ impl BankNode {
     ) -> Self {
         let mut state = durable.clone();
         if settings.bugs.contains(&Bug::SkipCoordinatorRecovery) {
+            // This planted bug forgets the transfers that the coordinator has yet to finish.
             state.unacked_commits.clear();
             state.sagas.clear();
             state.sequenced.clear();
@@ -103,7 +106,8 @@ impl BankNode {
             self.activate_sequenced(sequenced);
         }
         if self.settings.protocol.has_shared_account() {
-            // The account is divided among the shards; each gossips and traces its own share.
+            // The escrow and counter protocols divide one account among all shards. Each shard
+            // gossips and traces its own share.
             self.schedule_gossip(ctx);
             self.emit_share_summary(ctx);
         }
@@ -157,8 +161,8 @@ impl BankNode {
         self.log_unforced(record, ctx);
     }
 
-    /// Logs a record without counting it toward protocol cost. Later effects of this step still
-    /// wait for it.
+    /// Logs a record that the protocol's cost metric does not count as a forced write. Only the
+    /// accounting differs from `log_forced`: later effects of this step still wait for the write.
     pub(super) fn log_unforced(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
         if let Some(batch) = &mut self.batch {
             self.state.apply(&record);
@@ -169,8 +173,8 @@ impl BankNode {
         ctx.persist(DiskWrite::Wal(entry));
     }
 
-    /// Starts collecting records into one write. A second write in one step could be overtaken by a
-    /// later step's write.
+    /// Starts collecting records into one write. A step's second write would be issued only after
+    /// its first completes, so a later step's write could reach the log before it.
     pub(super) fn begin_batch(&mut self) {
         self.batch = Some(Vec::new());
     }
@@ -216,7 +220,8 @@ impl BankNode {
         shards.iter().map(participant).collect()
     }
 
-    /// Prepares all participants, or only the next one under ordered locking and for migrations.
+    /// Sends `Prepare` to all participants, or only to the next one if they must go in turn: ordered
+    /// locking takes locks in shard order, and a migration's destination needs the source's balance.
     pub(super) fn send_prepares(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.get_mut(&txn) else { return };
         active.phase = CoordinatorPhase::Voting;
@@ -253,8 +258,8 @@ impl BankNode {
         }
     }
 
-    /// Returns true once all participants have voted yes, which is sent as `Committed`. Any other
-    /// `outcome` is a no vote and aborts the transfer.
+    /// Returns true once all participants have voted yes. An `outcome` of `Committed` is a yes vote;
+    /// any other is a no vote and aborts the transfer.
     pub(super) fn record_vote(
         &mut self,
         from: NodeId,
@@ -308,7 +313,8 @@ impl BankNode {
         if self.last_timestamp > self.state.max_timestamp {
             self.log_unforced(WalRecord::MaxTimestamp(self.last_timestamp + TIMESTAMP_BATCH), ctx);
         } else {
-            // The reservation covering this timestamp may not be durable yet.
+            // The reservation covering this timestamp may not be durable yet, so hold the reply
+            // until all earlier writes complete.
             ctx.fence();
         }
         ctx.send(to, Message::Timestamp { txn, timestamp: self.last_timestamp, purpose });
@@ -323,7 +329,8 @@ impl BankNode {
         incarnation: Time,
         ctx: Ctx<'_, '_>,
     ) {
-        // A deposed leader ignores requests addressed to a successor.
+        // A later incarnation means that this node is a deposed Raft leader. `try_begin` fails for
+        // a duplicate or outdated attempt.
         if incarnation > self.incarnation || !self.state.try_begin(transfer.txn) {
             return;
         }
@@ -333,7 +340,8 @@ impl BankNode {
             Protocol::Percolator => {
                 self.begin_percolator(from, transfer, incarnation == self.incarnation, ctx);
             }
-            // A transfer that took effect would be in the log, so `try_begin` would have failed.
+            // Had the earlier incarnation committed this attempt, the log would record it and
+            // `try_begin` would have rejected it as a duplicate. Reporting failure is thus safe.
             _ if incarnation != self.incarnation => {
                 self.respond(from, transfer.txn, TransferOutcome::CoordinatorRestarted, ctx);
             }
@@ -377,11 +385,13 @@ impl BankNode {
             Message::Compensated(step) => self.on_compensated(step, ctx),
             Message::QueryVote(txn) => self.on_vote_query(from, txn, ctx),
             Message::GetTimestamp(txn, _) if self.settings.protocol == Protocol::Calvin => {
+                // In Calvin, an audit reads each shard at a sequence number instead of a timestamp.
                 self.send_read_positions(from, txn, ctx);
             }
             Message::GetTimestamp(txn, purpose) => self.issue_timestamp(from, txn, purpose, ctx),
             Message::Timestamp { txn, timestamp, purpose } => {
-                // The oracle emits no events, so its reply is counted here.
+                // Message counts are reported in trace events. The oracle emits none, so the
+                // receiver counts the oracle's reply.
                 self.unreported_messages += 1;
                 self.on_timestamp(txn, timestamp, purpose, ctx);
             }
@@ -392,6 +402,7 @@ impl BankNode {
             }
             Message::QueryReadResult(txn) => self.resend_read_result(from, txn, ctx),
             Message::Counters(counters) => self.reconcile(from, *counters, ctx),
+            // These are addressed to clients or to the Raft replica that hosts this node.
             Message::Response { .. }
             | Message::Sum(_)
             | Message::SnapshotTooOld(_)

@@ -1,10 +1,10 @@
 //! Parallel commits (Taft et al., CockroachDB, 2020). Invariant: a transfer is committed exactly
 //! when all participants have durably prepared, whether or not any node knows it.
 //!
-//! The coordinator needs no log and responds one write earlier than in two-phase commit. In
-//! exchange, an in-doubt participant must query all others. One that has not prepared logs that it
-//! never will, which aborts the transfer. Likewise, a coordinator that times out must query instead
-//! of aborting.
+//! The coordinator needs no log and responds one log write earlier than in two-phase commit. In
+//! exchange, an in-doubt participant must query all others; this is called *recovery*. A queried
+//! participant that has not prepared logs that it never will, which aborts the transfer. A
+//! coordinator that times out must query too: all may have prepared, so it cannot simply abort.
 //!
 //! With hybrid clocks the commit timestamp is the maximum of the logged prepare timestamps, so
 //! every recovering node derives the same one, as in TiKV's async commit. CockroachDB instead
@@ -47,6 +47,7 @@ impl BankNode {
             self.commit_implicitly(txn, ctx);
         }
     }
+    /// Announces the commit without logging it, because the durable prepares already imply it.
 
     fn commit_implicitly(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.remove(&txn) else { return };
@@ -85,6 +86,7 @@ impl BankNode {
             Some(Some(_)) => TransferOutcome::Committed,
             Some(None) => TransferOutcome::Expired,
             None => {
+                // The kept outcome makes this shard reject a prepare that arrives later.
                 self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
                 TransferOutcome::Expired
             }
@@ -93,6 +95,7 @@ impl BankNode {
         ctx.fence();
         self.send_vote(from, txn, outcome, ctx);
     }
+    /// Starts or retries the recovery of a branch that is prepared here and still undecided.
 
     pub(super) fn query_participants(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
         let txn = branch.txn;
@@ -103,8 +106,8 @@ impl BankNode {
         }
         let this_node = ctx.id;
         if *branch.shards == [this_node] {
-            // A sole participant's prepare implies the commit. Timestamp 0 yields to the logged
-            // one.
+            // A sole participant's prepare implies the commit. The timestamp 0 is a placeholder:
+            // `on_recovery_vote` takes the maximum of the votes and the logged prepare timestamp.
             return self.on_recovery_vote(this_node, txn, (TransferOutcome::Committed, 0), ctx);
         }
         for shard in branch.shards.iter().filter(|shard| **shard != this_node) {

@@ -4,6 +4,10 @@
 //! A branch is one shard's part of a bank transfer, and a leg debits or credits one account. A vote
 //! of `TransferOutcome::Committed` means yes. `ctx.fence()` holds back a repeated reply until the
 //! log record behind it is durable.
+//!
+//! `state.outcomes` maps a finished transfer to its commit timestamp, or to `None` if it aborted.
+//! `Protocol::Parallel` is parallel commits, where a transfer is committed once every branch is
+//! prepared. `has_bug` tests for a planted bug, a deliberate mistake that the checkers must detect.
 
 use super::bugs::Bug;
 use super::message::{AttemptId, BankEventKind, Leg, Message, Timer, TransferOutcome, TxnBranch};
@@ -33,6 +37,7 @@ impl BankNode {
             }
             let Some(account) = self.state.accounts.get(&leg.account) else {
                 return match leg.location {
+                    // The account is migrating to this shard, so it does not exist here yet.
                     AccountLocation::Incoming { .. } => None,
                     _ if self.state.forwarding.contains_key(&leg.account) => {
                         Some(TransferOutcome::AccountMoved)
@@ -77,6 +82,7 @@ impl BankNode {
             self.send_vote(from, txn, reason, ctx);
             return self.emit(txn, BankEventKind::Rejected(reason), ctx);
         }
+        // A leg that migrates its account away debits the account's entire balance.
         let (branch, timestamp) =
             (self.state.with_migrated_balance(branch), self.prepare_timestamp(ctx.wall));
         let prepared = WalRecord::Prepared(PreparedTxn {
@@ -121,6 +127,8 @@ impl BankNode {
         let needs_ack = match self.settings.protocol {
             Protocol::Parallel => false,
             Protocol::Percolator => {
+                // Only the primary, which alone keeps outcomes, acknowledges. The planted bug
+                // commits the secondaries first, so it needs their acknowledgments too.
                 self.state.outcomes.contains_key(&txn) || self.has_bug(Bug::PrimaryLast)
             }
             _ => true,
@@ -155,7 +163,8 @@ impl BankNode {
         let commit_record = WalRecord::Committed { txn, commit_ts, keep_outcome: keeps_outcome };
         let is_secondary = self.settings.protocol == Protocol::Percolator && !keeps_outcome;
         if is_secondary || matches!(self.settings.protocol, Protocol::Parallel | Protocol::Calvin) {
-            // No forced write is needed: the prepare record stands until this one is durable.
+            // No forced write is needed. If a crash loses this record, the branch recovers as
+            // prepared and learns the outcome from the other shards again.
             self.log_unforced(commit_record, ctx);
         } else {
             self.log_forced(commit_record, ctx);
@@ -178,6 +187,7 @@ impl BankNode {
             return self.emit(txn, BankEventKind::InDoubt, ctx);
         }
         if self.keeps_outcome(&branch, ctx) {
+            // With the other protocols handled above, this shard is the Percolator primary.
             let (commit, commit_ts) = (false, 0);
             if let Some(kind) = self.finish_branch(txn, (commit, commit_ts), ctx) {
                 self.emit(txn, kind, ctx);
@@ -231,7 +241,8 @@ impl BankNode {
             None => {}
         }
         if let Some(reason) = self.rejection_reason(branch) {
-            // Log the rejection, or a duplicate could succeed once funds arrive.
+            // Log the step as compensated, which bars it. Otherwise a duplicate request could
+            // succeed once funds arrive.
             self.log_forced(WalRecord::StepCompensated(branch.clone()), ctx);
             self.send(from, Message::StepResult(branch.step_id(), reason), ctx);
             return self.emit(txn, BankEventKind::Rejected(reason), ctx);

@@ -6,6 +6,10 @@
 //!
 //! In the paper, later transactions clean up abandoned locks. Here a secondary queries the primary
 //! on a timer, and the primary aborts expired locks.
+//!
+//! A *transfer* is a transaction that moves money between accounts. Prewrites are sent as the
+//! prepare messages of two-phase commit. Only the planted bug `Bug::PrimaryLast`, which commits the
+//! secondaries before the primary, enters the phase `CommittingSecondaries`.
 
 use super::bugs::Bug;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase};
@@ -35,8 +39,9 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let txn = transfer.txn;
-        // A new transfer is split once it has a start timestamp. An outcome query needs no
-        // timestamp, so it passes 0. `None` makes the first shard the primary.
+        // A new transfer is divided among its shards later, once it has a start timestamp. An
+        // outcome query only needs to find the primary, so it passes 0 as the timestamp. `None`
+        // makes the first shard the primary.
         let participants =
             if is_new { Vec::new() } else { self.split_by_shard(&transfer, None, 0) };
         self.active.insert(
@@ -70,6 +75,7 @@ impl BankNode {
         } else {
             TimestampPurpose::Commit
         };
+        // Without a timestamp oracle, use this node's hybrid logical clock.
         let Some(oracle) = self.settings.oracle else {
             return self.on_timestamp(txn, self.hybrid_now(ctx.wall), purpose, ctx);
         };

@@ -7,9 +7,9 @@
 //! The coordinator logs only the start, the switch to compensation and the end. Recovery resends
 //! steps from the last logged point, and shards deduplicate them.
 //!
-//! Invariant: a credit is never compensated, because it may already be spent. Debits, which can
-//! fail, therefore run first, and only the last of them (the pivot) may also credit. A step with a
-//! credit is retried until it is answered.
+//! Invariant: a credit is never compensated, because it may already be spent. Steps with debits,
+//! which can fail, therefore run first. Only the last of them (the pivot) may also credit, since no
+//! later step can fail. A step with a credit is retried until it is answered.
 
 use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
 use super::message::{
@@ -62,7 +62,7 @@ impl BankNode {
     }
 
     fn activate_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, phase: CoordinatorPhase) {
-        // Sagas use neither a node that decides in-doubt transactions nor timestamps.
+        // These serve other commit protocols. A saga has no in-doubt state and no timestamps.
         let (decider, start_ts) = (None, 0);
         let steps = order_steps(self.split_by_shard(&transfer, decider, start_ts));
         self.active.insert(
@@ -99,6 +99,7 @@ impl BankNode {
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
+    /// The saga, if `step` is its current step. `None` means that a reply for `step` is stale.
     fn saga_at_step(&self, step: SagaStepId) -> Option<&ActiveTransfer> {
         let (txn, _) = step;
         let active = self.active.get(&txn)?;
@@ -153,7 +154,8 @@ impl BankNode {
                 let is_last_debit = has_debit(&active.participants[index])
                     && !active.participants[index + 1..].iter().any(has_debit);
                 if is_last_debit && self.settings.protocol == Protocol::Queued {
-                    // The remaining steps cannot fail, so respond early.
+                    // `Queued` is the saga variant that responds before crediting, which is safe
+                    // because credits cannot fail.
                     let client = active.client;
                     self.respond(client, txn, outcome, ctx);
                 }
@@ -208,6 +210,7 @@ impl BankNode {
             CoordinatorPhase::Executing { step_index: index, is_recovered: false }
                 if active.participants[index].branch.legs.iter().all(|leg| leg.delta < 0) =>
             {
+                // The unanswered step may have run, so it is compensated too.
                 self.start_compensation(txn, index, TransferOutcome::Expired, ctx);
             }
             _ => self.send_current_step(txn, ctx),

@@ -8,8 +8,9 @@
 //! - G1a: a saga step is compensated after another transfer has read it.
 //! - G1c: a transfer precedes another on one account and follows it on another.
 //!
-//! Only a partly applied transfer can close a cycle, so the checker keeps the transitive successors
-//! of those instead of a full graph. Events lost in a crash can hide an anomaly but never cause a
+//! Dependencies into a transfer arise only when it writes, so only a transfer with writes still to
+//! come can close a cycle. The checker therefore keeps the transitive successors of partly applied
+//! transfers instead of a full graph. Events lost in a crash can hide an anomaly but never cause a
 //! false one.
 //!
 //! A *leg* is a transfer's debit or credit of one account. A transfer is *partial* while only some
@@ -26,9 +27,10 @@ use alloc::vec::Vec;
 /// Beyond this limit the check is inconclusive.
 const MAX_PARTIAL_TRANSFERS: usize = 256;
 
+/// Something that must come after a partial transfer in any serial order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Successor {
-    /// The current version of an account.
+    /// The current version of an account, and hence whichever transfer writes the account next.
     Account(u32),
     /// Another partly applied transfer.
     Transfer(AttemptId),
@@ -52,6 +54,7 @@ struct PartialTxn {
     pending_anomaly: Option<String>,
 }
 
+/// A balance that a shard read at prepare, kept until the transfer is applied or aborted there.
 #[derive(Clone, Debug)]
 struct PreparedRead {
     txn: AttemptId,
@@ -144,6 +147,8 @@ impl SerializabilityChecker {
         let this_write = DependencyOrigin { step: self.steps, txn };
         for account in accounts {
             let previous = current.successors.insert(Successor::Account(*account), this_write);
+            // If another transfer's write had already made this account a successor of `txn`, then
+            // writing the account now closes a cycle.
             if let Some(other) = previous.map(|origin| origin.txn).filter(|other| *other != txn) {
                 let (name, other, account) = (txn_name(txn), txn_name(other), account + 1);
                 let description =
@@ -161,7 +166,8 @@ impl SerializabilityChecker {
                 continue;
             }
             // `other` precedes `txn`, so it inherits the successors of `txn`. Each keeps its
-            // earliest origin, except that a write by `other` itself is never replaced.
+            // earliest origin, except that a write by `other` itself is never replaced: `undo`
+            // removes successors by origin, and compensating another transfer must leave that one.
             for (successor, origin) in current.successors.iter() {
                 let earliest = other.successors.entry(*successor).or_insert(*origin);
                 if earliest.txn != *other_txn {
@@ -212,7 +218,8 @@ impl SerializabilityChecker {
     }
 }
 
-/// Keeps the legs that sum to `delta`: all of them, or else those with its sign.
+/// Keeps the legs that a step with net change `delta` executed. That is all of them if they sum to
+/// `delta`; otherwise the step ran only the debits or only the credits, as its sign tells.
 fn retain_step_legs(legs: &mut Vec<Leg>, delta: i64) {
     if legs.iter().map(|leg| leg.delta).sum::<i64>() != delta {
         legs.retain(|leg| (leg.delta < 0) == (delta < 0));

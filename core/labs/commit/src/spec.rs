@@ -2,7 +2,8 @@
 //! two-phase`.
 //!
 //! The statement declares a *bank*: accounts spread over shards, with clients that transfer money
-//! between them and *auditors* that sum all balances.
+//! between them and *auditors* that sum all balances. Accounts are numbered from 1.
+//! *Background* clients generate requests on their own, in addition to those that a scenario scripts.
 
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
@@ -36,11 +37,11 @@ pub enum Protocol {
     Parallel,
     /// Local commits, compensated on failure.
     Saga,
-    /// A saga that responds after its last debit.
+    /// A saga that responds to the client after its last debit, and credits asynchronously.
     Queued,
     /// Deterministic execution in a sequencer's order.
     Calvin,
-    /// Account 1 is a bounded counter, split into per-shard shares.
+    /// Account 1's balance is split into per-shard shares, and each shard pays only from its own.
     Escrow,
     /// Account 1 is an eventually consistent counter and can be overdrawn.
     Counters,
@@ -120,8 +121,10 @@ pub struct Spec {
     pub clients: u32,
     /// Number of background clients that migrate accounts.
     pub migration_clients: u32,
-    /// A transfer touches one account per shard; 1 means two accounts on one shard.
+    /// Number of shards that a transfer touches, with one account on each. As a special case, 1
+    /// means two accounts on the same shard.
     pub shards_per_txn: u32,
+    /// Each transfer is coordinated by the first of its shards instead of a dedicated node.
     pub first_shard_coordinates: bool,
     pub client_coordinates: bool,
     /// The background workload stops at this time.
@@ -169,7 +172,8 @@ impl Spec {
     }
 
     /// Counts the nodes named `n1`, `n2`, ...: one per shard, then the additional replicas of each
-    /// shard, of the coordinator and of the timestamp oracle.
+    /// shard, of the coordinator and of the timestamp oracle. The first replicas of the latter two
+    /// have their own names and are not counted.
     #[must_use]
     pub fn numbered_node_count(&self) -> u32 {
         let groups = self.shards + u32::from(self.has_coordinator()) + u32::from(self.has_oracle());
@@ -183,7 +187,7 @@ impl Spec {
             matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
         let is_calvin = self.protocol == Protocol::Calvin;
         let is_parallel = self.protocol == Protocol::Parallel;
-        let (node_timeout, _) = common.timeout;
+        let (node_timeout, _overall_deadline) = common.timeout;
         Some(match self.timestamp_source {
             TimestampSource::Hybrid(_) if !supports_timestamps && !is_parallel => {
                 "`hybrid` requires `two-phase`, `percolator` or `parallel`"
@@ -191,6 +195,8 @@ impl Spec {
             TimestampSource::CommitWait(_) if !supports_timestamps => {
                 "`commit-wait` requires `two-phase` or `percolator`"
             }
+            // A commit waits out twice the clock error, plus the lead of another node's clock,
+            // which can be twice the error again.
             TimestampSource::CommitWait(max_offset) if max_offset.0 >= node_timeout.0 / 4 => {
                 "the timeout must exceed four times the `commit-wait` clock error"
             }
@@ -223,7 +229,8 @@ impl Spec {
         })
     }
 
-    /// Returns false unless the next option sets timestamps, locking or the shared balance.
+    /// Parses the next option if it sets timestamps, locking or the initial balance of account 1
+    /// (`stock`). Returns whether it did.
     fn parse_concurrency_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         const EXPECTED_CLOCK_ERROR: &str = "a maximum clock error";
         if reader.accept("snapshot-reads") {
@@ -293,7 +300,7 @@ impl Spec {
             return Ok(());
         }
         if common.parse_timeout(reader)? {
-            let (node_timeout, _) = common.timeout;
+            let (node_timeout, _overall_deadline) = common.timeout;
             if node_timeout < MIN_TIMEOUT {
                 return reader.fail(String::from("the timeout must be at least 1ms"));
             }

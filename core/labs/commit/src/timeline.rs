@@ -71,11 +71,13 @@ fn lane(
     // Under Calvin, a sequencer orders transfers, and shards execute them without voting.
     let is_sequenced =
         timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
+    // A lane contains a failover only if the new leader no longer held this transfer's locks.
     let until = applied_at.or(aborted_at).or(failover_at).unwrap_or_else(|| now.since(start));
     let lock_interval = prepared_at.map(|from| (from, until));
     let locked_for = lock_interval.map(|(from, until)| Duration(until.0.saturating_sub(from.0)));
     let summary = match (rejection, locked_for) {
         (Some(reason), _) => format!("voted {}", display::vote(reason)),
+        // Calvin can lock and apply in the same instant.
         (None, Some(Duration::ZERO)) if applied_at.is_some() => {
             String::from("applied in sequence order")
         }
@@ -164,6 +166,8 @@ impl BankView {
         let accounts = || self.shards.iter().flat_map(|shard| &shard.accounts);
         let locked = accounts().filter(|account| account.locked_for.is_some()).count();
         let in_doubt = accounts().filter(|account| account.in_doubt).count();
+        // `total` is the initial sum of all balances, which transfers must preserve.
+        // `observed_total` is the sum that a reader would see now.
         let imbalance = match self.observed_total - self.total {
             0 => String::new(),
             surplus if surplus > 0 => format!(" The observed total is {surplus} too high."),
@@ -174,7 +178,8 @@ impl BankView {
             (count, 0) => format!("Locked accounts: {count}."),
             (count, in_doubt) => format!("Locked accounts: {count}, of which {in_doubt} in doubt."),
         };
-        // In the coordination-free protocols, all shards withdraw from a shared account 1.
+        // In the escrow and counter protocols, all shards withdraw from a shared account 1.
+        // `unseen_withdrawals` is the amount that the least up-to-date shard has not heard of.
         match (&self.deadlock, self.shared_account) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
             (_, Some((balance, 0))) => {

@@ -2,8 +2,13 @@
 //! records.
 //!
 //! The workload is a bank. A transfer consists of legs, each a debit or credit of one account, and
-//! a branch is the legs on one shard. The escrow and counter protocols divide one shared account
-//! among all shards.
+//! a branch is the legs on one shard. An attempt is one try at a transfer, numbered per client.
+//!
+//! One state type serves all commit protocols, each of which uses only some fields:
+//! - A saga applies one branch per step, and compensates (undoes) them if a later step fails.
+//! - In Calvin, a sequencer numbers the transfers, and shards execute them in that order.
+//! - The escrow and counter protocols divide one shared account among all shards, which pay from
+//!   their shares without coordination. Under escrow, a shard can grant funds to a peer.
 
 use super::escrow::{PeerCounters, SHARED_ACCOUNT};
 use super::message::{AttemptId, Leg, SagaStepId, Transfer, TransferOutcome, TxnBranch};
@@ -18,8 +23,13 @@ use shardlab_base::{NodeId, Time};
 pub(super) const HEADER_BYTES: u64 = 32;
 /// Modeled size of an account ID with an amount.
 pub(super) const ACCOUNT_BYTES: u64 = 12;
-/// Commits retained per shard for snapshot reads.
+/// Commits retained per shard, so that a snapshot read can reconstruct `sum` at an earlier time.
 const MAX_RECENT_COMMITS: usize = 512;
+// Values for the `sign` argument of `apply_legs`.
+const APPLY: i64 = 1;
+const UNDO: i64 = -1;
+/// The commit timestamp in protocols that use none.
+const NO_TIMESTAMP: u64 = 0;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Account {
@@ -34,7 +44,7 @@ pub struct PreparedTxn {
     pub branch: Rc<TxnBranch>,
     /// Measured on the shard's clock.
     pub prepared_at: Time,
-    /// Nonzero only for parallel commits with hybrid clocks.
+    /// Lower bound on the commit timestamp; nonzero only for parallel commits with hybrid clocks.
     pub min_commit_ts: u64,
 }
 
@@ -104,7 +114,8 @@ pub struct WalEntry {
     pub record: WalRecord,
 }
 
-/// A leader writes each LSN once, so within a Raft term the LSN identifies the record.
+/// Hashes only the LSN. A node, or the Raft leader of a replicated one, writes each LSN once, so
+/// within a term the LSN identifies the record.
 impl Hash for WalEntry {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.lsn);
@@ -142,7 +153,7 @@ pub enum WalRecord {
     },
     /// The coordinator's end record, after which it forgets the transfer.
     Ended(AttemptId),
-    /// An oracle's reservation limit, or a shard's highest read timestamp.
+    /// The limit up to which the timestamp oracle may issue, or a shard's highest read timestamp.
     MaxTimestamp(u64),
     Sequenced(Rc<SequencedTransfer>),
     /// A Calvin shard received its next transfer.
@@ -166,7 +177,10 @@ impl WalRecord {
             Self::StepApplied(branch) | Self::StepCompensated(branch) => branch.legs.len(),
             Self::SagaStarted { transfer, .. } | Self::Withdrawn(transfer) => transfer.legs.len(),
             Self::Sequenced(sequenced) | Self::Queued(sequenced) => sequenced.transfer.legs.len(),
-            Self::CommitDecision(_, commit) => commit.0.len(),
+            Self::CommitDecision(_, commit) => {
+                let (participants, _) = &**commit;
+                participants.len()
+            }
             Self::Batch(records) => return records.iter().map(Self::bytes).sum(),
             Self::Committed { .. }
             | Self::Aborted { .. }
@@ -198,7 +212,7 @@ impl DurableState {
             WalRecord::Committed { txn, commit_ts: timestamp, keep_outcome } => {
                 self.queue.retain(|it| it.transfer.txn != *txn);
                 if let Some(prepared) = self.prepared.remove(txn) {
-                    self.apply_legs(&prepared.branch.legs, 1, *timestamp);
+                    self.apply_legs(&prepared.branch.legs, APPLY, *timestamp);
                 }
                 if *keep_outcome {
                     self.outcomes.insert(*txn, Some(*timestamp));
@@ -213,12 +227,12 @@ impl DurableState {
                 }
             }
             WalRecord::StepApplied(branch) => {
-                self.apply_legs(&branch.legs, 1, 0);
+                self.apply_legs(&branch.legs, APPLY, NO_TIMESTAMP);
                 self.set_step_status(branch, SagaStepStatus::Applied);
             }
             WalRecord::StepCompensated(branch) => {
                 if self.saga_steps.contains_key(&branch.step_id()) {
-                    self.apply_legs(&branch.legs, -1, 0);
+                    self.apply_legs(&branch.legs, UNDO, NO_TIMESTAMP);
                 }
                 self.set_step_status(branch, SagaStepStatus::Compensated);
             }
@@ -246,6 +260,7 @@ impl DurableState {
             WalRecord::Sequenced(sequenced) => {
                 self.try_begin(sequenced.transfer.txn);
                 self.max_timestamp = sequenced.sequence;
+                // `predecessors` has one entry for each participating shard.
                 for (shard, _) in &sequenced.predecessors {
                     self.last_sequence.insert(*shard, sequenced.sequence);
                 }
@@ -257,7 +272,7 @@ impl DurableState {
             }
             WalRecord::Withdrawn(transfer) => {
                 self.try_begin(transfer.txn);
-                self.apply_legs(&transfer.legs, 1, 0);
+                self.apply_legs(&transfer.legs, APPLY, NO_TIMESTAMP);
                 // The last leg credits the payee with the amount withdrawn.
                 self.withdrawn += transfer.legs.last().map_or(0, |leg| leg.delta);
             }
@@ -266,7 +281,7 @@ impl DurableState {
                 self.adjust_balance(
                     SHARED_ACCOUNT,
                     (counters.received - previous.received) - (counters.granted - previous.granted),
-                    0,
+                    NO_TIMESTAMP,
                 );
             }
             WalRecord::Batch(records) => records.iter().for_each(|record| self.apply(record)),
@@ -298,7 +313,7 @@ impl DurableState {
         }
     }
 
-    /// `sign` is 1 to apply the legs and -1 to undo them. `timestamp` is 0 if there is none.
+    /// `sign` is `APPLY` or `UNDO`.
     fn apply_legs(&mut self, legs: &[Leg], sign: i64, timestamp: u64) {
         let before = self.sum;
         for leg in legs {

@@ -48,7 +48,7 @@ pub struct GeneratorNode {
     deferred: u32,
     issued: u32,
     last_id: Option<u128>,
-    /// The previous tick's stall, so that only changes are reported.
+    /// Why the previous tick could not issue all its IDs, so that only changes are reported.
     stall: Option<StallReason>,
 }
 
@@ -138,7 +138,7 @@ impl GeneratorNode {
                     } else {
                         StallReason::WaitingForClock
                     });
-                    // Count each deferred request only once.
+                    // The batch reports only newly deferred requests; earlier batches reported the rest.
                     batch.deferred = remaining - self.deferred.min(remaining);
                     break;
                 }
@@ -199,10 +199,12 @@ impl Machine for GeneratorNode {
             Input::Message { message, .. } => match message {},
         }
     }
+    /// The count is written atomically, so no part of an interrupted write survives.
 
     fn tear_write(_: IssuedCount, _: &mut Rng) -> Option<IssuedCount> {
         None
     }
+    /// Disk corruption is not modeled for this node.
 
     fn corrupt(_: &mut u32, _: &mut Rng) -> bool {
         false

@@ -1,4 +1,5 @@
-//! ID metrics. All IDs are inserted into a model B-tree index in generation order.
+//! Metrics of the ID generators. To measure insert locality, all IDs are inserted, in generation
+//! order, into a model of a B-tree index's leaf pages.
 
 use super::generator::unix_millis;
 use super::message::{GeneratorEvent, IdBatch};
@@ -19,6 +20,7 @@ pub struct IdMetrics {
     /// IDs smaller than an earlier one.
     pub out_of_order: u64,
     pub first_out_of_order_event: Option<u32>,
+    /// Requests for which a generator refused to issue an ID.
     pub rejected: u64,
     pub first_rejection_event: Option<u32>,
     /// Requests that had to wait for the clock to advance.
@@ -91,7 +93,7 @@ impl MetricsCollector for IdMetrics {
             .then(|| Number::count(self.generated_by_node.get(&node).copied().unwrap_or(0)))
     }
 
-    // Across clusters, counts are summed and index metrics report the worst.
+    // Across clusters, counts are summed; time error and B-tree ratios report the worst cluster.
     fn aggregate<'m>(
         metric: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),

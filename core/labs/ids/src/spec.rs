@@ -8,7 +8,8 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_ids::{ClockRegressionPolicy, IdScheme};
 use shardlab_runtime::lab::MAX_NODES;
 
-/// Limit per scenario, because every simulation checkpoint stores an index of all IDs.
+/// Limit per scenario. It bounds memory, because each checkpoint kept for rewinding the simulation
+/// stores all IDs generated so far.
 pub const MAX_IDS: u64 = 100_000;
 const MAX_RATE_PER_SECOND: u64 = 10_000_000;
 const MAX_PAGE_CAPACITY: u64 = 10_000;
@@ -18,9 +19,9 @@ pub(crate) const DEFAULT_PAGE_CAPACITY: u32 = 100;
 pub struct Spec {
     pub scheme: IdScheme,
     pub nodes: u32,
-    /// Requests per second and node, in millionths.
+    /// IDs requested from each node per second, times 1,000,000.
     pub rate_millionths: u64,
-    /// Total requests across all nodes.
+    /// Total number of IDs requested across all nodes.
     pub request_count: u32,
     /// Entries per page of the simulated index into which the generated IDs are inserted.
     pub page_capacity: u32,
@@ -124,7 +125,7 @@ impl Spec {
         Ok(())
     }
 
-    /// Gives the node with this one-based ID an even share of the requests.
+    /// Configures node number `worker_id`, counted from 1, with an even share of the requests.
     #[must_use]
     pub fn node_config(&self, worker_id: u32) -> GeneratorConfig {
         GeneratorConfig {

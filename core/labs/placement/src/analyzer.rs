@@ -3,6 +3,9 @@
 //!
 //! It reports exact load and key movement for the given keys, as well as range-query fan-out and
 //! routing table size. Unlike a simulated cluster, it scales to a million keys.
+//!
+//! The analyzer runs as a single simulated `Machine` with no messages, timers or disk. A `budget`
+//! counts abstract work units, so that callers can split a long computation into short steps.
 
 use super::message::{AnalyzerEvent, Message, Request, Timer, Write};
 use super::report::{NodeKeyLoad, PlacementChange, PlacementReport, UnhashedMetric};
@@ -43,7 +46,7 @@ pub struct PlacementAnalyzer {
     owners: Rc<Vec<NodeId>>,
     previous_owners: Rc<Vec<NodeId>>,
     report: Option<Rc<PlacementReport>>,
-    /// The next change while it is precomputed; moves to `prepared` when complete.
+    /// The next change while its keys are being placed; moves to `precomputed` when complete.
     in_progress: Option<Box<PendingChange>>,
     precomputed: Option<Box<PendingChange>>,
 }
@@ -176,7 +179,7 @@ impl PlacementAnalyzer {
     }
 
     /// Fractions of keys, in millionths, that would move if one node joined and, separately, if the
-    /// first left. Reassigns every key.
+    /// first node left. Expensive: places every key on two copies of the map.
     #[must_use]
     pub fn join_and_leave_movement(&self) -> (u32, u32) {
         let new_node = NodeId(self.names.len() as u32);
@@ -214,7 +217,7 @@ impl PlacementAnalyzer {
             job: None,
         };
         let placement = next.apply_to((*self.placement).clone())?;
-        // Matters only for jump hashing, where removing any other bucket moves extra keys.
+        // Jump hashing numbers its nodes (buckets). Removing any but the last moves extra keys.
         let is_last_bucket = match (change, &*self.placement) {
             (PlacementChange::Leave(name), PlacementMap::Jump(jump)) => {
                 jump.last().is_some_and(|node| self.name(node) == &**name)
@@ -325,6 +328,7 @@ impl PlacementAnalyzer {
             distinct: self.config.keys.distinct(),
             hottest_key_count: self.config.keys.max_frequency(),
             receivers: receivers.len() as u32,
+            // `UnhashedMetric` keeps the value out of the run's trace hash.
             salted_fan_out: UnhashedMetric(self.salted_fan_out()),
         });
         self.report = Some(report.clone());
@@ -361,6 +365,7 @@ impl PlacementAnalyzer {
                 {
                     1
                 }
+                // Composite partitioning, such as by region and then by month.
                 PlacementMap::Layered(layered) => layered.nodes_in_range(from, to) as u64,
                 _ => node_count,
             };
@@ -369,8 +374,9 @@ impl PlacementAnalyzer {
         (nodes_queried * 1_000 / queries) as u32
     }
 
-    /// Fan-out of a query over the suffix, for keys with a random prefix and an ascending suffix
-    /// such as a timestamp. `None` for other keys, or without range partitioning.
+    /// Like `fan_out`, for *salted* keys: a random prefix, then a suffix that ascends in load
+    /// order, such as a timestamp. The queries select a range of suffixes, that is, consecutively
+    /// loaded keys. `None` for other keys, or without range partitioning.
     fn salted_fan_out(&self) -> Option<u32> {
         let keys = &self.config.keys;
         let ordered = keys.sorted_sample();
@@ -437,8 +443,8 @@ impl PendingChange {
         self.nodes.iter().any(|(other, _)| *other == node)
     }
 
-    /// Updates the topology, deferring expensive table rebuilds. `None` if the change reweights an
-    /// unknown node.
+    /// Applies the change to the members and to `placement`. Rebuilding its lookup tables is left
+    /// to the `PlacementJob`. `None` if the change reweights an unknown node.
     fn apply_to(&mut self, mut placement: PlacementMap) -> Option<PlacementMap> {
         match self.change.clone() {
             PlacementChange::Initial => {}
@@ -526,12 +532,12 @@ fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>,
 /// Whether the expected key movement has a closed form.
 fn has_formula(strategy: &Strategy, old_node_count: usize, new_node_count: usize) -> bool {
     match strategy {
-        // In tree-based rendezvous hashing, removing an inner node reweights the branches above its
-        // replacement.
+        // In tree-based rendezvous hashing, the last leaf replaces a removed node. That changes the
+        // weights of branches, so the movement depends on the tree's shape.
         Strategy::Skeleton { .. } => new_node_count >= old_node_count,
-        // Exceeding the capacity doubles it and reassigns all keys.
+        // AnchorHash has `capacity` buckets. Exceeding that doubles them and reassigns all keys.
         Strategy::Anchor { capacity } => new_node_count <= old_node_count.max(*capacity as usize),
-        // Cassandra's token allocation bisects the longest arcs.
+        // Cassandra's tokens bisect the longest arcs, so a node's share depends on the layout.
         Strategy::Ring { space: hash_space, .. } => *hash_space != HashSpace::Cassandra,
         _ => true,
     }
@@ -567,7 +573,8 @@ fn expected_movement(
         Strategy::Modulo => fraction(old.max(new) - 1, old.max(new)),
         // The last node takes over the removed bucket's number, so its own keys move too.
         Strategy::Jump if new < old && !is_last_bucket => {
-            // The fraction is 1/n for the removed bucket, plus (n-2)/(n-1) of the last one's 1/n.
+            // With n = `old`, the removed node's 1/n moves. The last bucket's 1/n spreads over the
+            // n-1 remaining buckets, one of which is the same node, so (n-2)/(n-1) of it moves.
             fraction(2 * old - 3, old * (old - 1).max(1))
         }
         Strategy::Jump | Strategy::MultiProbe { .. } | Strategy::Anchor { .. } => {

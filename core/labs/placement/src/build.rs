@@ -1,6 +1,9 @@
 //! Builds a placement analysis from a scenario. The analysis computes which node owns each key, and
 //! how many keys move when the topology changes. One simulated process, the analyzer, does that
 //! work; storage nodes are just names.
+//!
+//! Placing many keys is slow, so the analyzer *precomputes* each change: it works in slices, each
+//! limited by a work `budget`, while simulated time stands still.
 
 use super::report::PlacementChange;
 use super::{Process, Request, Spec, keywords};
@@ -147,8 +150,8 @@ impl InspectionHooks for Spec {
         let analyzer = cluster.machine(built.analyzer)?;
         let hashed_key = HashedKey::new(key.as_bytes());
         let owners = analyzer.placement().owners(hashed_key, DISPLAYED_REPLICAS);
-        // With bounded loads the owner depends on load, so it is defined only for keys that were
-        // placed.
+        // With bounded loads, a key's owner depends on the keys placed before it. List the owner
+        // that the analyzer recorded, if any, ahead of those derived from the hash alone.
         let assigned = matches!(analyzer.placement(), PlacementMap::Bounded(_))
             .then(|| analyzer.assigned_owner(hashed_key));
         let assigned = assigned.flatten();

@@ -2,6 +2,9 @@
 //!
 //! A placement analysis computes where a strategy puts a set of keys, and how many of them move
 //! on a *change* of topology, such as a node joining or leaving.
+//!
+//! A scenario declares an analysis with a `place` statement. The runtime hosts it as a cluster
+//! whose state machine is a `PlacementAnalyzer`.
 
 use super::analyzer::PlacementAnalyzer;
 use super::display::describe_change;
@@ -24,7 +27,7 @@ pub struct NodeLoadView {
     pub name: String,
     /// Local to this analysis; not a simulator node.
     pub node: NodeId,
-    /// In hundredths.
+    /// Relative capacity in hundredths: 100 is a weight of 1.
     pub weight: u32,
     pub keys: u32,
     /// Fraction of the key space owned, in millionths.
@@ -55,7 +58,7 @@ pub struct AnalysisView {
     pub strategy: &'static str,
     pub nodes: Vec<NodeLoadView>,
     pub keys: u32,
-    /// Maximum keys per node under bounded loads.
+    /// Maximum keys per node; `None` unless the strategy is consistent hashing with bounded loads.
     pub bound: Option<u32>,
     /// Keys moved by the last change.
     pub moved: u32,

@@ -2,6 +2,10 @@
 //!
 //! `Spec` holds the options of a scenario's `quorum` statement. It implements the traits through
 //! which the runtime parses, builds, drives and inspects the cluster.
+//!
+//! `Layout` is the hash ring that assigns keys to replicas. `CommonConfig` holds the options that
+//! all labs (simulated systems) share. A node's `short_name` lacks the cluster prefix: `n1`, not
+//! `a.n1`.
 
 use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::record::Record;
@@ -60,7 +64,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// Clients assign versions; nodes read the wall clock only to age tombstones.
+    /// Write timestamps come from the clients. Storage nodes read the wall clock only to expire
+    /// tombstones, so their clocks matter only if the scenario deletes keys.
     fn uses_wall_clock(&self, _: &CommonConfig, activity: ScenarioActivity) -> bool {
         activity.deletes
     }
@@ -107,7 +112,8 @@ impl Setup for Spec {
     }
 
     fn coordinator(state: &QuorumCluster) -> NodeId {
-        // There is no controller, so the first node represents the cluster.
+        // The runtime wants one node to represent the cluster, normally its controller. There is
+        // none here, so use the first node. This is unrelated to a request's coordinator.
         state.layout.nodes().next().unwrap_or(NodeId::WORLD)
     }
 
@@ -146,7 +152,8 @@ impl Setup for Spec {
 
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        // Must match `Layout`, whose strategy is fixed.
+        // `Layout` always builds this ring, so the strategy reported to the runtime must be the
+        // same.
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(VNODES)));
         common
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
@@ -229,6 +236,7 @@ impl RequestHooks for Spec {
                 if let (OpKind::Scan(count), None) = (kind, mode) {
                     return Some(Request::Scan { from: key.clone(), count: *count });
                 }
+                // The mode is type-erased; `get` downcasts it to this lab's `ConsistencyLevel`.
                 let level = Some(*mode.as_ref()?.get::<Process>()?);
                 match kind {
                     // `ANY` applies only to writes: hints do not serve reads.

@@ -1,4 +1,7 @@
 //! Formats messages, timers, requests and trace events for display.
+//!
+//! `Cells` are a key's concurrent values (siblings), and a `Record` is a key with its cells. A hint
+//! is a write held for an unreachable replica. A rebuild refills a wiped disk from peers.
 
 use super::message::{Message, QuorumEvent, ReplicationReason, Request, Timer};
 use super::record::{Cells, Record};
@@ -135,6 +138,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
         QuorumEvent::WriteInvoked(write) => {
             (TimelineLane::Network, "write-started", format!("writes {}", write.key.text()))
         }
+        // A client reads a key before deleting it, so that its tombstone can supersede that value.
         QuorumEvent::VersionRaised { .. } => (
             TimelineLane::Network,
             "version-raised",

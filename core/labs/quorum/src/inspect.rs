@@ -2,6 +2,8 @@
 //!
 //! A record's `cells` hold its concurrent values (siblings) and their causal context.
 //! `ClusterView::machine` returns a node's in-memory state, or `None` while the node is down.
+//! The `layout` is the hash ring, which gives each key its replicas; all other nodes are the key's
+//! `fallbacks`. A node is *rebuilding* while it fetches lost data from its peers.
 
 use super::display::{format_record, format_values, node_names};
 use super::node::{MERKLE_DEPTH, NodeConfig};
@@ -112,7 +114,7 @@ pub struct HintView {
 pub struct MerkleDiffView {
     pub node: String,
     pub peer: String,
-    /// Indices of the differing leaves, below `MERKLE_LEAVES`.
+    /// Indices of the differing leaves, each less than `MERKLE_LEAVES`.
     pub leaves: Vec<u32>,
 }
 

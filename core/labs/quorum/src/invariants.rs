@@ -3,6 +3,10 @@
 //! Writes are identified by their client-assigned versions and dots (writer ID and counter, as in
 //! dotted version vectors). An invariant that a run never exercises is reported as untested rather
 //! than as holding.
+//!
+//! A *hint* is a write that a stand-in node keeps for an unreachable replica (hinted handoff). A
+//! key's `holders` are the nodes that store it. `required` is the quorum size R or W, and `copies`
+//! is the number of replicas that responded.
 
 mod disks;
 mod operations;
@@ -22,8 +26,8 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
-/// Other labs check invariants in a monitor type. Here `QuorumMetrics` owns the `QuorumChecker` and
-/// feeds it events, so the monitor is a placeholder.
+/// The runtime expects a *monitor* type, which observes events to check invariants. Here
+/// `QuorumMetrics` feeds the events to its own `QuorumChecker`, so the monitor is a placeholder.
 pub use shardlab_runtime::lab::NoMonitor;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, PendingOp};
@@ -97,7 +101,7 @@ pub struct Violation {
 pub struct InvariantCoverage {
     /// Reads required to observe the last write.
     pub checked_reads: u64,
-    /// The subset of `checked_reads` served by a local quorum.
+    /// The subset of `checked_reads` whose quorum was confined to one region.
     pub local_reads: u64,
     /// The subset of `checked_reads` that missed the write.
     pub stale_reads: u64,
@@ -267,7 +271,8 @@ impl QuorumChecker {
                 );
             }
             QuorumEvent::VersionRaised { op, version } => {
-                // A delete raises its version above the one that its preliminary read returned.
+                // A client reads a key before deleting it. If it finds a newer version, it raises
+                // the tombstone's version above that one.
                 if let Some(pending) = self.pending.get_mut(&(node, *op)) {
                     pending.write_version = Some(*version);
                 }
@@ -292,6 +297,7 @@ impl QuorumChecker {
                     (*hint_holder, *stored_id) != (node, *hint_id)
                 });
                 state.hints.push((node, *hint_id, record.cells.clone()));
+                // If this node had lost its copy of one of these writes, it now has one again.
                 state.mark_restored(node, &record.cells);
             }
             QuorumEvent::HintDelivered { hint_id, key, .. } => {
@@ -301,7 +307,7 @@ impl QuorumChecker {
                 });
             }
             QuorumEvent::HintsExpired { hint_ids } => {
-                // Hint expiry is not a disk fault, so it cannot excuse a lost write.
+                // Only disk faults may destroy a write's last copy, so expiry can violate durability.
                 let is_expired = |hint_holder: NodeId, hint_id: u64| {
                     hint_holder == node && hint_ids.contains(&hint_id)
                 };
@@ -321,6 +327,7 @@ impl QuorumChecker {
             }
             QuorumEvent::TombstonePurged(record) => self.on_tombstone_purged(node, record, at),
             QuorumEvent::Removed(key) => {
+                // Only a planted bug deletes a record without leaving a tombstone.
                 let state = self.key_state(key);
                 state.holders.retain(|(holder, _)| *holder != node);
                 self.update_divergence(key, at);

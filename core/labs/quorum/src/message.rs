@@ -3,9 +3,11 @@
 //! `op` is a client's operation ID. `token` correlates a request between nodes with its reply.
 //! A `Dot` identifies a write by its writer and a counter, as in dotted version vectors.
 //! A `Cell` is one version of a key, `Cells` are its concurrent versions (siblings), and a `Record`
-//! is a key with its cells.
+//! is a key with its cells. A *hint* is a write that another node holds for an unreachable replica.
+//! A *ring position* is a key's hash. A node whose disk was wiped *rebuilds* it from its peers.
 //!
-//! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
+//! `tagged!` implements `Hash` with fixed variant tags, so that reordering variants does not change
+//! the hash of a run's trace, which tests pin.
 
 use super::record::{CELL_OVERHEAD_BYTES, Cell, Cells, DOT_BYTES, Record, cells_bytes};
 use alloc::boxed::Box;
@@ -76,7 +78,7 @@ pub struct MerkleDiff {
 /// One page of records for a wiped node.
 #[derive(Clone, Debug, Hash)]
 pub struct RebuildPage {
-    /// Identifies the incarnation that requested the page.
+    /// Copied from the `Message::Rebuild` that requested the page.
     pub token: u32,
     /// Exclusive lower bound on ring position; 0 means unbounded.
     pub after: u64,
@@ -175,7 +177,7 @@ pub enum Message {
     },
     /// Wiped node to peer: requests a page of their shared records.
     Rebuild {
-        /// Identifies the sender's incarnation, so that replies to an earlier one are ignored.
+        /// Identifies the sender's current boot, so that replies from before a restart are ignored.
         token: u32,
         /// Exclusive lower bound on ring position; 0 means unbounded.
         after: u64,
@@ -375,9 +377,11 @@ pub enum Timer {
     QuorumTimeout {
         token: u32,
     },
+    /// The coordinator's own copy is durable. A timer set after a disk write waits for that write.
     LocalWriteDurable {
         token: u32,
     },
+    /// A hint that the coordinator stored on its own disk is durable.
     LocalHintDurable {
         token: u32,
     },
@@ -441,7 +445,8 @@ pub enum QuorumEvent {
         required: u32,
     },
     WriteInvoked(Box<WriteInvocation>),
-    /// A delete raised its version above the one that its preliminary read returned.
+    /// A client reads a key before deleting it. That read returned a version at least as high as
+    /// the tombstone's, so the client raised the tombstone's to `version` to supersede it.
     VersionRaised {
         op: u32,
         version: Version,
@@ -509,7 +514,7 @@ pub enum QuorumEvent {
         hashes: u32,
     },
     TombstonePurged(Record),
-    /// A record was deleted without a tombstone (`Bug::NoTombstones`).
+    /// A record was deleted without a tombstone, which only a deliberately planted bug does.
     Removed(Key),
     Booted(Box<BootState>),
 }
@@ -535,6 +540,7 @@ tagged!(QuorumEvent {
     17 LocalQuorumUsed { op, replicas },
     18 VersionRaised { op, version },
 });
+/// A write to a node's disk.
 
 #[derive(Clone, Debug)]
 pub enum Write {

@@ -67,6 +67,8 @@ impl MetricsCollector for QuorumMetrics {
         event: &QuorumEvent,
         common: &mut CommonMetrics,
     ) {
+        // Tell the checker which processes have terminated since the last event, so that it
+        // abandons the pending operations of stopped clients.
         for (exited, exit_count) in
             common.process_exits.iter().filter(|_| self.seen_exits != common.process_exits)
         {
@@ -83,6 +85,8 @@ impl MetricsCollector for QuorumMetrics {
                 }
                 self.repaired_records += u64::from(*reason == ReplicationReason::Repair);
             }
+            // A crash may have lost writes, so replace what is tracked for the node with what it
+            // recovered from disk.
             QuorumEvent::Booted(disk) => {
                 let BootState { records, hints, .. } = &**disk;
                 let items: Vec<Item> = records.iter().filter_map(Record::newest_item).collect();
@@ -110,7 +114,8 @@ impl MetricsCollector for QuorumMetrics {
             }
             QuorumEvent::ReadRepair { .. } => self.read_repairs += 1,
             QuorumEvent::HintStored { hint_id, record, .. } => {
-                // Replacing a hint with a tombstone reuses its ID and is not a new hint.
+                // When a tombstone replaces a hint's value, the hint keeps its ID and is not
+                // counted again.
                 self.hints_stored += u64::from(!self.pending_hints.contains_key(&(node, *hint_id)));
                 self.untrack_hint(node, *hint_id, at, common);
                 self.track_hint(node, *hint_id, record, at, common);

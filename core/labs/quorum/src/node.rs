@@ -7,11 +7,12 @@
 //! Invariant: a node reports only durable state. A reply about a record with a pending disk write
 //! waits behind a fence: a barrier that delays a step's later effects until the disk has synced.
 //!
-//! Invariant: a step issues at most one record write, before any hint writes. Effects after a write
-//! wait for it, so a second record write could be overtaken by a later step's first.
+//! Invariant: a step (the handling of one input) issues at most one record write, before any hint
+//! writes. Whatever a step does after a write is delayed until that write is durable. A second
+//! record write could thus reach the disk after a later step's newer one and overwrite it.
 //!
-//! Clients assign dots (write IDs), so a disk that is wiped or loses acknowledged writes cannot
-//! cause a dot to be reused.
+//! A dot is the unique ID of a write in the causal context. Clients assign dots, not nodes, so a
+//! node that loses its disk has no counter to forget and cannot reuse a dot.
 
 mod anti_entropy;
 mod coordinator;
@@ -58,7 +59,7 @@ pub struct Node {
     hints: HintStore<Record>,
     /// Sequence number of the last disk write since startup.
     writes_issued: u32,
-    /// Sequence number of the latest write to each ring position.
+    /// Sequence number of the latest write to each ring position; cleared once all are durable.
     unsynced: BTreeMap<u64, u32>,
     /// The last token issued. Tokens match replies to the pending requests in the maps below.
     last_token: u32,
@@ -77,13 +78,15 @@ pub struct Node {
     next_peer: usize,
     /// Per peer, the ring position at which a diff too large for one message resumes.
     diff_cursors: BTreeMap<NodeId, u64>,
+    /// The rebuild's position at each peer that still has pages to send.
     rebuild_cursors: RebuildCursors,
     /// Identifies this incarnation's rebuild requests.
     rebuild_token: u32,
     /// The rebuild is durable once this many writes have completed.
     rebuild_write_seq: Option<u32>,
-    /// When a live value was last forwarded as a hint or by a non-replica coordinator, by ring
-    /// position.
+    /// By ring position, when this node last sent a live value for a key that it does not
+    /// replicate, as a hint holder or coordinator. Such a value could resurrect the key if it
+    /// arrived after the key's tombstone was purged.
     value_forwarded_at: BTreeMap<u64, Time>,
     /// Tombstone collection resumes after this key.
     gc_cursor: Option<Key>,
@@ -325,7 +328,8 @@ impl Node {
             | ReplicationReason::Handoff
             | ReplicationReason::Hint
             | ReplicationReason::Rebuild => true,
-            // An expired tombstone with no local value to shadow was either purged or never needed.
+            // An expired tombstone (one older than `gc_grace`) for an absent key was either purged
+            // here already or has nothing to delete. Storing it would undo garbage collection.
             ReplicationReason::Repair | ReplicationReason::ConfirmTombstone => {
                 !record.is_expired_tombstone(self.config.spec.gc_grace, ctx.wall)
             }
@@ -335,6 +339,7 @@ impl Node {
         }
         let mut cells = existing.map(|existing| (*existing.cells).clone()).unwrap_or_default();
         if reason == ReplicationReason::Repair && self.has_bug(Bug::BlindRepair) {
+            // Planted bug: overwrite the local record without comparing versions.
             return (cells != *record.cells).then(|| record.clone());
         }
         let is_new = cells.merge(&record.cells);
@@ -364,6 +369,7 @@ impl Node {
         ctx: &mut ProcessContext<'_>,
     ) {
         if self.has_bug(Bug::NoTombstones) && is_tombstone(&record.cells) {
+            // Planted bug: remove the record instead of storing its tombstone.
             let key = record.key;
             if self.records.remove(&key).is_some() {
                 self.persist(Write::RemoveKey(Box::new(key.clone())), ctx);
@@ -376,8 +382,9 @@ impl Node {
         ctx.trace(QuorumEvent::Stored(record, reason));
     }
 
-    /// Merges `records` in one disk write. Merkle trees omit expired tombstones, so any that shadow
-    /// an incoming value are sent back here.
+    /// Merges `records` in one disk write. If the peer sent a value that an expired local tombstone
+    /// deletes, sends that tombstone back: Merkle trees omit expired tombstones, so anti-entropy
+    /// would not deliver it.
     fn merge_from_peer(
         &mut self,
         from: NodeId,

@@ -1,12 +1,19 @@
 //! Client-side routing and causality tracking.
 //!
-//! Each write gets a strictly increasing wall-clock version and a dot: a random per-incarnation
-//! actor ID plus a counter. Retries reuse both, so writes are idempotent across coordinators.
+//! A client sends each operation to a *coordinator* node, which contacts the key's replicas. A key's
+//! concurrent values are *siblings* (`Cells`), of which a read returns the greatest version. A write
+//! replaces the siblings that its *causal context*, a version vector, covers. In a *sloppy* quorum,
+//! fallback nodes keep *hints*: writes for unreachable replicas.
 //!
-//! The causal context is also fixed before the first attempt. A delete of an unread key reads it
-//! first, as in Riak. If coordinators supplied the context, a delayed attempt could delete writes
-//! that began after the delete completed. Acknowledgements carry no values, so they add only the
-//! write's own dot to the context. Of several siblings, a read returns the greatest version.
+//! Each write gets a strictly increasing wall-clock version and a *dot*: an actor ID, chosen at
+//! random on each boot (incarnation), plus a counter. Retries reuse both, so writes are idempotent
+//! across coordinators.
+//!
+//! The client also fixes the causal context before it first sends the write. If coordinators
+//! supplied it, a delayed attempt of a delete could cover writes that began after the delete had
+//! completed. An acknowledgement reveals no siblings, so it adds only the write's own dot to the
+//! context. A delete therefore reads the key first, as in Riak, unless the client has read it since
+//! its last write.
 
 use super::layout::Layout;
 use super::machine::{Process, ProcessContext};
@@ -122,7 +129,7 @@ impl QuorumRouter {
         observed.newest_version = observed.newest_version.max(version);
     }
 
-    /// For a local consistency level, traces the replicas in the coordinator's region.
+    /// For a level such as `LOCAL_QUORUM`, tells the invariant checker which replicas could count.
     fn trace_local_quorum(
         &self,
         op: u32,
@@ -161,7 +168,7 @@ impl QuorumRouter {
             live_count: live_count as u32,
             copies: responding_replicas,
         });
-        self.observe(&key, cells.context(), newest_version(cells), true);
+        self.observe(&key, cells.context(), newest_version(cells), /* read_since_write */ true);
         match newest(cells) {
             Some(cell) if cell.value != Value::Tombstone => {
                 let (version, value) = (cell.version, cell.value.clone());
@@ -249,7 +256,7 @@ impl Router for QuorumRouter {
     ) -> QuorumRouteState {
         let key = op.key.clone();
         let (context, newest_seen) = match self.observed.get(&key) {
-            // With siblings, a new version must exceed every observed one.
+            // Reads return the greatest sibling, so a new version must exceed every observed one.
             Some(observed) if !self.config.router.lww => {
                 (observed.context.clone(), observed.newest_version)
             }
@@ -348,7 +355,7 @@ impl Router for QuorumRouter {
                 let route = &mut in_flight.get_mut(&op)?.route_state;
                 route.needs_read = false;
                 route.context.join(cells.context());
-                // The value to delete may have been written after the delete began.
+                // The value to delete may be newer than the delete; the tombstone must outrank it.
                 let newest_seen = newest_version(&cells);
                 if let Some((cell, _)) = &mut route.cell
                     && cell.version <= newest_seen
@@ -377,7 +384,7 @@ impl Router for QuorumRouter {
                 let mut context = operation.route_state.context.clone();
                 context.observe(*dot);
                 let (version, value) = (cell.version, cell.value.clone());
-                self.observe(&key, &context, version, false);
+                self.observe(&key, &context, version, /* read_since_write */ false);
                 let written = Outcome::Written(Rc::new(Item { key, version, value }));
                 Some((op, ResponseAction::Complete([written])))
             }

@@ -13,8 +13,8 @@ use shardlab_runtime::lab::MAX_NODES;
 const MAX_REPLICAS: u64 = 8;
 const MIN_DURATION: Duration = Duration::millis(10);
 
-/// Minimum grace period in quorum timeouts. Tombstones must outlive any operation that can still
-/// repair or leave hints.
+/// Minimum `gc_grace`, as a multiple of `quorum_timeout`. An operation in flight can still write an
+/// older value through read repair or a hint, which would resurrect it if the tombstone were gone.
 const MIN_GRACE_TIMEOUTS: u64 = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,8 @@ impl Spec {
         self.write.unwrap_or(self.replicas / 2 + 1)
     }
 
-    /// Infinite in a sloppy store, where any hint may have counted toward a quorum.
+    /// Infinite with sloppy quorums: a hint may have counted toward W, so dropping it could lose an
+    /// acknowledged write.
     #[must_use]
     pub fn effective_hint_ttl(&self) -> Duration {
         if self.sloppy { Duration(u64::MAX) } else { self.hint_ttl }
@@ -120,7 +121,7 @@ impl Spec {
                 reader.next_token();
                 reader.accept("keep");
                 self.gc_grace = parse_duration(reader, "a tombstone lifetime")?;
-                // Hints must expire before tombstones do; leave a 20 % margin.
+                // Hints must expire first (see `validate`); leave a 20 % margin.
                 self.hint_ttl = self.hint_ttl.min(Duration(self.gc_grace.0 * 4 / 5));
             }
             "hints" => {
@@ -190,7 +191,7 @@ impl Spec {
                 ));
             }
         };
-        reader.next_token();
+        reader.next_token(); // Skips the `=`.
         match quorum {
             None => {
                 let count = reader.count("a replication factor", 1, MAX_REPLICAS)?;

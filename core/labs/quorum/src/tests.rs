@@ -2,6 +2,10 @@
 //!
 //! `Layout` assigns keys to replicas. A `Dot` is a write's unique ID, as in dotted version vectors,
 //! and `lww` replaces sibling values with last-write-wins.
+//!
+//! `TestCluster::new` takes a seed and a node count first; `put`, `get` and `delete` take a client
+//! index. A level of `None` uses the configured quorum. `Outcome::Unknown` is a timeout.
+//! `QuorumEvent::Coordinated` is traced when a node coordinates a write.
 
 mod deletes;
 mod hints;
@@ -311,6 +315,7 @@ fn client_versions_increase_when_clock_stalls_or_jumps_back() {
         cluster.put(0, "x", "warm");
         let client = NodeId(cluster.node_count);
         cluster.with_world(|world, out| world.skew(client, skew_micros, out));
+        // Both writes are issued at the same instant, so the clock does not advance between them.
         for value in ["first", "second"] {
             let value = Box::new(Value::Text(value.into()));
             cluster.with_world(|world, out| {
@@ -337,6 +342,7 @@ fn restarted_client_uses_fresh_operation_ids() {
         _ => None,
     });
     let op_ids: Vec<u32> = op_ids.collect();
+    // Each boot starts at a random ID, so that replies from before the crash match no operation.
     assert!(op_ids.len() == 2 && op_ids[0].abs_diff(op_ids[1]) > 1_000, "{op_ids:?}");
 }
 

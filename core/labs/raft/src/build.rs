@@ -1,4 +1,7 @@
 //! Builds a Raft cluster from a scenario: initial replicas, clients and nodes that join later.
+//!
+//! `Spec` holds the parsed options of a `raft` statement. It implements the hooks through which the
+//! runtime builds, drives and inspects the cluster.
 
 use super::bugs::Bug;
 use super::keywords::READ_MODES;
@@ -35,7 +38,7 @@ use shardlab_sim::PowerState;
 use shardlab_storage::Item;
 
 const MAX_PRELOADED_KEYS: usize = 100_000;
-/// Time allowed for readmitting a replica that lost its disk, absent other faults.
+/// Time allowed for a replica that lost its disk to be added back as a voter and catch up.
 const READMISSION_TIME: Duration = Duration::seconds(8);
 
 /// Cluster-wide settings needed to configure replicas that join later.
@@ -65,13 +68,15 @@ pub(crate) const INFO: LabInfo = LabInfo {
     operation_modes: READ_MODES,
     commands: keywords::COMMANDS,
     read_modes: READ_MODES,
-    // Commands that random fault schedules may issue.
+    // Random fault schedules may also transfer leadership, change members, snapshot or campaign.
     faults: &["transfer", "members", "snapshot", "campaign"],
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
     fn misconfiguration(&self, bugs: &[AnyBug]) -> Option<&'static str> {
+        // A scenario that enables this planted bug wants a lease that outlasts the election
+        // timeout.
         let bug_enabled = bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
         (self.is_lease_too_long() && !bug_enabled).then(|| RaftConfigError::LeaseTooLong.message())
     }
@@ -124,7 +129,7 @@ impl Setup for Spec {
         state
     }
 
-    /// Raft has no coordinator, so the first voter represents the cluster.
+    /// Raft has no coordinator, so the first voter represents the cluster. `WORLD` means no node.
     fn coordinator(state: &RaftCluster) -> NodeId {
         state.initial_voters.first().copied().unwrap_or(NodeId::WORLD)
     }
@@ -227,10 +232,12 @@ impl CommandHooks for Spec {
     ) -> Option<Request> {
         admin::command_request(command, cluster, node)
     }
+    /// The command's node arguments, and whether each must name exactly one node.
 
     fn referenced_nodes(command: &admin::RaftCommand) -> (Vec<&str>, bool) {
         admin::referenced_nodes(command)
     }
+    /// For a membership change, whether it returns to the initial members; otherwise `None`.
 
     fn restores_initial_state(
         command: &admin::RaftCommand,
@@ -272,6 +279,7 @@ impl InspectionHooks for Spec {
     fn queued_count(process: &Process) -> u64 {
         if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
+    /// If several nodes claim to lead, the name `leader` in a scenario selects the highest term.
 
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };

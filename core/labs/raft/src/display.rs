@@ -17,12 +17,14 @@ use shardlab_storage::Value;
 #[must_use]
 pub fn format_op(op: &Op) -> String {
     let mut text = format!("{} {}", op.kind.keyword(), op.key.text());
+    // A compare-and-swap prints its expected value before the new one.
     let values = op.expected.iter().chain(&op.value);
     for value in values.filter(|_| op.kind != OpKind::Delete) {
         text.push(' ');
         text.push_str(match value {
             Value::Tombstone => "null",
             Value::Text(value) => value,
+            // A synthetic payload has a size but no contents.
             Value::Filler { .. } => "…",
         });
     }

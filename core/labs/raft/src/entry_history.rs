@@ -1,4 +1,7 @@
-//! Reconstructs the history of a log entry from the trace.
+//! Reconstructs the history of a Raft log entry from the simulation's event trace.
+//!
+//! The trace is typed by the runtime's `Process`, which erases the kind of simulated system (lab).
+//! `get::<crate::Process>()` downcasts a payload to the Raft lab's type.
 
 use super::{Message, ReplicaEvent};
 use alloc::format;
@@ -81,8 +84,8 @@ impl<'a> EntryTracker<'a> {
         }
     }
 
-    /// Describes `event` if it concerns the tracked entry. `is_leader` is whether the event's node
-    /// was last elected leader in the entry's term.
+    /// Describes `event` if it concerns the tracked entry. `is_leader` is whether the latest
+    /// election that the event's node won was in the entry's term.
     fn describe_step(
         &mut self,
         event: &Event<Process>,
@@ -93,6 +96,7 @@ impl<'a> EntryTracker<'a> {
         let has_entry = self.holders.contains(&node);
         match (lab_event(event), &event.kind) {
             (Some(ReplicaEvent::Raft(raft::RaftEvent::Appended { after, entries })), _) => {
+                // `after` is the log index that precedes the first of `entries`.
                 let offset = self.index.checked_sub(after.0 + 1)?;
                 let entry = entries.get(usize::try_from(offset).ok()?)?;
                 if entry.term.0 != self.term {
@@ -147,6 +151,8 @@ impl<'a> EntryTracker<'a> {
                     return None;
                 };
                 let Message::Raft(message) = message.get::<crate::Process>()? else { return None };
+                // `Body::Appended` is a successful AppendEntries response; `upto` is its match
+                // index.
                 let Body::Appended { upto } = message.body else { return None };
                 if upto.0 < self.index || !self.holders.contains(from) {
                     return None;

@@ -1,4 +1,6 @@
 //! View models of Raft replicas and clients.
+//!
+//! `cluster.machine(node)` is a node's running process, or `None` while it is down.
 
 use super::display::format_op;
 use super::kv::Kv;
@@ -36,6 +38,7 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
         true => String::from("the leader has not executed it yet"),
         false => String::from("there is no leader"),
     };
+    // A joining or leaving node asks the leader itself, so its own state shows what is pending.
     let command = match goal {
         CommandGoal::Join(node) => match replica(*node) {
             Some(member) => return member.has_membership_request(*node).then(reason),
@@ -47,6 +50,7 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
             Some(_) => return Some(String::from("the node is no longer requesting to leave")),
             None => return Some(String::from("the node is down")),
         },
+        // These commands change data placement, which a single Raft group does not have.
         CommandGoal::Weight { .. }
         | CommandGoal::Split(_)
         | CommandGoal::Merge(_)
@@ -55,7 +59,8 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
             super::admin::resolve(lab_command.get::<Process>()?, cluster)?
         }
     };
-    // Ignore removed replicas: they never hear from the leader that ran the command.
+    // A Raft-specific command is pending while a member still holds it. Ignore removed replicas:
+    // the leader no longer contacts them, so they never learn that it was executed.
     let mut members = cluster.nodes().filter(|node| is_member(*node)).filter_map(replica);
     members.any(|member| member.pending_command() == Some(&command)).then(reason)
 }
@@ -97,8 +102,8 @@ pub struct ReplicaView {
     pub transferee: Option<NodeId>,
     pub snapshot_bytes_received: Option<u64>,
     pub key_count: u64,
-    /// The disk lost acknowledged writes. Until readmitted, the replica neither votes nor counts
-    /// towards a quorum.
+    /// The disk lost acknowledged writes. Until the leader readmits it under a new replica ID, the
+    /// replica neither votes nor counts towards a quorum.
     pub awaits_readmission: bool,
 }
 
@@ -151,6 +156,7 @@ pub const MAX_VISIBLE_ENTRIES: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum EntryKind {
     Command,
+    /// A membership change.
     Members,
     /// The first entry of a new leader.
     NoOp,
@@ -316,6 +322,7 @@ fn entry_view(index: u64, term: u32, data: &EntryData<Kv>, digest: u64) -> LogEn
             (EntryKind::Command, ops.join(" and "))
         }
     };
+    // Right-to-left text in keys or values must not reorder the words around it.
     LogEntryView { index, term, text: isolate_rtl(text), kind, digest }
 }
 

@@ -50,10 +50,12 @@ impl RaftMonitor {
                 let raft::RaftEvent::Committed { upto, quorum_members } = event else {
                     return false;
                 };
+                // Only a leader's commit carries the membership whose quorum it counted.
                 if let Some(members) = quorum_members {
                     self.check_commit_durability(meta, *upto, members, cluster);
                 }
-                // Newly committed entries may have reached the disks earlier.
+                // Newly committed entries may already be on disk, so any node's committed prefix
+                // can grow without a write.
                 let advanced = self.checker.committed() > previous_commit_index;
                 let nodes = cluster.nodes().take_while(|_| advanced);
                 nodes.fold(false, |ledger_changed, node| {
@@ -90,6 +92,8 @@ impl RaftMonitor {
     fn on_write_completed(&mut self, node: NodeId, cluster: &ClusterView<'_, Process>) {
         let Some(disk) = cluster.durable(node) else { return };
         self.checker.on_persisted(node, disk.log.last());
+        // A disk with a durability lag acknowledges writes before syncing them. The checker exempts
+        // such a node from its durability checks.
         if cluster.disk(node).durability_lag.is_some() {
             self.checker.on_disk_lied(node);
         }
@@ -98,8 +102,8 @@ impl RaftMonitor {
     /// Records how much of the committed log is on a replica's disk, and returns whether that
     /// changed.
     ///
-    /// Writes that a faulty disk acknowledged without syncing count until a crash drops them: no
-    /// event marks their eventual sync, and nothing is lost before the crash.
+    /// Writes that a faulty disk acknowledged without syncing are treated as on disk until a crash
+    /// drops them: no event marks their eventual sync, and nothing is lost before the crash.
     fn update_ledger(
         &self,
         node: NodeId,
@@ -137,6 +141,7 @@ impl RaftMonitor {
         // entries.
         let Some(term) = replica.raft().log().term(commit_index) else { return };
         let entry_id = raft::EntryId::new(commit_index, term);
+        // A node that lost data gets a new replica ID, and counts only if the membership has it.
         let has_entry = |voter: NodeId| {
             cluster.durable(voter).is_some_and(|disk: &raft::Durable<Kv>| {
                 disk.replica == Some(members.replica_of(voter)) && disk.covers(entry_id)
@@ -238,6 +243,7 @@ impl Invariant<Process> for RaftKvInvariant {
         format!("{leaders} {election}, {commits} {entry} committed, no invariant violated")
     }
 
+    /// Trace sequence numbers of the first violation and of any event that it conflicts with.
     fn evidence(self, inputs: &[RaftCheckInput<'_>]) -> Vec<u32> {
         let first = inputs.iter().find_map(|input| self.first_violation(*input)).into_iter();
         first

@@ -17,7 +17,7 @@ use shardlab_raft::{App, Index, Payload};
 use shardlab_runtime::client::{Op, OpKind, ScanRows, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
-/// Identifies one incarnation of a client.
+/// A session ID. Each incarnation of a client has its own session.
 pub type ClientId = u64;
 
 /// Simulated size of a command's session ID and sequence number.
@@ -59,6 +59,7 @@ pub struct KvStore {
     items: CowMap<Item>,
     /// The latest sequence number and result of each client.
     sessions: BTreeMap<ClientId, (u32, CommandResult)>,
+    /// Simulated size of the items, excluding the session table.
     bytes: u64,
     /// Hash chain over the executed commands and their log indexes.
     history_digest: u64,
@@ -100,7 +101,7 @@ impl KvStore {
         Self { sessions: BTreeMap::new(), checksum, ..self.clone() }
     }
 
-    /// Digest of the items and session sequence numbers, independent of the history that produced
+    /// Checksum of the items and session sequence numbers, independent of the history that produced
     /// them.
     #[must_use]
     pub fn state_digest(&self) -> u64 {
@@ -155,6 +156,7 @@ impl KvStore {
             false if command.ops.len() > 1 => {
                 command.ops.iter().map(|_| Outcome::Refused).collect()
             }
+            // A single operation reports its specific failure, such as the value that a CAS found.
             false => rejections.into(),
         };
         self.history_digest = StableHasher::of(&(self.history_digest, index, command));
@@ -169,6 +171,7 @@ impl KvStore {
             return self.scan(&op.key, count);
         }
         let current = self.get(&op.key).map(|item| &item.value);
+        // An operation that produces no new value is a read.
         let Some(value) = op.new_value(current) else { return self.lookup(&op.key) };
         let item = Item { key: op.key.clone(), version: Version(index.0), value };
         self.put(item.clone());
@@ -279,6 +282,7 @@ mod tests {
     #[test]
     fn cas_can_expect_absent_key() {
         let mut store = KvStore::default();
+        // In a compare-and-swap, `Value::Tombstone` stands for an absent key.
         let swap = |from: Option<Value>, to| make_op(OpKind::Cas, "x", text(to), from);
         let mismatch = apply_one(&mut store, 1, swap(text("a"), "b"));
         assert_eq!(

@@ -57,7 +57,7 @@ pub struct ClientRequest {
     pub session: ClientId,
     /// Executed atomically.
     pub ops: Rc<[Op]>,
-    /// `None` if any operation writes.
+    /// How a read is served, such as by ReadIndex or a lease. `None` if any operation writes.
     pub read_mode: Option<ReadMode>,
     /// The replica must apply this index before serving the read.
     pub min_index: Index,
@@ -129,7 +129,7 @@ impl Message {
 pub enum Timer {
     /// A replica repeats its join or leave request.
     MembershipRetry,
-    /// A client resends an unanswered request.
+    /// A client's backoff has ended, so it sends its request again. Not counted as a retry.
     Resend,
     /// The next operation of a client's workload is due.
     NextOperation,
@@ -159,7 +159,7 @@ pub enum Request {
     Leave,
     /// Tells a client to run an atomic batch, optionally overriding its read mode.
     Batch(Rc<[Op]>, Option<ReadMode>),
-    /// Sent to every replica; only the leader executes it.
+    /// A membership change or leader transfer. Sent to every replica; only the leader executes it.
     Admin(LeaderCommand),
     /// Tells a replica to start an election.
     Campaign,
@@ -201,6 +201,7 @@ pub enum ReplicaEvent {
     TooStale {
         op: u32,
     },
+    /// The leader could not execute a `Request::Admin` or another membership change.
     CommandRejected(RaftError),
 }
 

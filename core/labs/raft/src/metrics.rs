@@ -53,6 +53,7 @@ impl MetricsCollector for RaftMetrics {
             ReplicaEvent::Raft(event) => {
                 let elections_before = self.elections;
                 self.record_raft_event(node, at, event);
+                // Update the current time bucket of the charted series.
                 let bucket = common.series.bucket_mut(at);
                 bucket.elections += (self.elections - elections_before) as u32;
                 (bucket.committed, bucket.max_log_len) =

@@ -30,7 +30,7 @@ pub struct ReplicaConfig {
     pub raft: Rc<raft::Config>,
     /// Contacts for join and leave requests while the leader is unknown.
     pub initial_voters: Rc<[NodeId]>,
-    /// `None` for an initial member; otherwise whether to join as a voter or as a learner.
+    /// `None` for an initial member. Otherwise it joins as a voter (true) or learner (false).
     pub join_as_voter: Option<bool>,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
@@ -83,7 +83,8 @@ pub struct Replica {
     proposals: Vec<PendingProposal>,
     reads: Vec<PendingRead>,
     last_read_id: u64,
-    /// The command and its arrival time. `Time::NEVER` marks one derived from a leave request.
+    /// The command and its arrival time. A command that this node derived from a member's leave
+    /// request has `Time::NEVER` instead.
     pending_command: Option<(LeaderCommand, Time)>,
     /// Nodes waiting to join, and whether as voters.
     join_requests: Vec<(NodeId, bool)>,
@@ -114,7 +115,8 @@ impl Embeds<raft::Node<Kv>> for crate::Process {
         NodeEvent::Lab(ReplicaEvent::Raft(event))
     }
 
-    /// The embedded Raft node receives no requests, so its replies carry nothing.
+    /// `Embeds` wraps the Raft node's outputs in this process's types. The node receives no
+    /// requests of its own, so any reply will do.
     fn lift_reply(_: raft::machine::Reply) -> Self::Reply {
         Self::Reply::Accepted
     }
@@ -188,6 +190,7 @@ impl Replica {
         self.process_ready(ctx);
     }
 
+    /// Handles a command from the scenario. Clients send messages instead.
     fn handle_request(&mut self, request: Request, ctx: &mut ProcessContext<'_>) {
         match request {
             Request::Admin(command) => {
@@ -222,7 +225,11 @@ impl Replica {
                 ctx.send(from, Message::NotLeader { op: 0, leader });
             }
             Message::JoinRequest { voter } => self.handle_membership_request(from, Some(voter)),
-            Message::LeaveRequest => self.handle_membership_request(from, None),
+            Message::LeaveRequest => {
+                let join_as_voter = None;
+                self.handle_membership_request(from, join_as_voter);
+            }
+            // This node's own join or leave request was redirected.
             Message::NotLeader { leader: Some(leader), .. } => {
                 if let Some(request) = self.membership_request(ctx.id) {
                     ctx.send(leader, request);
@@ -241,6 +248,7 @@ impl Replica {
         if self.proposals.len() + self.reads.len() >= MAX_PENDING_REQUESTS {
             self.redirect(client, request.op, ctx);
         } else if request.read_mode == Some(ReadMode::Log) || request.read_mode.is_none() {
+            // A request without a read mode is a write.
             self.propose(client, request, ctx);
         } else {
             self.start_read(client, request, ctx);
@@ -252,7 +260,7 @@ impl Replica {
     /// the group.
     fn redirect(&self, client: NodeId, op: u32, ctx: &mut ProcessContext<'_>) {
         let members = self.raft().members();
-        // The newest voter is the most likely to still be a member.
+        // The voter with the highest ID is the newest, and the most likely to still be a member.
         let newest_voter = || members.voters.iter().copied().filter(|node| *node != ctx.id).max();
         let is_non_voter = !members.voters.contains(&ctx.id) && !members.voters.is_empty();
         let leader = self.raft().leader().filter(|leader| *leader != ctx.id);
@@ -313,6 +321,7 @@ impl Replica {
                 return;
             }
             ReadMode::Within(max_staleness) => {
+                // `safe_time` is the time as of which this node has every committed entry.
                 let is_fresh_enough = self
                     .raft()
                     .safe_time()
@@ -325,6 +334,7 @@ impl Replica {
                 read.min_index = Some(self.raft().commit());
             }
             ReadMode::Local => read.min_index = Some(Index(0)),
+            // These wait for the `min_index` that the client supplied.
             ReadMode::Session | ReadMode::Monotonic => {}
         }
         self.reads.push(read);
@@ -395,8 +405,8 @@ impl Replica {
         }
     }
 
-    /// Redirects clients whose log index was passed without a reply, as when another leader
-    /// overwrote the entry.
+    /// Redirects clients whose proposal's index has been applied without a reply, as when another
+    /// leader overwrote the entry.
     fn fail_superseded_proposals(&mut self, ctx: &mut ProcessContext<'_>) {
         let applied = self.applied();
         if self.proposals.iter().all(|proposal| proposal.entry_id.index > applied) {

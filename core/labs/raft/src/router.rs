@@ -38,6 +38,7 @@ pub struct LeaderRouter {
     last_write_index: Index,
     /// Highest log index in any reply: the lower bound for monotonic reads.
     last_seen_index: Index,
+    /// The values last seen, from which generated compare-and-sets take their expected values.
     value_cache: ValueCache,
 }
 
@@ -85,6 +86,7 @@ impl Router for LeaderRouter {
     const MAX_IN_FLIGHT: usize = 1;
     const MAX_QUEUED: usize = 256;
     const RESEND_TIMER: Option<Timer> = Some(Timer::Resend);
+    // Trace an operation's completion before reporting its result. Affects only the trace hash.
     const TRACE_BEFORE_REPLY: bool = true;
 
     fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
@@ -209,6 +211,7 @@ impl Router for LeaderRouter {
 
     fn record_outcome(&mut self, op: &Op, outcome: &Outcome) {
         if let Outcome::Written(item) = outcome {
+            // An item's version is the log index of the write.
             self.last_write_index = self.last_write_index.max(Index(item.version.0));
         }
         self.value_cache.record_outcome(op, outcome);

@@ -1,4 +1,7 @@
 //! Options of a `raft` statement: `5 nodes, election 150ms..300ms, reads lease 100ms`.
+//!
+//! The text passed to a `reader` method describes the expected value for error messages, and the
+//! numbers are its limits. A `Bug` is a deliberate fault that a scenario can enable.
 
 use super::keywords::READ_MODES;
 use super::kv::KvOptions;
@@ -63,9 +66,11 @@ impl Default for Spec {
 /// The initial membership and data of a replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaBootstrap {
+    /// The voters with which the cluster started, known even to a replica that joins later.
     pub initial_voters: Rc<[NodeId]>,
-    /// Empty for a replica that joins later.
+    /// The membership with which this replica starts; empty if it joins later.
     pub members: Membership,
+    /// Keys stored before the run starts.
     pub preloaded: Rc<[Item]>,
     /// `None` for an initial member; otherwise whether to join as a voter or as a learner.
     pub join_as_voter: Option<bool>,
@@ -179,7 +184,7 @@ impl Spec {
     /// Rejects inconsistent combinations after all options are parsed.
     pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         match self.raft_config().validate() {
-            // A later scenario line may allow a long lease by planting `bug long-lease`.
+            // Checked later by `is_lease_too_long`, since a later `bug long-lease` line may allow it.
             Ok(()) | Err(RaftConfigError::LeaseTooLong) => Ok(()),
             Err(error) => reader.fail(format!("invalid Raft configuration: {}", error.message())),
         }
@@ -249,6 +254,7 @@ impl Spec {
                 deduplicate: !bugs.contains(&Bug::NoDedup),
                 snapshot_sessions: !bugs.contains(&Bug::SnapshotOmitsSessions),
             },
+            // Serve reads without confirming leadership with a quorum.
             skip_read_confirmation: bugs.contains(&Bug::LocalRead),
         }
     }
@@ -261,7 +267,7 @@ fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration,
     };
     match parse_range(token.raw) {
         Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
-            // For a time, `millionths` holds microseconds.
+            // A quantity is stored in millionths of its unit, which for a time is the second.
             let duration = |micros: i64| Duration(u64::try_from(micros).unwrap_or(0));
             Ok((duration(low.millionths), duration(high.millionths)))
         }

@@ -1,4 +1,7 @@
 //! Builds a controller and storage nodes from a scenario and applies topology changes.
+//!
+//! The controller publishes the *cluster map*, which says which nodes own which keys, and works
+//! through a queue of topology *tasks*. A node's `short_name`, such as `n1`, omits its cluster.
 
 use super::bugs::Bug;
 use super::controller::ControllerState;
@@ -64,7 +67,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// Clocks matter only if several nodes can assign versions to one key.
+    /// Versions are wall-clock timestamps, so clock skew matters only if several nodes can assign
+    /// versions to one key.
     fn uses_wall_clock(&self, common: &CommonConfig, activity: ScenarioActivity) -> bool {
         common.replicas > 1 || activity.migrates_keys
     }
@@ -155,8 +159,8 @@ impl Setup for Spec {
             }
             // This lab has no learners.
             TopologyChange::Join(_) => return,
-            // A running node requests these changes itself; for a node that is down, queue them at
-            // the controller.
+            // A running node is sent an `admin_request` and asks the controller itself. A node that
+            // is down cannot, so queue the task for it.
             TopologyChange::Leave(short_name) => {
                 return submit_if_down(state, short_name, TopologyTask::Leave, builder);
             }
@@ -280,8 +284,8 @@ impl InspectionHooks for Spec {
 
 impl MetricHooks for Spec {}
 
-/// Starts a new or stopped node, which then asks to join. A retired or leaving node needs an
-/// explicit task, because the controller does not readmit it automatically.
+/// Starts a new or stopped node, which then asks to join. A node that is leaving or has left
+/// (retired) needs an explicit task, because the controller does not readmit it automatically.
 fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Process>) {
     let JoiningNode { short_name, name, weight, .. } = joining;
     if let Some(node) = builder.find(short_name) {

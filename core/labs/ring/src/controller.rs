@@ -5,7 +5,11 @@
 //! ones. In `Draining`, the new map is active and nodes confirm that they have adopted it. In
 //! `Settled`, former owners may clean up. Besides joins, leaves and weights, `Replace` removes a
 //! failed node and re-replicates its data, `Repair` brings returning members up to date, and `Edit`
-//! changes the partition table.
+//! splits, merges or moves a partition. `Idle` means that no task is running.
+//!
+//! A member is `Serving`, `Suspected` after missed heartbeats, or `CatchingUp` from its return
+//! until a `Repair` completes. A task is *blocked* while some key would lack a serving owner before
+//! or after it; its *blockers* are the nodes that it waits for.
 //!
 //! Invariant: a map is durable before any node learns of it.
 
@@ -227,7 +231,8 @@ impl Controller {
                 if !is_member && !self.persistent.retired.contains(&from) {
                     self.enqueue(TopologyTask::Join { node: from, weight });
                 }
-                // A joining node needs the map too: it may hold old keys to offer to their owners.
+                // A joining node needs the map too: if its disk has old keys, it sends them to
+                // their owners.
                 ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
             }
             Message::RequestTask(task) => self.enqueue(task),
@@ -274,8 +279,8 @@ impl Controller {
         }
     }
 
-    /// Puts an aborted task at the front of the queue. Repairs are not queued: they take priority
-    /// whenever a member is behind.
+    /// Puts an aborted task at the front of the queue. A repair is not requeued, because
+    /// `start_next_task` starts one ahead of the queue whenever a member is ready to catch up.
     fn requeue(&mut self, task: Option<TopologyTask>) {
         if let Some(task) = task.filter(|task| *task != TopologyTask::Repair) {
             self.persistent.tasks.push_front(task);
@@ -321,7 +326,8 @@ impl Controller {
             }
         }
         if cluster_map.phase == MigrationPhase::Draining {
-            // A node removed from the map is never suspected, so it must not block draining.
+            // Suspecting a member stops the wait for it, but a node that this task removed is no
+            // longer a member and is never suspected. Stop waiting for such nodes here.
             let is_unresponsive = |node: &NodeId| self.is_unresponsive(*node, ctx.now);
             let unresponsive: Vec<NodeId> =
                 self.pending_nodes.iter().copied().filter(is_unresponsive).collect();
@@ -363,7 +369,8 @@ impl Controller {
         ctx: &mut ProcessContext<'_>,
     ) {
         let liveness = self.liveness_mut(node, ctx.now);
-        // The map records incarnation 0 for an initial member; only `liveness` has the real ID.
+        // The map records incarnation 0 for an initial member, which matches any heartbeat with
+        // `first_boot` set. Comparing with the previous heartbeat detects a restart regardless.
         let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
         (liveness.last_seen, liveness.incarnation, liveness.disk_id) =
             (ctx.now, incarnation, disk_id);
@@ -398,8 +405,9 @@ impl Controller {
     fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
         let (node, before) = (member.node, cluster_map.ownership.member(member.node));
-        // Versions are wall-clock timestamps, and no write under a map gets one below its floor.
-        // A member that is not serving has all writes before its `synced_until`.
+        // Versions are wall-clock timestamps, raised to at least the current map's `version_floor`.
+        // A member that is not serving holds every write with a version below its `synced_until`,
+        // so its repair needs only the later ones.
         let mut version_floor = cluster_map.version_floor;
         if before.is_some_and(|before| before.disk_id != member.disk_id) {
             // A replaced or wiped disk lacks everything.
@@ -573,7 +581,8 @@ impl Controller {
                 recovery.ready.iter().fold(cluster_map.ownership.clone(), mark_serving),
             )
         };
-        // Every serving node must report, even with nothing to stream. A timeout aborts the task.
+        // Every serving node must send `Streamed`, even with nothing to stream. If one becomes
+        // suspected instead, `update_member` aborts the task.
         let serving_nodes = |map: &OwnershipMap| -> Vec<NodeId> {
             map.members()
                 .iter()
@@ -617,7 +626,8 @@ impl Controller {
                 let blockers = readiness::blocking_nodes(&cluster_map.ownership, &next, &lost);
                 if blockers.is_empty() && !next.members().is_empty() {
                     self.persistent.tasks.remove(index);
-                    // Non-serving members may gain keys, so they will need a full catch-up.
+                    // A non-serving member may gain keys whose old writes it never had, so its
+                    // `synced_until` is reset to make its repair copy everything.
                     return Some((task, next.with_sync_points_reset()));
                 }
                 blockers
@@ -659,7 +669,8 @@ impl Controller {
                 if readiness::blocking_nodes(map, &next, &target).is_empty() {
                     return Some((next, target));
                 }
-                // Some keys may be owned only by lost nodes, so remove these together.
+                // Lost nodes that are the only owners of a key would block each other's
+                // replacement, so remove all of them in one task.
                 let lost = self.lost_nodes();
                 return Some((
                     lost.iter().fold(map.clone(), |map, node| map.without_member(*node)),

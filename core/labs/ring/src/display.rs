@@ -4,6 +4,9 @@
 //! *streamed* to their next owners. The new map then becomes active and is *draining* until all
 //! nodes have adopted it. Once it has *settled*, former owners *offer* their keys to the new owners
 //! to confirm that they can drop them. Node weights are in hundredths.
+//!
+//! The map assigns keys to nodes and is versioned by *epoch*. `Hello` registers a node with the
+//! controller. A `TimelineLane` is the row of the playback timeline to which an event belongs.
 
 use super::map::{MigrationPhase, TableEdit, TopologyTask};
 use super::message::{Message, Request, RingEvent, Timer};

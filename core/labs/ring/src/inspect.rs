@@ -1,4 +1,10 @@
 //! Builds view models from the state of a ring cluster.
+//!
+//! The controller publishes a `ClusterMap`, versioned by *epoch*, and runs one topology change (a
+//! *task*) at a time. While `Streaming`, keys are copied to their `next_ownership`. The new
+//! ownership then takes effect, and is `Draining` until all nodes have adopted it. A `TableEdit`
+//! splits, merges or reassigns a partition. A `CommandGoal` is a scenario command's intended
+//! result.
 
 use super::build::RingCluster;
 use super::display::task_text;
@@ -114,7 +120,7 @@ pub fn placement_view(
     Some(PlacementView {
         epoch: cluster_map.epoch,
         activity: busy.then(|| activity(cluster_map, cluster.node_table())),
-        // Show a joining node's tokens while it is still streaming.
+        // Use the next ownership, so that a joining node's ring points show while it receives keys.
         points: cluster_map
             .next_ownership
             .as_ref()
@@ -168,7 +174,8 @@ pub fn pending_reason(
         return Some(String::from("the change is in progress"));
     }
     let Some(task) = controller.tasks().find(|task| matches_goal(task)) else {
-        // A later edit may have undone this one, whereas membership changes persist.
+        // No task matches. An edit may have run and been undone by a later one, so it is not
+        // reported. A membership change is assumed not to have reached the controller.
         return table_edit_for_goal(goal)
             .is_none()
             .then(|| String::from("the controller has not received the request"));

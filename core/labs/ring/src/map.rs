@@ -1,4 +1,8 @@
 //! The cluster map: membership, key ownership and the topology change in progress.
+//!
+//! A *controller* node publishes the map and carries out one change, or *task*, at a time. A key's
+//! *owners* are the members that should hold its replicas. To *stream* is to copy keys to new or
+//! returning owners. The *table* is the explicit partition assignment that some strategies keep.
 
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -55,6 +59,8 @@ impl Member {
             synced_until: 0,
         }
     }
+    /// Whether this entry describes the given boot. Incarnations are random, so the initial map
+    /// cannot know them: it holds 0, which matches any first boot.
 
     #[must_use]
     pub fn is_incarnation(&self, incarnation: u64, first_boot: bool) -> bool {
@@ -73,7 +79,7 @@ pub struct OwnershipMap {
     replicas: usize,
     members: Vec<Member>,
     placement: Rc<PlacementMap>,
-    /// Hash of the change history, since placement can depend on join order.
+    /// Stands in for `placement` in `Hash`. The members alone cannot, since join order matters.
     history_hash: u64,
     /// Whether any member has an explicit rack or region.
     rack_aware: bool,
@@ -124,11 +130,11 @@ impl OwnershipMap {
 
     /// Replaces a member's entry without affecting placement.
     #[must_use]
-    pub fn updated(&self, updated: &Member) -> Self {
+    pub fn updated(&self, replacement: &Member) -> Self {
         let mut map = self.clone();
         for member in &mut map.members {
-            if member.node == updated.node {
-                *member = updated.clone();
+            if member.node == replacement.node {
+                *member = replacement.clone();
             }
         }
         map
@@ -264,7 +270,8 @@ impl OwnershipMap {
         serving
     }
 
-    /// The first serving owner or, if none serves, the most up-to-date owners that are catching up.
+    /// The nodes that stream `key`: the first serving owner or, if none serves, the most up-to-date
+    /// owners that are catching up.
     #[must_use]
     pub fn stream_sources(&self, key: &Key) -> Owners {
         let owners = self.owners(key);
@@ -401,8 +408,9 @@ pub struct ClusterMap {
     pub next_ownership: Option<OwnershipMap>,
     pub task: Option<TopologyTask>,
     pub phase: MigrationPhase,
-    /// Lower bound on the timestamps of versions written under this map, regardless of the writer's
-    /// clock. Identifies the writes that a suspected member missed.
+    /// Lower bound on the timestamps of versions written under this map, however slow the writer's
+    /// clock. When a member stops serving, the floor is raised and becomes its `synced_until`, so
+    /// every write that it misses has at least that timestamp.
     pub version_floor: u64,
 }
 

@@ -1,8 +1,13 @@
 //! Messages, timers, requests, trace events and disk writes of the ring lab.
 //!
 //! `op` is a client's operation ID; `request_id` correlates a request between nodes with its reply.
-//! `epoch` identifies a cluster map. A key's *owners* are the nodes that should hold its replicas.
-//! A *task* is a topology change, such as a join, that the controller carries out.
+//! The *controller* node publishes the *cluster map* (members and key ownership), numbered by
+//! `epoch`. A key's *owners* are the storage nodes that should hold its replicas; the one that
+//! receives a client's write *coordinates* it.
+//!
+//! A *task* is a topology change, such as a join, that the controller carries out in phases. First,
+//! the current owners *stream* keys to the next ones. Then, while *draining*, the new map is active
+//! and every node confirms that it has adopted it. Finally, former owners drop their copies.
 //!
 //! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
@@ -29,7 +34,8 @@ pub struct Hello {
     pub failure_domain: FailureDomain,
     /// Random ID chosen at startup.
     pub incarnation: u64,
-    /// True only on an initial member's first boot.
+    /// True only on an initial member's first boot, whose `incarnation` the initial map cannot
+    /// know. Without this flag, the controller would take that boot for a restart.
     pub first_boot: bool,
     /// Changes when the disk is wiped.
     pub disk_id: u64,
@@ -100,11 +106,11 @@ pub enum Message {
     Streamed {
         epoch: u32,
     },
-    /// Storage node to controller: the node has adopted the new map, which ends its draining phase.
+    /// Storage node to controller, while draining: the node has adopted the map with this epoch.
     Drained {
         epoch: u32,
     },
-    /// Asks an owner whether it has at least these versions, before the sender drops them.
+    /// Before dropping keys, a former owner asks an owner whether it has these or newer versions.
     Offer {
         request_id: u32,
         epoch: u32,
@@ -155,7 +161,7 @@ tagged!(Message {
 
 const HEADER_BYTES: u64 = 40;
 
-/// Identifies `Message::Batch` among type-erased messages.
+/// The `kind` of `Message::Batch`, for code that sees only a message's kind.
 pub(crate) const BATCH_KIND: &str = "batch";
 
 impl Message {
@@ -269,6 +275,7 @@ impl Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     Heartbeat,
+    /// A storage node may need to repeat its registration.
     Hello,
     Retransmit,
     /// A client's next workload operation is due.
@@ -340,6 +347,7 @@ pub enum RingEvent {
         blockers: Rc<[NodeId]>,
     },
     TaskCompleted(TopologyTask),
+    /// The node stopped answering the controller's heartbeats.
     Suspected(NodeId),
     /// A suspected node is responding again.
     Recovered(NodeId),

@@ -1,15 +1,18 @@
 //! Decides when ownership may change: a key never moves while its only up-to-date copies are
 //! unreachable.
 //!
+//! A key's *owners* are the members that hold its replicas. A member is `Serving`, `Suspected` (not
+//! answering heartbeats) or `CatchingUp` (it has returned, but missed writes).
+//!
 //! All serving owners acknowledge each write, so any of them is up to date. If none serves, only
-//! the last one to serve is. The controller does not know the keys, so it assumes that any set of
-//! members as large as the replication factor may own one.
+//! the last one to serve is. The controller, which makes these decisions, does not know the keys,
+//! so it assumes that any set of members as large as the replication factor may own one.
 //!
 //! A member that is not serving has all writes acknowledged before its `synced_until` time. Zero
-//! means that it cannot vouch for its keys, for example after losing its disk.
+//! means that it may lack any of them, for example after losing its disk.
 //!
-//! Invariant: a blocked change reports the nodes that it waits for. A replaced member is declared
-//! `lost` and blocks nothing.
+//! `lost` lists failed members that are being replaced. Their data is given up, so nothing waits
+//! for them.
 
 use super::map::{Member, OwnershipMap, RingMemberStatus};
 use alloc::vec::Vec;
@@ -30,8 +33,9 @@ pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan
     let replicas = map.effective_replicas();
     let not_serving =
         || map.members().iter().filter(|member| member.status != RingMemberStatus::Serving);
-    // A suspected member may be the last owner of some key to have served if a whole replica set
-    // can be formed from it and members that stopped serving no later.
+    // A suspected member holds the only copy of a write if the key's other owners all stopped
+    // serving first. That is possible only if at least `replicas` members, itself included, stopped
+    // no later. With one replica, members share no keys, so none needs another's writes.
     let may_have_served_last = |down: &&Member| {
         let stopped_no_later_count =
             not_serving().filter(|other| other.synced_until <= down.synced_until).count();
@@ -78,7 +82,9 @@ pub(super) fn blocking_nodes(
     let down: Vec<NodeId> =
         not_serving_before.iter().copied().filter(|node| !lost.contains(node)).collect();
     let down_count_after = not_serving(next).iter().filter(|node| !lost.contains(node)).count();
-    // Lost nodes count in the old map: their keys may survive only on a node that is down.
+    // With fewer non-serving members than replicas, every replica set has a serving one. Lost
+    // members count as non-serving in the old map: a key that one shared with a node that is down
+    // may survive only on that node.
     let every_key_has_serving_owner = not_serving_before.len() < map.effective_replicas()
         && down_count_after < next.effective_replicas();
     if down.is_empty() || every_key_has_serving_owner { Vec::new() } else { down }
@@ -160,8 +166,10 @@ mod tests {
         assert_eq!(plan_recovery(&both_returned, &[]).ready, nodes(&[1, 2]));
         // A node declared lost blocks nothing.
         assert_eq!(plan_recovery(&stale_returned, &nodes(&[2])).ready, nodes(&[1]));
+        // With one replica, n2 has none of n1's keys.
         let one_replica = map(1, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
         assert_eq!(plan_recovery(&one_replica, &[]).ready, nodes(&[1]));
+        // With three, every key still has a serving owner to catch up from.
         let three_replicas = map(3, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
         assert_eq!(plan_recovery(&three_replicas, &[]).ready, nodes(&[1]));
     }

@@ -2,6 +2,9 @@
 //!
 //! A key's serving owners are the nodes that own it and currently accept requests. In messages and
 //! timers, `op` is the ID of a client operation.
+//!
+//! The *controller* node publishes the maps, numbered by *epoch*. A scan proceeds in *rounds*. Each
+//! asks the owner of the next key range or, if keys are not placed by range, all serving nodes.
 
 use super::machine::{Process, ProcessContext};
 use super::map::{ClusterMap, SharedClusterMap};
@@ -36,6 +39,7 @@ pub struct RingRouter {
 pub struct RingRouteState {
     /// The item to write; `None` for a read.
     item: Option<Rc<Item>>,
+    /// Rejected or timed-out attempts so far; selects the next owner in the rotation.
     attempts: u32,
     /// Target of the last attempt; `None` before the first attempt and after a rejection.
     last_target: Option<NodeId>,
@@ -109,6 +113,7 @@ impl Router for RingRouter {
     type RouteState = RingRouteState;
 
     const MAX_IN_FLIGHT: usize = 256;
+    /// Operations beyond `MAX_IN_FLIGHT` are rejected rather than queued.
     const MAX_QUEUED: usize = 0;
 
     fn boot(config: &Rc<ClientConfig>, _: &mut ProcessContext<'_>) -> (Self, u32) {
@@ -131,6 +136,7 @@ impl Router for RingRouter {
             Request::Scan { from, count } => ClientCommand::Execute([Op::scan(from, count)], None),
             Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)], None),
             Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
+            // Topology changes are not addressed to clients.
             Request::Leave | Request::Weight(_) | Request::Edit(_) | Request::Change(_) => {
                 ClientCommand::Other
             }
@@ -204,6 +210,7 @@ impl Router for RingRouter {
                     (OpKind::Get, Some(item)) => Outcome::Found(item),
                     (OpKind::Get, None) => Outcome::Absent,
                     (_, Some(item)) => Outcome::Written(item),
+                    // A write's response must carry the stored item; ignore one that does not.
                     (_, None) => return None,
                 };
                 Some((op, ResponseAction::Complete([outcome])))
@@ -212,6 +219,7 @@ impl Router for RingRouter {
                 let route = &mut in_flight.get_mut(&op)?.route_state;
                 let scan = route.scan.as_mut().filter(|_| epoch == route.last_epoch)?;
                 if epoch != self.cluster_map.epoch {
+                    // The map changed during this round, so repeat the round without delay.
                     return Some((op, ResponseAction::Redirect(None)));
                 }
                 scan.add_response(&rows)?;
@@ -232,6 +240,7 @@ impl Router for RingRouter {
             _ => None,
         }
     }
+    /// Called after a timeout, before the resend. Moves to the next owner and refreshes the map.
 
     fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
         operation.route_state.attempts += 1;

@@ -2,6 +2,11 @@
 //!
 //! `ctx.fence()` holds back later messages until all pending disk writes are durable. Before it
 //! drops keys that moved away, a node sends their owners an `Offer` of its versions; see `cleanup`.
+//!
+//! The *controller* publishes the cluster map, whose version is its *epoch*. A node announces itself
+//! to the controller with `Hello`. A topology change has three phases: in `Streaming`, the current
+//! owners copy keys to the next ones; in `Draining`, the new ownership is active and nodes confirm
+//! that they adopted it; in `Settled`, former owners may drop their copies.
 
 mod cleanup;
 mod migration;
@@ -93,8 +98,9 @@ pub struct Storage {
     range_sizes: BTreeMap<Rc<[u8]>, u32>,
     unsynced: UnsyncedWrites,
     cleanup: CleanupState,
-    /// After an outage, versions from this time on must be compared with the other owners. Zero
-    /// after a restart, which forgets the time.
+    /// The node may have missed writes since this wall-clock time, in microseconds, so later
+    /// versions must be compared with the other owners. After a restart the start of the outage is
+    /// unknown, and zero selects all versions.
     reconcile_from: Option<u64>,
 }
 
@@ -208,6 +214,7 @@ impl Storage {
                 if self.cluster_map.ownership.owners(&key).contains(me) && self.serves(me) {
                     let found = self.items.get(&key);
                     let found = found.map(|item| Rc::new(item.clone()));
+                    // Do not reveal a value that a crash could still lose.
                     if self.unsynced.contains(key.position()) {
                         ctx.fence();
                     }
@@ -249,6 +256,7 @@ impl Storage {
                     self.persist(Write::Item(item.clone()), ctx);
                     ctx.trace(RingEvent::Stored(item.clone()));
                 } else {
+                    // The stored version, which the acknowledgement relies on, may not be durable.
                     ctx.fence();
                 }
                 ctx.send(from, Message::ReplicateAck { request_id });
@@ -332,8 +340,8 @@ impl Storage {
             || self.is_this_incarnation(next)
     }
 
-    /// Whether the node has restarted and has no map that reflects this. It ignores clients until
-    /// one arrives.
+    /// Whether the node has restarted and either has no map yet, or its map still lists the previous
+    /// incarnation as serving. It ignores clients until a newer map arrives.
     fn awaits_map(&self, me: NodeId) -> bool {
         !self.has_map || self.cluster_map.ownership.serves(me) && !self.serves(me)
     }
@@ -345,7 +353,8 @@ impl Storage {
         }
     }
 
-    /// Assigns a version above the stored one and no lower than the map's version floor.
+    /// Assigns a version above the stored one. Its timestamp is at least the map's `version_floor`,
+    /// so that a slow clock cannot make the write appear older than the map.
     fn assign_version(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
         let existing = self.items.get(&item.key);
         let existing = existing.map_or(Version(0), |existing| existing.version);
@@ -390,6 +399,7 @@ impl Storage {
             self.split_range_if_full(me, &item.key, ctx);
         }
         let early_ack = self.config.bugs.contains(&Bug::EarlyAck);
+        // This planted bug answers the client before the write is replicated or durable.
         if early_ack {
             ctx.send(client, Message::Response { op, found: Some(item.clone()) });
         }
@@ -487,6 +497,7 @@ impl Storage {
         self.prune_requested_tasks(me);
         self.range_sizes.clear();
         self.cleanup.clear();
+        // A member that is not serving is only known to have the writes before `synced_until`.
         if let Some(member) = self.cluster_map.ownership.member(me).filter(|_| !self.serves(me)) {
             self.reconcile_from = Some(
                 self.reconcile_from

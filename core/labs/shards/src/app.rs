@@ -27,10 +27,12 @@ pub enum ShardCommand {
         id: u64,
         command: Rc<ControllerCommand>,
     },
+    /// Gives a data group its first configuration and its preloaded shards.
     Bootstrap(Rc<GroupBootstrap>),
     Client(Rc<ClientRequest>),
     /// Advances a group to the next configuration.
     Adopt(Rc<Configuration>),
+    /// Adds a chunk to the target's copy of a migrating shard.
     Install(Rc<MigrationChunk>),
     /// Deletes the source's copy of a migrated shard, identified by shard and epoch.
     Release {
@@ -68,6 +70,7 @@ tagged!(ShardCommand {
 pub enum ApplyResult {
     /// The command was a duplicate or stale.
     NoOp,
+    /// The controller created this configuration.
     Configured(Rc<Configuration>),
     Rejected(Rc<ControllerCommand>, ControllerError),
     Bootstrapped(Rc<GroupBootstrap>),
@@ -77,13 +80,15 @@ pub enum ApplyResult {
         is_duplicate: bool,
         outcome: Outcome,
     },
+    /// This group does not serve the request's shard.
     NotServed(ShardId),
     Adopted(Rc<ConfigTransition>),
     /// The target now serves the shard.
     Installed(Rc<InstalledShard>),
     /// A chunk was added to the target's copy.
     Copied(Rc<MigrationChunk>),
-    /// The source deleted its copy. `was_serving` is true only under a planted bug.
+    /// The source deleted its copy. It should have stopped serving the shard by then, so
+    /// `was_serving` is true only under a deliberately planted bug.
     Released {
         outgoing: Rc<OutgoingShard>,
         was_serving: bool,
@@ -106,6 +111,7 @@ pub enum ApplyResult {
         horizon: MvccTimestamp,
         dropped_versions: u64,
     },
+    /// A step of a cross-shard transaction was applied.
     TxnStep(Rc<TxnStepResult>),
     /// The request was blocked by this lock.
     Locked(Rc<TxnLock>),
@@ -189,7 +195,8 @@ impl App for ShardsApp {
         let ReplicaState { controller, store } = Rc::make_mut(state);
         let configured = |command: &Rc<ControllerCommand>, result| match result {
             Ok(next) => ApplyResult::Configured(next),
-            // Deferred, duplicate and stale automatic commands are not user errors.
+            // These are not reported as rejections: the command stays pending until the group has a
+            // leader, has already run, or was planned for an outdated configuration.
             Err(
                 ControllerError::GroupNotReady
                 | ControllerError::Duplicate
@@ -223,6 +230,7 @@ impl App for ShardsApp {
                     }
                     (None, None) => to_apply_result(store.execute(request)),
                 };
+                // A scan or snapshot read that covers a transaction's lock becomes `Locked`.
                 store.check_read_locks(request, result)
             }
             ShardCommand::CollectGarbage(horizon) => ApplyResult::Collected {

@@ -1,8 +1,9 @@
 //! Builds a simulated cluster from a scenario.
 //!
-//! Nodes are named n1, n2, ...: storage nodes first, then controllers. Groups are named g1, g2, ...
-//! A joining node brings a new group with a replica on that node. A *region* is a shard that covers
-//! a key range, as in TiKV, except in `zones`, where it is geographic.
+//! Nodes, also called machines, are named n1, n2, ...: storage nodes first, then controllers. The
+//! controllers assign shards to Raft groups, named g1, g2, ... A joining node *founds* a new group
+//! with a replica on that node. A *region* is a shard that covers a key range, as in TiKV; only in
+//! `failure_domains` is it geographic. A *zone* is a geographic region and a rack.
 //!
 //! The *ledger* is the runtime's record of who holds each key, used to check durability.
 
@@ -56,7 +57,7 @@ pub struct ClusterLayout {
     pub storage_nodes: Rc<[NodeId]>,
 }
 
-/// A `gN` name above this bound denotes a node.
+/// A name `gN` with a larger N is not parsed as a group, and so is treated as a node name.
 const MAX_GROUP_ID: u32 = 1_000_000;
 
 fn parse_group(name: &str) -> Option<GroupId> {
@@ -80,6 +81,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
+    // One event steps many Raft groups, so it is unusually slow to simulate.
     has_heavy_events: true,
     operation_modes: keywords::READ_MODES,
     read_modes: keywords::READ_MODES,
@@ -125,7 +127,7 @@ impl Capabilities for Spec {
 impl Setup for Spec {
     type Built = ClusterLayout;
     type Process = Process;
-    /// The staleness of a snapshot read.
+    /// The option that a scenario may attach to an operation: the staleness of a snapshot read.
     type Mode = Duration;
     type Command = ShardAdminCommand;
 
@@ -145,6 +147,7 @@ impl Setup for Spec {
         layout
     }
 
+    /// The node that represents the cluster to the runtime; unrelated to transactions.
     fn coordinator(layout: &ClusterLayout) -> NodeId {
         layout.controllers.first().copied().unwrap_or(NodeId::WORLD)
     }
@@ -172,7 +175,8 @@ impl Setup for Spec {
                     .find(short_name)
                     .map(|node| ControllerCommand::Leave(GroupSelector::FoundedBy(node))),
             },
-            // Regions split over time, so only the controller can resolve a key.
+            // `target` is a shard name or a key. Regions split over time, so only the controller
+            // knows which one holds a key now.
             TopologyChange::Move { key: target, to }
                 if self.by_range && parse_shard(target).is_none() =>
             {
@@ -304,6 +308,8 @@ impl CommandHooks for Spec {
             .then(|| String::from("draining a node requires `balance group-per-shard`"))
     }
 
+    /// Whether the command undoes a change (`true`), makes one (`false`) or does neither. The
+    /// scenario minimizer keeps a change together with its reversal.
     fn restores_initial_state(
         command: &ShardAdminCommand,
         _: &CommonConfig,
@@ -334,6 +340,7 @@ impl RequestHooks for Spec {
                 }
                 _ => return None,
             },
+            // A mode asks for a snapshot read; `mode.get` downcasts it to the staleness.
             ClientOperation::Batch(ops, Some(mode)) => match &**ops {
                 [op] if op.kind.is_read() => {
                     return Some(Request::SnapshotRead(op.clone(), *mode.get::<Process>()?));
@@ -383,6 +390,7 @@ impl InspectionHooks for Spec {
         let machines = group.and_then(|group| latest.group(group));
         let machines = machines.map(|group| group.machines.clone()).unwrap_or_default();
         let name = |group: GroupId| format!("g{}", group.0);
+        // The stages of the lookup, as labels and values for display.
         let steps = Vec::from([
             ("shard", format!("s{}", shard.0)),
             ("configuration", format!("{}", latest.epoch)),
@@ -433,7 +441,7 @@ fn failure_domains(builder: &Builder<'_, Process>) -> FailureDomains {
         let short_name = builder.short_name(node);
         let location = builder.location(&short_name, &builder.full_name(&short_name));
         // (0, 0) is the default region and rack, which `FailureDomains` omits.
-        Some((node, (location.region, location.rack))).filter(|it| it.1 != (0, 0))
+        Some((node, (location.region, location.rack))).filter(|(_, zone)| *zone != (0, 0))
     };
     FailureDomains(Rc::new(
         builder.nodes_with_role(Role::Storage).into_iter().filter_map(zone).collect(),
@@ -559,7 +567,7 @@ impl Spec {
         }
     }
 
-    /// Builds the join command, first starting the node if one is joining.
+    /// Builds the join command. `joining_node` may name a group, or a node, which is started first.
     fn join_command(
         &self,
         layout: &ClusterLayout,

@@ -1,5 +1,9 @@
 //! Migration chunks and the resumable copy cursor.
 //!
+//! A migration copies a shard from a *source* Raft group to a *target* group. Besides keys, it moves
+//! *client state*: each client's deduplication entries, which keep a retried request from executing
+//! twice, and its transaction locks.
+//!
 //! A copy proceeds in rounds: the first sends every key in order, and each later one sends the
 //! writes since the previous round began. The target replicates the cursor through its log and the
 //! source derives the next chunk from it alone, so leader changes lose nothing and duplicate chunks
@@ -38,6 +42,7 @@ pub struct CopyCursor {
 impl Hash for CopyCursor {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.round, self.from_version, self.to_version, &self.last_key).hash(state);
+        // Here and in `MigrationChunk`, unused optional fields do not affect trace hashes.
         if self.next_client > 0 {
             self.next_client.hash(state);
         }
@@ -51,7 +56,8 @@ impl CopyCursor {
         self.last_key.is_none() && self.from_version > data.version()
     }
 
-    /// True if this cursor, advanced by dual writes, lies in the chunk's version range.
+    /// Whether the chunk continues the copy without a gap, although dual writes may have advanced
+    /// this cursor past the chunk's `start`. They do so only between rounds.
     #[must_use]
     pub fn is_within(&self, chunk: &MigrationChunk) -> bool {
         let between_rounds =
@@ -61,8 +67,8 @@ impl CopyCursor {
             && (chunk.start.from_version..=chunk.end.from_version).contains(&self.from_version)
     }
 
-    /// Whether `key` has been copied, in a migration where the target serves the shard while it
-    /// still fetches the data. Round 0 then sends only the handoff state, and round 1 all keys.
+    /// Whether `key` has been copied. Valid only for on-demand migration, in which the target serves
+    /// the shard while it fetches the data: round 0 sends only the `handoff`, and round 1 all keys.
     #[must_use]
     pub fn has_passed(&self, key: &Key) -> bool {
         self.round > 1 || self.last_key.as_ref().is_some_and(|last_key| key <= last_key)
@@ -77,7 +83,7 @@ pub fn checksum<'i>(items: impl Iterator<Item = &'i Item>) -> u64 {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MigrationChunk {
     pub shard: ShardId,
-    /// Epoch of the ownership change.
+    /// The number of the configuration that assigns the shard to the target.
     pub epoch: u32,
     pub from: GroupId,
     pub to: GroupId,
@@ -89,13 +95,15 @@ pub struct MigrationChunk {
     pub items: Rc<[Item]>,
     /// Commit timestamps of those `items` that transactions wrote.
     pub txn_commit_timestamps: Vec<BackdatedVersion>,
-    /// Client state that does not fit in `handoff`.
+    /// Client state sent ahead, in a chunk of its own, because it is too large for `handoff`.
     pub clients: Option<Rc<ClientStates>>,
     /// Shard state other than keys, such as client state, that the target needs to start serving.
     pub handoff: Option<Rc<HandoffState>>,
+    /// The target has the whole shard after this chunk.
     pub is_final: bool,
     /// Set on the reply to an on-demand fetch, which does not advance the cursor.
     pub requested_key: Option<Key>,
+    /// The number of keys in the whole shard.
     pub total_keys: u64,
     pub is_dual_write: bool,
     /// Checksum of the whole shard; set on the final chunk if verification is on.
@@ -177,7 +185,7 @@ impl PartialEq for MigrationChunk {
 pub struct InstalledShard {
     pub chunk: Rc<MigrationChunk>,
     pub data: Rc<ShardData>,
-    /// False if the target already served the shard, which only a planted bug can cause.
+    /// False only if the planted bug `ServeEarly` let the target serve before the data arrived.
     pub starts_serving: bool,
 }
 

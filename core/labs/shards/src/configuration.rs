@@ -50,6 +50,7 @@ pub struct ReplicaGroup {
     pub id: GroupId,
     /// Relative weight in percent; 0 until the group is ready.
     pub capacity: u32,
+    /// The nodes that host the group's replicas.
     pub machines: Rc<[NodeId]>,
     /// The node whose join created this group.
     pub founding_node: Option<NodeId>,
@@ -61,7 +62,7 @@ pub enum ConfigChange {
     Initial,
     /// A group joined with zero capacity.
     Join(GroupId),
-    /// A joined group elected a leader and receives its share.
+    /// A joined group has elected a leader and is now assigned its share of the shards.
     Ready(GroupId),
     Leave(GroupId),
     Move(ShardId, GroupId),
@@ -72,7 +73,9 @@ pub enum ConfigChange {
     },
     /// A migration was cancelled; the shard belongs to this group again.
     Cancel(ShardId, GroupId),
+    /// The shard's migration is paused.
     Pause(ShardId),
+    /// The shard's migration is resumed.
     Resume(ShardId),
     /// Migration rate limit in bytes per second.
     Throttle(Option<u64>),
@@ -100,12 +103,14 @@ pub enum ConfigChange {
     Colocate(ShardId, GroupId),
     /// One of the group's replicas moves from the first node to the second.
     MoveReplica(GroupId, [NodeId; 2], MoveCause),
-    /// A node is drained, or undrained if `drained` is false.
+    /// A node is marked to have its replicas moved away, or unmarked if `drained` is false.
     Drain {
         node: NodeId,
         drained: bool,
     },
 }
+
+// Implements `Hash` with fixed, arbitrary variant tags, which keeps trace hashes stable.
 
 tagged!(ConfigChange {
     0 Initial,
@@ -141,7 +146,7 @@ pub struct Configuration {
     pub topology: Topology,
 }
 
-/// Absent optional fields are not hashed, to keep trace hashes stable.
+/// `regions` is hashed only if present, to preserve the pinned trace hashes of hash-sharded runs.
 impl Hash for Configuration {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.epoch, self.reason, &self.owners, &self.groups).hash(state);

@@ -1,8 +1,9 @@
 //! The shard controller's state machine: the configuration history and the commands that extend it.
 //!
-//! A group joins in two steps. `Join` assigns it nothing, so it can create replicas and elect a
-//! leader; `Ready` assigns its share. Otherwise shards would be unavailable while the group starts.
-//! Shares of other joining groups stay in place, so concurrent joins move no shard twice.
+//! Shards are assigned to replica (Raft) groups. A group joins in two steps. `Join` assigns it
+//! nothing, so it can create replicas and elect a leader; `Ready` assigns its share. Otherwise
+//! shards would be unavailable while the group starts. Shards destined for groups that are still
+//! joining stay with their present owners, so concurrent joins move no shard twice.
 //!
 //! A leaving group gives its shards to ready groups, since joining ones may never become ready;
 //! some shards then move again. A group that never becomes ready leaves the assignment uneven until
@@ -10,6 +11,10 @@
 //!
 //! A joining group has zero capacity until it is ready. Configurations are numbered by *epoch*,
 //! starting at 1. A *region* is a shard that covers a key range.
+//!
+//! *Operator* commands come from the user; *automatic* ones come from the balancer, which wraps
+//! them in `IfEpoch`. "Machine" and "node" are synonyms. `tagged!` implements `Hash` with fixed
+//! variant tags.
 
 mod regions;
 #[cfg(test)]
@@ -75,6 +80,7 @@ pub enum ControllerCommand {
     },
     /// Merges the key's region into its left neighbour.
     Merge(Rc<str>),
+    /// Moves a shard to even out load. The statistics record the imbalance that prompted the move.
     BalanceLoad(ShardId, GroupId, LoadStats),
     BalanceSize {
         shard: ShardId,
@@ -86,6 +92,7 @@ pub enum ControllerCommand {
     Colocate(ShardId, GroupId),
     /// Moves one of the group's replicas from the first node to the second.
     MoveReplica(GroupId, [NodeId; 2], MoveCause),
+    /// Marks or unmarks a node as one from which all leaders and replicas are to be moved away.
     Drain {
         node: NodeId,
         drained: bool,
@@ -277,7 +284,7 @@ impl Controller {
             return Err(ControllerError::LimitReached);
         }
         if let Some(subject) = self.subject(command).filter(|_| !is_automatic) {
-            // The command was delayed, for example by a partition.
+            // A later command on this subject may have overtaken this one, as after a partition.
             if *self.latest_by_subject.entry(subject.clone()).or_default() > command_id {
                 return Err(ControllerError::Superseded);
             }

@@ -31,11 +31,12 @@ pub struct ClientRequest {
     /// Per-client sequence number, reused by retries.
     pub op: u32,
     pub operation: Op,
-    /// The shard (key range) that the client routed to. Under hash sharding only scans set it.
+    /// The shard that the client routed to. Set for key-range shards (*regions*); under hash
+    /// sharding only scans set it.
     pub region: Option<ShardId>,
     /// With MVCC: the read timestamp, or the leader's clock for a write.
     pub timestamp: Option<MvccTimestamp>,
-    /// Set if the request is part of a two-key transaction.
+    /// The commit protocol step, such as a prewrite, if the request belongs to a transaction.
     pub step: Option<Rc<TxnStep>>,
 }
 
@@ -66,17 +67,20 @@ impl Hash for ClientRequest {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ShardData {
-    /// Items are shared with replies.
+    /// The newest version of each key, in an `Rc` so that replies need no copy.
     items: CowMap<Rc<Item>>,
+    /// Superseded versions, kept for snapshot reads.
     mvcc: Option<Rc<mvcc::VersionHistory>>,
     locks: Option<Rc<locks::LockTable>>,
-    /// The GC horizon and the highest read timestamp, which keep snapshot reads repeatable.
+    /// The GC horizon, below which snapshots cannot be read, and the highest read timestamp, which
+    /// later writes must exceed so that snapshot reads stay repeatable.
     window: ReadWindow,
     /// Sequence number and outcome of each client's latest request.
     dedup_table: LayeredMap<(u32, Outcome)>,
     /// Version of the latest write; continues across migrations.
     version: u64,
     bytes: u64,
+    /// Running hash of the applied requests and ingested items, for comparing replicas.
     digest: u64,
 }
 
@@ -150,6 +154,8 @@ impl ShardData {
     /// cursor is ahead of this replica.
     ///
     /// A migration copies in rounds; each covers the versions written since the previous one began.
+    /// The cursor's `to_version` is the shard's version at the start of the round, and its
+    /// `last_key` is `None` between rounds.
     #[must_use]
     pub fn next_batch(
         &self,
@@ -187,8 +193,11 @@ impl ShardData {
         ))
     }
 
-    /// Adds migrated items without overwriting newer local writes. `backdated` lists the versions
-    /// that are visible from an earlier commit timestamp than their version number encodes.
+    /// Adds migrated items without overwriting newer local writes. With `keep_versions` (MVCC),
+    /// superseded versions are retained.
+    ///
+    /// Under MVCC, a version number encodes the time of the write. A transaction's write is instead
+    /// visible from its commit timestamp, which can be earlier; `backdated` lists such versions.
     pub fn ingest(&mut self, items: &[Item], backdated: &[BackdatedVersion], keep_versions: bool) {
         backdated.iter().for_each(|it| self.backdate(it));
         for item in items {

@@ -1,7 +1,12 @@
 //! Formats the messages, timers and trace events of the sharded key-value store.
 //!
 //! Shards are written `s1` and Raft groups `g1`. A region is a shard that covers a key range. The
-//! planner decides on automatic splits, merges and moves.
+//! *controller* group publishes *configurations*, which assign shards to groups and are numbered by
+//! epoch. Its *planner* decides on automatic splits, merges and moves. To *drain* a node is to move
+//! its replicas elsewhere.
+//!
+//! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even if
+//! they involve no message.
 
 mod locks;
 
@@ -82,8 +87,8 @@ pub fn config_change(config: &Configuration, nodes: &NodeTable) -> String {
     }
 }
 
-fn move_cause(move_cause: &MoveCause) -> String {
-    match move_cause {
+fn move_cause(cause: &MoveCause) -> String {
+    match cause {
         MoveCause::Load(stats) => {
             format!("the busiest node has load {}, the mean is {}", stats.max, stats.mean)
         }
@@ -137,14 +142,15 @@ fn rate_limit(limit: Option<u64>) -> String {
     }
 }
 
-fn format_operation(format_operation: &Op) -> String {
-    let value = format_operation.value.as_ref().filter(|_| format_operation.kind != OpKind::Delete);
+fn format_operation(operation: &Op) -> String {
+    let value = operation.value.as_ref().filter(|_| operation.kind != OpKind::Delete);
     let value = value.map_or_else(String::new, |value| format!(" {}", value.format()));
-    format!("{} {}{value}", format_operation.kind.keyword(), format_operation.key.text())
+    format!("{} {}{value}", operation.kind.keyword(), operation.key.text())
 }
 
 fn chunk_summary(chunk: &super::chunk::MigrationChunk) -> String {
     match (chunk.key_count(), chunk.items.len() as u64) {
+        // Deduplication entries and locks, which migrate with the shard.
         _ if chunk.clients.is_some() => String::from("a batch of per-client state"),
         (keys, versions) if keys == versions => pluralize(keys, "key"),
         (keys, versions) => format!("{versions} versions of {}", pluralize(keys, "key")),
@@ -168,7 +174,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
     match message {
         Message::Raft(envelope) => {
-            self::message(&Message::RaftSummary(EnvelopeSummary::of(envelope, 0)), nodes)
+            self::message(&Message::RaftSummary(EnvelopeSummary::of(envelope, /* unused digest */ 0)), nodes)
         }
         Message::RaftSummary(summary) => {
             let mut groups: Vec<String> = Vec::new();
@@ -179,6 +185,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 }
             }
             match groups.is_empty() {
+                // An envelope without group messages is a liveness heartbeat between servers.
                 true => String::from("heartbeat"),
                 false => format!("{kind}: {}", groups.join(" ")),
             }
@@ -417,7 +424,7 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
         ),
         ShardEvent::LeaderTransfer(transfer) => {
             let ((step, cause), name) = (&**transfer, |node| nodes.name(node));
-            // The balancer calls the unit that it moves a `region`; here that is a Raft group.
+            // The move's `region` field holds the ID of a Raft group.
             let text = format!(
                 "transfers leadership of {} to {} from {}: {}",
                 group_name(step.region),
@@ -490,6 +497,7 @@ fn describe_applied_entry(
         }
         ApplyResult::Rejected(command, cause) => {
             let cause = match (&**command, cause) {
+                // `leave n4` removes the group that was created when node n4 joined.
                 (
                     ControllerCommand::Leave(GroupSelector::FoundedBy(_)),
                     ControllerError::UnknownGroup,

@@ -1,7 +1,8 @@
 //! Heat maps of load per shard or key over time.
 //!
-//! Load is recorded per shard under hash sharding, and per key under range sharding (`is_range_sharded`),
-//! whose shards (regions) split and merge. Each column of a map combines one or more time buckets.
+//! Load is recorded per shard under hash sharding. Under range sharding it is recorded per key,
+//! because the shards, called regions there, split and merge. Each column of a map combines one or
+//! more time buckets.
 
 mod area;
 mod keys;
@@ -34,8 +35,8 @@ pub struct HeatCell {
     pub failed: u32,
     /// Total latency of answered operations.
     pub latency: Duration,
-    /// Total waiting time within the bucket. Divided by the bucket length, this is the mean queue
-    /// depth.
+    /// Total time that operations spent outstanding within the bucket. Divided by the bucket
+    /// length, this is the mean number of outstanding operations.
     pub wait_time: Duration,
     /// CPU time for requests, replication and migration.
     pub service_time: Duration,
@@ -144,7 +145,7 @@ pub struct HeatRow {
     pub range: RowRange,
     /// One cell per column.
     pub counts: Vec<HeatCell>,
-    /// Times at which a migration target started serving.
+    /// Times at which a migrated shard of this row began to be served by its new owner.
     pub moves: Vec<Time>,
 }
 
@@ -172,6 +173,7 @@ impl HeatMap {
         let (mut shards, mut keys) = (metrics.heat.clone(), metrics.key_heat.clone());
         let mut bucket_count = shards.len();
         // Operations still in flight contribute the time that they have waited so far.
+        // `pending_as_failed` lists them as if they ended now, with that time as their latency.
         for pending_op in view.metrics.client.pending_as_failed(now) {
             match metrics.is_range_sharded() {
                 true => keys.record_wait(now, &pending_op.key.text().into(), pending_op.latency),
@@ -181,7 +183,7 @@ impl HeatMap {
             }
         }
         if metrics.is_range_sharded() {
-            // Splits and merges also happen without traffic.
+            // Extend the map to the last split or merge, which may come after the last operation.
             bucket_count =
                 metrics.configurations.last().map_or(0, |(at, _)| at.0 / BUCKET.0 + 1) as usize;
         }

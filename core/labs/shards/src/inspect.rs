@@ -2,6 +2,10 @@
 //!
 //! Each shard is owned by a Raft group. A controller group publishes the assignments as
 //! configurations, numbered by epoch. A region is a shard that covers a key range.
+//!
+//! A migration copies a shard from a source to a target group in rounds: the first copies all keys,
+//! and later ones catch up with concurrent writes. `ShardMetrics` holds not only measurements, but
+//! also the history of configurations and migrations, from which most views are built.
 
 use super::configuration::{CONTROLLER, Configuration, ShardId};
 use super::display::{config_change, group_name, hold_reason};
@@ -84,12 +88,13 @@ pub struct ShardTile {
     pub region: Option<RegionView>,
     /// Migration phase and percentage of keys copied.
     pub phase: Option<(MigrationPhase, u64)>,
-    /// Locked keys according to the leader.
+    /// Keys locked by transactions, according to the group's leader.
     pub locked_key_names: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum MigrationPhase {
+    /// The source still serves, and no data has reached the target.
     Waiting,
     Copying,
     CatchingUp,
@@ -104,6 +109,8 @@ pub enum MigrationPhase {
 impl MigrationPhase {
     fn of(migration: &MigrationRecord) -> Option<Self> {
         let MigrationProgress { first_round_done, is_complete, .. } = migration.progress;
+        // `is_complete` means that the final chunk has arrived. The source *stops* and the target
+        // *starts* serving the shard. Once the source has deleted its copy, there is no phase.
         migration.source_deleted_at.is_none().then_some(
             match (migration.source_stopped_at, migration.target_started_at) {
                 (_, Some(_)) if is_complete => Self::CleaningUp,
@@ -128,7 +135,7 @@ pub struct RegionView {
     pub bytes: u64,
     /// Recent operations per second.
     pub load: u64,
-    /// Number of retained old versions.
+    /// Number of superseded MVCC versions that are still retained.
     pub versions: u64,
 }
 
@@ -167,7 +174,7 @@ pub struct MigrationView {
     pub to: String,
     /// Total keys and bytes copied.
     pub size: (u64, u64),
-    /// Currently unavailable.
+    /// Neither the source nor the target currently serves the shard.
     pub is_unavailable: bool,
     /// Downtime so far.
     pub downtime: Duration,
@@ -193,7 +200,9 @@ pub struct MigrationView {
 pub enum MigrationStatus {
     Running,
     Paused,
+    /// Cancellation was requested or has taken effect.
     Cancelled,
+    /// The target has started serving; fetching and cleanup may still be in progress.
     Finished,
 }
 
@@ -290,7 +299,7 @@ fn regions(
     };
     let recent_ops = metrics.recent_ops(now);
     for (id, store) in leading_stores(view) {
-        for (shard, local) in store.shards().filter(|it| config.owner(it.0) == Some(id)) {
+        for (shard, local) in store.shards().filter(|(shard, _)| config.owner(*shard) == Some(id)) {
             let Some((start_key, end_key)) = table.bounds(shard) else { continue };
             let keys = (
                 String::from(&**start_key),
@@ -398,6 +407,7 @@ fn group_view(
 
 fn migration_status(migration: &MigrationRecord, metrics: &ShardMetrics) -> MigrationStatus {
     let is_cancelled = metrics.migration_control.is_cancelled(migration.shard, migration.epoch);
+    // `cancelled_at` is set later than the request, when the source commits the abort.
     match (migration.target_started_at, migration.cancelled_at) {
         (None, Some(_)) => MigrationStatus::Cancelled,
         (Some(_), _) => MigrationStatus::Finished,
@@ -447,7 +457,10 @@ fn configuration_view(
                 percent_copied: percent_copied(migration),
                 phase: MigrationPhase::of(migration),
                 can_revert: can_revert(migration, metrics),
-                rate: migration.progress.rate(now).1,
+                rate: {
+                    let (_keys_per_second, bytes_per_second) = migration.progress.rate(now);
+                    bytes_per_second
+                },
                 time_remaining: migration.progress.eta(now),
                 shard: shard_name(migration.shard),
                 from: group_name(migration.from),

@@ -1,5 +1,8 @@
 //! Invariants: single ownership, convergence, snapshot consistency and transaction atomicity.
 //!
+//! A *group* is a Raft group that serves shards. A *configuration*, numbered by its epoch, assigns
+//! shards to groups. A node is *drained* once it has been told to give up its replicas.
+//!
 //! The monitor also updates `common.ledger`, which tracks the holders of each key to count lost and
 //! unavailable keys. The ledger treats a whole group as one node, identified by `ledger_id`.
 
@@ -65,7 +68,7 @@ impl ShardCheckers {
         }
     }
 
-    /// A group loses its keys when no replica's disk holds it.
+    /// Marks a group's keys as lost if none of its nodes still has the group's replica on disk.
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for (group, machines) in self.group_nodes.iter() {
             let has_replica = |node: &NodeId| {
@@ -118,6 +121,8 @@ impl ShardCheckers {
                     self.start_serving(*shard, group, seq);
                 }
             }
+            // In a migration, the target installs the shard and the source releases (deletes) its
+            // copy. If the migration is aborted, the source keeps the shard.
             ApplyResult::Installed(installed) if installed.starts_serving => {
                 self.start_serving(installed.chunk.shard, group, seq);
             }
@@ -197,8 +202,8 @@ pub enum ShardInvariant {
     OneOwner,
     /// At the end, every group has the latest configuration and all migrations have finished.
     Settled,
-    /// A snapshot read sees exactly the writes up to its timestamp, and none commits below it
-    /// later.
+    /// A snapshot read sees exactly the writes up to its timestamp, and no write later commits
+    /// below that timestamp.
     SnapshotConsistency,
     /// A transaction, which in this lab writes two keys, writes both at one timestamp or neither.
     TxnAtomicity,

@@ -1,7 +1,9 @@
 //! Scenario keywords of the sharded key-value store, each with its help text.
 //!
-//! Text after a colon is a usage example. The source and the target are the Raft groups between
-//! which a shard migrates. A *pair* is a two-key transaction; as in Percolator, it commits when the
+//! Text after a colon is a usage example. A *group* is a Raft group that stores shards, and a
+//! *region* is a shard that covers a key range, as in TiKV. The controller publishes numbered
+//! *configurations*, which assign shards to groups. A *move* migrates a shard from its source group
+//! to its target group. A *pair* is a two-key transaction; as in Percolator, it commits when the
 //! key chosen as its *primary* does.
 
 use shardlab_base::text::KeywordDoc;
@@ -30,6 +32,10 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("replicas", "replicas per group: 3 replicas"),
     ("controllers", "number of additional nodes that form the shard controller: 3 controllers"),
     ("poll", "interval at which nodes poll for new configurations: poll 100ms"),
+    // `stop-copy` stops serving the shard while it is copied. `catch-up` copies it live, then sends
+    // the writes made meanwhile. Under `on-demand`, the target serves at once and fetches missing
+    // keys. `dual-write` sends writes to both groups. `atomic-slot` streams writes after a snapshot
+    // and pauses them while the stream drains.
     (
         "moves",
         "shard migration strategy: moves stop-copy, moves catch-up, moves on-demand, moves \
@@ -69,6 +75,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
 pub const READ_MODES: &[KeywordDoc] = &[("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
 
 pub const COMMANDS: &[KeywordDoc] = &[
+    // Later shards wait too, because a group adopts no new configuration while it awaits a shard.
     (
         "pause-move",
         "pause a migration; under stop-copy the shard stays unavailable, as do shards sent to \
@@ -87,7 +94,7 @@ pub const COMMANDS: &[KeywordDoc] = &[
     ("undrain", "allow replicas on a drained node again: undrain n2"),
 ];
 
-/// Triggers for `when`.
+/// Events on which a scenario's `when` statement can trigger an action.
 pub const EVENTS: &[KeywordDoc] = &[
     ("configured", "the controller commits a new configuration"),
     ("adopted", "a group adopts a new configuration"),
@@ -143,6 +150,7 @@ pub const METRICS: &[KeywordDoc] = &[
         "fraction of operations that failed or took over a second because they fanned out to a \
          leaderless group or were queued behind a request to one",
     ),
+    // The gauges are the six metrics after `alerts`.
     ("alerts", "number of times a gauge exceeded its alert threshold"),
     ("size-variance", "peak coefficient of variation of group sizes; alerts above 20%"),
     (

@@ -1,6 +1,9 @@
 //! Messages, timers, external requests and trace events.
 //!
-//! A configuration assigns shards to Raft groups, and its version number is the *epoch*.
+//! The controller publishes configurations, which assign shards to Raft groups and are numbered by
+//! *epoch*. A migration copies a shard in chunks from a *source* group to a *target* group; a
+//! `CopyCursor` says how far the copy has come. `tagged!` implements `Hash` with fixed variant
+//! numbers, which keeps the hash of a run's trace stable.
 
 use super::app::{ApplyResult, ShardsApp};
 use super::chunk::{CopyCursor, MigrationChunk};
@@ -23,23 +26,26 @@ use shardlab_raft::{Index, Role, Term};
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{Op, Outcome};
 use shardlab_storage::Key;
+/// A client request that a group passed on because it does not serve the shard.
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ForwardedRequest {
     pub client: NodeId,
+    /// The recipient.
     pub group: GroupId,
     pub request: Rc<ClientRequest>,
     /// Epoch at which `group` owns the shard.
     pub epoch: u32,
     /// Allows a follower to relay the request to its leader.
     pub may_redirect: bool,
-    /// The group that forwarded or is holding the request.
+    /// The group that forwarded the request, or that queues it until it can serve the shard.
     pub via: GroupId,
-    /// Hop budget, if this is a copy searching for a previous owner.
+    /// Set on an extra copy of the request that searches for an earlier owner, which may still
+    /// have the shard's data. Limits how often that copy is passed on.
     pub hops_left: Option<u32>,
 }
 
-/// Omits `via`, which the trace hash covers through the causing event.
+/// Omits `via`: the event that caused the forwarding is already part of the trace hash.
 impl Hash for ForwardedRequest {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.client, self.group, &self.request, self.epoch, self.may_redirect).hash(state);
@@ -65,6 +71,7 @@ pub enum Message {
         group: GroupId,
         leader: Option<NodeId>,
     },
+    /// The group does not currently serve the key's shard.
     NotServed {
         op: u32,
         /// The rejecting group's epoch.
@@ -93,7 +100,7 @@ pub enum Message {
         /// The target has adopted `epoch`.
         target_ready: bool,
     },
-    /// Target to source: requests a key on demand.
+    /// Target to source: requests a key that a client needs before the copy has reached it.
     Fetch {
         group: GroupId,
         shard: ShardId,
@@ -141,7 +148,7 @@ pub enum Message {
     TransferLeader(GroupId, NodeId),
     /// Asks whether the sender's replica is still a member.
     CheckMembership(GroupId),
-    /// The recipient is not a member as of this commit index.
+    /// Reply to `CheckMembership`: the recipient is not a member as of this commit index.
     RemoveReplica(GroupId, Index),
     Forward(Box<ForwardedRequest>),
     TxnResponse(Rc<TxnStepResult>),
@@ -385,7 +392,7 @@ pub enum ShardEvent {
     Forwarded {
         shard: ShardId,
         key: Key,
-        /// `None` if the request is held locally.
+        /// `None` if the request is queued at this group instead.
         to: Option<GroupId>,
     },
 }

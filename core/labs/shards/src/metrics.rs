@@ -5,6 +5,10 @@
 //!
 //! An *epoch* is a configuration number; a shard and an epoch identify a migration. A *region* is a
 //! shard under range sharding. `seq` is the sequence number of a trace event.
+//!
+//! A migration begins when the controller publishes a configuration (*configured*), which each Raft
+//! group then *adopts*. The source group sends the data in *chunks*. The shard is *installed* when
+//! the target starts serving it, and *released* when the source deletes its copy.
 
 mod attribution;
 mod leaders;
@@ -53,6 +57,7 @@ pub struct MigrationRecord {
     pub bytes: u64,
     /// When the source committed the abort.
     pub cancelled_at: Option<Time>,
+    /// Whether the target's copy matched a checksum from the source.
     pub is_verified: bool,
     pub checksum_failures: u64,
     pub progress: MigrationProgress,
@@ -117,15 +122,16 @@ pub struct ShardMetrics {
     /// Load over time, per key. Used only under range sharding.
     pub key_heat: HeatSeries<Rc<str>>,
     pub migration_control: MigrationControl,
-    /// Why the load-balancing planner is currently taking no action.
+    /// Why the planner, which balances load automatically, is currently taking no action.
     pub hold_reasons: Rc<[HoldReason]>,
     has_planner: bool,
     pub features: StoreFeatures,
-    /// Replicas not yet deleted from drained nodes.
+    /// Replicas moved off a node that is being emptied (drained), until the node deletes them.
     pub draining: Vec<(GroupId, NodeId)>,
     forwarded: u64,
     /// Versions dropped by GC.
     collected_versions: u64,
+    /// Reads refused because GC had passed their snapshot.
     too_old_reads: u64,
     pub locks: locks::LockMetrics,
     /// CPU time not attributable to a key.
@@ -150,6 +156,7 @@ impl ShardMetrics {
     pub fn unserved(&self) -> impl Iterator<Item = ShardId> + '_ {
         let served = move |shard: &ShardId| {
             let mut with_leader = self.groups.iter().filter(|(group, _)| self.has_leader(**group));
+            // A group that has not yet adopted a split still serves both halves as one region.
             with_leader.any(|(_, it)| {
                 it.serving.contains_key(shard) || self.serves_before_split(it, *shard)
             })
@@ -232,6 +239,7 @@ impl ShardMetrics {
         if let ConfigChange::MoveReplica(group, [from, _], MoveCause::Drained) = next.reason {
             self.draining.push((group, from));
         }
+        // Forget replicas whose group no longer exists or has been placed on that node again.
         self.draining.retain(|(group, from)| {
             next.group(*group).is_some_and(|it| !it.machines.contains(from))
         });
@@ -254,6 +262,7 @@ impl ShardMetrics {
         for (shard, _) in &bootstrap.shards {
             status.serving.insert(*shard, ());
         }
+        // The ledger attributed the scenario's initial keys to a node; move them to the group.
         for (_, data) in &bootstrap.shards {
             self.outages.register_keys(data.items().map(|item| item.key.clone()));
             for item in data.items() {
@@ -292,6 +301,8 @@ impl ShardMetrics {
         if record.target_started_at.is_none() {
             return;
         }
+        // The target began serving before it had all keys. A request waits until its key arrives,
+        // a fetch of that key is answered, or the last chunk shows that the key does not exist.
         for item in chunk.items.iter() {
             common.ledger.record_replica(ledger_id(chunk.to), item, at);
         }
@@ -435,6 +446,7 @@ impl ShardMetrics {
         if was_serving {
             self.group_mut(outgoing.from).serving.remove(&outgoing.shard);
         }
+        // Keep keys that a later migration has already brought back to the source group.
         for item in outgoing.data.items().filter(|item| !self.has_reacquired(outgoing, &item.key)) {
             common.ledger.drop_key(ledger_id(outgoing.from), &item.key, at);
         }
@@ -459,17 +471,18 @@ impl MetricsCollector for ShardMetrics {
             ShardEvent::Applied { group, index, result } => (*group, *index, result),
             ShardEvent::Rejected { shard, key, .. } => {
                 self.rejected += 1;
-                return self.begin_wait(*shard, key, false, at);
+                return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
             }
             ShardEvent::Forwarded { shard, key, to } => {
+                // `to` is `None` if the group queued the request instead of forwarding it.
                 self.forwarded += u64::from(to.is_some());
-                return self.begin_wait(*shard, key, false, at);
+                return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
             }
             ShardEvent::WritePaused { shard, key, .. } => {
                 return self.on_write_paused(*shard, key, at);
             }
             ShardEvent::AwaitingKey { shard, key, .. } => {
-                return self.begin_wait(*shard, key, true, at);
+                return self.begin_wait(*shard, key, /* awaits_fetch */ true, at);
             }
             ShardEvent::RoleChanged { group, role, term } => {
                 return self.on_role_change(node, (*group, *role, *term), at);
@@ -508,7 +521,9 @@ impl MetricsCollector for ShardMetrics {
             ApplyResult::TxnStep(step) => {
                 if let Some((item, _)) = step.written() {
                     let is_secondary = step.lock.as_ref().is_some_and(|lock| !lock.is_primary());
-                    // A secondary's write counts as acknowledged, though no client sees its version.
+                    // A transaction is acknowledged when its primary key commits, so the client
+                    // never learns the version of the other (secondary) key. Count it as
+                    // acknowledged here.
                     common.implicit_ack = is_secondary.then(|| item.clone());
                     self.record_operation(
                         (group, step.shard),
@@ -568,7 +583,7 @@ impl MetricsCollector for ShardMetrics {
         let scatters = latest.needs_scatter(*kind);
         let group = latest.owner(shard).filter(|_| !scatters);
         self.outages.record_operation(group, is_answered.then_some(*elapsed));
-        // Skip operations that never started.
+        // Skip operations that the client rejected without sending them; their latency is zero.
         if *is_answered || *elapsed > Duration::ZERO {
             self.monitor.record_operation(*elapsed, scatters);
         }
@@ -582,9 +597,13 @@ impl MetricsCollector for ShardMetrics {
         monitor::alerts(&self.gauge_samples(now))
     }
 
+    /// The `seq` of the trace event that best explains the metric.
+
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         self.longest_downtime.filter(|_| name == "shard-downtime").map(|(_, seq)| seq)
     }
+
+    /// Why the metric has no samples, so that an expectation on it would prove nothing.
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         let is_unexercised = match name {

@@ -1,6 +1,7 @@
 //! Operational gauges, sampled once per second, and their alerts.
 //!
-//! A replica that catches up by snapshot is only seen as caught up when it applies its next entry.
+//! A *group* is a Raft group that stores shards. Lag is derived from applied log entries, so a
+//! replica that catches up by snapshot still counts as lagging until it applies its next entry.
 
 use super::configuration::ReplicaGroup;
 use alloc::collections::BTreeMap;
@@ -16,6 +17,7 @@ use shardlab_runtime::lab::Alert;
 use shardlab_runtime::metric::Histogram;
 
 pub const SAMPLE_INTERVAL: Duration = Duration::seconds(1);
+/// At most one commit time is recorded per interval of this length.
 const LAG_RESOLUTION: Duration = Duration::millis(100);
 /// Smaller samples would report noise as a hot group.
 const MIN_OPS_PER_GROUP: u64 = 50;
@@ -39,7 +41,12 @@ fn bytes(count: i64) -> Number {
     Number::bytes(count as u64)
 }
 
-/// Gauges with customary thresholds. The migration rate alerts only if unthrottled under high load.
+/// The gauges and their alert thresholds.
+///
+/// - Size variance is the coefficient of variation of the groups' sizes, relative to capacity.
+/// - Scatter ratio is the fraction of operations sent to all groups.
+/// - Migration rate is bytes copied per second. It alerts only if unthrottled under high load.
+/// - Hottest group is the busiest group's operation count divided by the mean.
 pub const GAUGES: [Gauge; 6] = [
     Gauge {
         metric: "size-variance",
@@ -99,7 +106,7 @@ struct IntervalStats {
 #[derive(Clone, Debug, Default)]
 struct GroupStats {
     bytes: u64,
-    /// Operations since the last load comparison.
+    /// Client operations since the hottest-group gauge was last computed.
     load: u64,
     applied: BTreeMap<NodeId, Index>,
     /// Commit times of entries that some replica may lack.
@@ -172,6 +179,7 @@ impl HealthMonitor {
         let IntervalStats { latency, scatter_ops, copied_bytes } =
             core::mem::take(&mut self.interval);
         let (mut sizes, mut loads, mut lag) = (Vec::new(), Vec::new(), Duration::ZERO);
+        // Groups that are still joining have zero capacity.
         for group in groups.iter().filter(|group| group.capacity > 0) {
             let stats = self.groups.entry(group.id).or_default();
             // Normalize by capacity, which is a relative weight in percent.
@@ -185,6 +193,7 @@ impl HealthMonitor {
         let previous = self.samples.last().copied().unwrap_or_default().values;
         let p99 =
             if completed == 0 { previous[P99] } else { latency.quantile(P99_PERMILLE).0 as i64 };
+        // Loads accumulate over samples until there are enough operations to compare the groups.
         let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP] };
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
             let (peak_to_mean, _) = imbalance(&loads);

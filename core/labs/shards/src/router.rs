@@ -1,9 +1,12 @@
 //! Client routing: key to shard to group to leader.
 //!
 //! On rejection the client refreshes its cached configuration and retries with the same sequence
-//! number, so the request executes once wherever the shard is. It follows hints to a previous owner
-//! that still serves the shard (`routing_hint`), and falls back to the previous owner it knew if
-//! the current one is down.
+//! number, so the request executes once wherever the shard is. A shard's *owner* is the group that
+//! the configuration assigns it to, but until its migration ends a previous owner, the *holder*,
+//! may still serve it. The client tries that group if a rejection names it (`RoutingHint`), or if
+//! the owner is down.
+//!
+//! A scan proceeds in *rounds*: each asks one region, or all shards under hash partitioning.
 //!
 //! A region is a shard of a range-partitioned store; hash-partitioned stores have none. An
 //! `op: u32` is an operation's sequence number. In a two-key transaction, the first key is the
@@ -36,6 +39,7 @@ pub type ClientConfig = client::Config<RouterConfig>;
 pub struct RouterConfig {
     pub controllers: Rc<[NodeId]>,
     pub initial_config: Rc<Configuration>,
+    /// Consecutive timeouts that open a group's circuit breaker, after which requests fail fast.
     pub breaker_threshold: Option<u32>,
     /// If set, reads use a snapshot this far in the past.
     pub read_staleness: Option<Duration>,
@@ -53,9 +57,11 @@ pub struct ShardRouter {
     route_overrides: BTreeMap<ShardId, ReplicaGroup>,
     /// The earliest owner that may still serve each reassigned shard.
     previous_owners: Rc<BTreeMap<ShardId, ReplicaGroup>>,
+    /// Configuration requests sent; used to rotate through the controllers.
     refresh_count: usize,
     /// Transactions whose secondary key may still be locked, keyed by sequence number.
     unresolved: BTreeMap<u32, txn::UnresolvedTxn>,
+    /// The last value observed for each key, for generating workload operations.
     value_cache: ValueCache,
     breaker: CircuitBreaker,
     timeout: Duration,
@@ -74,7 +80,7 @@ pub struct PendingRequest {
     primary_lock_ts: MvccTimestamp,
 }
 
-/// The client backs off after this many redirects.
+/// Every so many redirects, the client backs off instead of retrying at once.
 const MAX_REDIRECTS: u32 = 3;
 const RETRY_BACKOFF: Duration = Duration::millis(10);
 
@@ -126,6 +132,7 @@ impl ShardRouter {
         let holder = hinted_owner
             .filter(|it| self.breaker.open_groups(now).all(|open_group| open_group != it.id));
         let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
+        // The remembered previous owner no longer serves the shard; replace it with the holder.
         if self.previous_owners.get(&shard).is_some_and(|it| it.id == rejected_by) {
             let previous_owners = Rc::make_mut(&mut self.previous_owners);
             previous_owners.remove(&shard);
@@ -422,6 +429,7 @@ impl Router for ShardRouter {
                     return None;
                 };
                 scan.add_response(&rows)?;
+                // `rows.partitions` lists the shards that the response covers.
                 rows.partitions
                     .iter()
                     .for_each(|part| self.confirm_owner(ShardId(*part as u16), from));
@@ -435,8 +443,9 @@ impl Router for ShardRouter {
                     unanswered.clear();
                     return Some((op, scan.finish_round(&rows)));
                 }
-                // The group may lack some expected shards. Asking again for those yields a
-                // rejection.
+                // The group may have answered for only some of the shards expected of it. Removing
+                // it from `unanswered` makes `send` ask for the rest, and the resulting rejection
+                // refreshes the routing.
                 unanswered.remove(&owner?)?;
                 Some((op, ResponseAction::Continue))
             }
@@ -531,7 +540,7 @@ impl Router for ShardRouter {
         }
     }
 
-    /// Either the leader or the owner may have changed.
+    /// After a timeout, either the leader or the owner may have changed, so both are refreshed.
     fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
         operation.route_state.since = ctx.now;
         let mut unanswered = core::mem::take(&mut operation.route_state.unanswered);

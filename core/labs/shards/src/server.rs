@@ -6,10 +6,12 @@
 //! A *configuration* assigns shards to Raft groups. The *controller* group numbers them by *epoch*,
 //! and servers poll it. To *reconcile* a group is to do whatever leader duties are outstanding. The
 //! *host* runs all of this server's Raft replicas. A `(ShardId, u32)` key identifies a migration by
-//! shard and epoch.
+//! shard and epoch. It moves the shard in *chunks* from a source group to a target group, which
+//! takes over at the *cutover*. A *dual write* is a client write that the source also sends to the
+//! target during the copy.
 //!
-//! **One write per step.** Each host input may issue a disk write and a step allows only one (see
-//! `raft::host`), so a leader's own proposals are queued as tasks.
+//! **One write per step.** A step handles one input and may issue one disk write. Any input to the
+//! host may use up that write, so a leader's own proposals are queued as tasks for later steps.
 
 mod cancel;
 mod commands;
@@ -51,11 +53,12 @@ use shardlab_storage::Item;
 pub struct ServerConfig {
     pub host: Rc<host::Config>,
     pub controllers: Rc<[NodeId]>,
+    /// The initial storage nodes.
     pub machines: Rc<[NodeId]>,
     pub initial_config: Rc<Configuration>,
     /// The initial state of the groups.
     pub bootstraps: Vec<Rc<GroupBootstrap>>,
-    /// Non-empty only on the node that reports preloaded data.
+    /// The keys loaded before the run, for the runtime to read. Empty on all nodes but one.
     pub preloaded: Rc<[Item]>,
     pub poll_interval: Duration,
     pub lock_ttl: Duration,
@@ -83,7 +86,8 @@ enum Task {
     Client(NodeId, GroupId, Rc<ClientRequest>),
 }
 
-/// A recent proposal. `entry_id` is at or shortly after its log position.
+/// A recent proposal. `entry_id` is the last log entry after its batch was appended, so the
+/// proposal is settled once that entry is applied. It is `None` while the proposal is queued.
 #[derive(Clone, Copy, Debug)]
 struct Proposal {
     at: Time,
@@ -102,7 +106,7 @@ pub struct Server {
     poll_answered: bool,
     /// Controller commands that are not yet executed, with their IDs.
     pending_commands: Vec<(u64, Rc<ControllerCommand>)>,
-    /// Set once the original disk has been lost.
+    /// A random ID for the replacement of a wiped disk; `None` on the original disk.
     disk_id: Option<u64>,
     /// When the controller was last told of `disk_id`.
     disk_announced_at: Option<Time>,
@@ -110,7 +114,7 @@ pub struct Server {
     replicas_created_epoch: usize,
     in_flight: Vec<InFlightRequest>,
     tasks: VecDeque<Task>,
-    /// Keyed by digest, to suppress duplicate proposals.
+    /// Keyed by a hash of the group and command, to suppress duplicate proposals.
     proposed: BTreeMap<u64, Proposal>,
     /// Leader hints for other groups.
     leaders: BTreeMap<GroupId, NodeId>,
@@ -122,6 +126,7 @@ pub struct Server {
     pending_chunks: BTreeMap<(ShardId, u32), (NodeId, Rc<MigrationChunk>)>,
     /// Requests waiting for a key or shard to arrive.
     blocked: Vec<target::BlockedRequest>,
+    /// Requests to pause or cancel migrations, and their rate limit.
     migration_control: MigrationControl,
     abort_sent_at: BTreeMap<(ShardId, u32), Time>,
     /// The migration rate limit forbids sending until this time.
@@ -136,9 +141,11 @@ pub struct Server {
     /// Transaction locks that this server resolves if they outlive `lock_ttl`.
     watched_locks: Vec<resolve::WatchedLock>,
     load_trackers: BTreeMap<(GroupId, ShardId), LoadTracker>,
+    /// Decides on automatic splits, merges and moves from the servers' load reports.
     planner: planner::Planner,
-    /// Set if a locally led group had work since the last poll, which is always true of the
-    /// controller group. Changes are reconciled immediately, so other polls skip reconciliation.
+    /// Whether the next poll must reconcile, to retry unfinished duties. Set if a locally led group
+    /// had duties since the last poll; the controller group always has. New duties need no poll,
+    /// because the event that creates them reconciles at once.
     needs_reconcile: bool,
     /// Reused across steps to avoid allocation, as is `reconcile_buffer`.
     effect_buffer: Vec<Effect<Host<ShardsApp>>>,
@@ -247,7 +254,7 @@ impl Server {
         self.schedule_tasks(ctx);
     }
 
-    /// Call before issuing a write, or the timer would wait for that write.
+    /// Call before issuing a disk write: a timer set after one starts only when the write completes.
     fn schedule_tasks(&self, ctx: &mut ProcessContext<'_>) {
         if !self.tasks.is_empty() {
             ctx.set_timer(Timer::RunTask, Duration::ZERO);
@@ -260,6 +267,7 @@ impl Server {
         groups.filter(|group| *group != CONTROLLER && self.local_leader(*group).is_some()).count()
             as u32
     }
+    /// This server's replica of `group`, if it is the leader.
 
     pub(super) fn local_leader(&self, group: GroupId) -> Option<&GroupReplica<ShardsApp>> {
         self.host.replica(group).filter(|it| it.node().role() == Role::Leader)
@@ -267,7 +275,7 @@ impl Server {
 
     // --- Raft host -------------------------------------------------------------------------------
 
-    /// Call at most once per step. `client` is the originator of a proposal.
+    /// Call at most once per step. If `input` proposes a client's request, `client` identifies it.
     fn step_host(
         &mut self,
         input: Input<Host<ShardsApp>>,
@@ -383,6 +391,7 @@ impl Server {
         client_request: &Rc<ClientRequest>,
         ctx: &mut ProcessContext<'_>,
     ) {
+        // An overloaded leader also answers `NotLeader`, so that the client retries.
         let Some(replica) =
             self.local_leader(group).filter(|_| self.in_flight.len() < MAX_IN_FLIGHT)
         else {
@@ -492,7 +501,8 @@ impl Server {
             }
             ApplyResult::NotServed(shard) => {
                 ctx.send(client, self.not_served_reply(&client_request, group, *shard));
-                // With forwarding on, metrics cannot infer a rejection from the entry alone.
+                // Metrics normally count a `NotServed` entry as a rejection. With forwarding, such
+                // an entry may be retried above instead, so real rejections need their own event.
                 if self.config.features.forward_requests {
                     ctx.trace(ShardEvent::Rejected {
                         group,
@@ -501,12 +511,13 @@ impl Server {
                     });
                 }
             }
-            // A stale request needs no response.
+            // No client waits for other results, such as that of an outdated retransmission.
             _ => {}
         }
     }
 
-    /// Rejects requests whose log position was taken by another entry.
+    /// Rejects requests whose log position was taken by another entry. `respond` has removed those
+    /// whose own entry was applied, so any that remain at an applied index were overwritten.
     fn fail_superseded(&mut self, ctx: &mut ProcessContext<'_>) {
         let host = &self.host;
         let is_superseded = |pending: &InFlightRequest| {

@@ -2,6 +2,8 @@
 //!
 //! A group is a Raft group that owns shards. `10 shards` selects hash sharding, and `10 regions`
 //! selects range sharding: a region is a shard that covers a key range.
+//!
+//! The option `snapshot` concerns Raft snapshots, whereas `reads snapshot` concerns MVCC snapshots.
 
 use super::configuration::MAX_SHARDS;
 use super::region::merge::RegionLimits;
@@ -33,7 +35,9 @@ pub struct Spec {
     pub by_range: bool,
     /// A `shards` or `regions` count has been parsed, which fixes `by_range`.
     has_explicit_count: bool,
+    /// Thresholds for splitting and merging regions, and the cooldown between changes to one.
     pub limits: RegionLimits,
+    /// `None` selects the default: by load for regions, and off for hash shards.
     pub balance: Option<BalanceMode>,
     pub replicas: u32,
     /// Size of the Raft group that assigns shards to groups.
@@ -43,18 +47,19 @@ pub struct Spec {
     pub strategy: MigrationStrategy,
     /// Verify migrations by checksum.
     pub verify_checksums: bool,
-    /// Log size that triggers a snapshot.
+    /// Log size that triggers a Raft snapshot.
     pub max_log_bytes: u64,
     /// Consecutive timeouts that open a client's circuit breaker.
     pub breaker_threshold: Option<u32>,
     /// `None` disables MVCC.
     pub version_retention: Option<Duration>,
-    /// If set, reads use a snapshot of this age.
+    /// If set, reads use an MVCC snapshot of this age.
     pub read_staleness: Option<Duration>,
     /// Hold or forward requests for migrating shards instead of rejecting them.
     pub forward_requests: bool,
     /// Workload puts per million that become two-key transactions (the `pairs` option).
     pub txn_ppm: u32,
+    /// Time after which a transaction's locks expire.
     pub lock_ttl: Duration,
 }
 

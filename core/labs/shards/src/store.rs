@@ -1,14 +1,16 @@
-//! The replicated state of a data group.
+//! The replicated state of a data group: a Raft group that stores shards.
 //!
 //! On adopting a configuration, the source freezes a shard and the target awaits it. The target
 //! installs chunks through its log, serves and acknowledges; the source then deletes its copy.
 //!
-//! Configurations are numbered by *epoch*. A chunk's *handoff* is the state that lets the target
-//! start serving. A *dual write* is a client write that the source forwards during the copy.
+//! A *configuration* assigns shards to groups and is numbered by *epoch*. A chunk's *handoff* is
+//! the state other than keys, such as locks, that the target needs to start serving. A *dual write*
+//! is a client write that the source forwards during the copy. Some strategies begin to copy before
+//! the migration's epoch is adopted. `bugs` are deliberate faults that the checkers must detect.
 //!
-//! A group adopts the next configuration only when no shard is incomplete, so being past an epoch
-//! implies having received its shards. Outgoing shards are kept separately by shard and epoch and
-//! do not block progress.
+//! A group adopts the next configuration only when it has all data of the shards that it owns, so
+//! being past an epoch implies having received its shards. Outgoing shards are kept separately by
+//! shard and epoch and do not delay the next configuration.
 //!
 //! **Invariant:** replicas apply the same commands and so agree on which shards are served.
 
@@ -100,13 +102,14 @@ impl PartialEq for GroupBootstrap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShardPhase {
     Serving,
-    /// Owned, but the data is still at this source.
+    /// Owned but not yet served: the data is still at the given source group.
     Awaited(GroupId),
-    /// Served while remaining keys are fetched from this source.
+    /// Served while the remaining keys are fetched from the given source group.
     Fetching(GroupId),
     /// Served without being owned; only under `Bug::KeepServing`.
     HandedOff,
 }
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
 tagged!(ShardPhase {
     0 Serving,
@@ -155,8 +158,9 @@ pub struct ConfigTransition {
 pub struct GroupStore {
     id: GroupId,
     bugs: BugSet,
+    /// Whether old MVCC versions are retained.
     keep_versions: bool,
-    /// Lets stores that never held a lock skip the lock scan.
+    /// False until the first transaction lock, so that requests need not search for locks.
     may_hold_locks: bool,
     configuration: Option<Rc<Configuration>>,
     shards: BTreeMap<ShardId, LocalShard>,
@@ -247,6 +251,7 @@ impl GroupStore {
     pub fn copy_cursor(&self, shard: ShardId, epoch: u32) -> CopyCursor {
         self.incoming.get(&(shard, epoch)).map_or_else(CopyCursor::default, |it| it.cursor.clone())
     }
+    /// Whether the chunk continues the copy from the position (cursor) that it has reached.
 
     #[must_use]
     pub fn accepts(&self, chunk: &MigrationChunk) -> bool {
@@ -312,6 +317,7 @@ impl GroupStore {
 
     fn hand_off(&mut self, shard: ShardId, epoch: u32, to: GroupId) {
         let Some(local) = self.shards.remove(&shard) else { return };
+        // Planted bugs omit the deduplication table, old versions or the highest read timestamp.
         let data = match self.bugs {
             bugs if bugs.contains(Bug::LoseDedup) => Rc::new(local.data.without_dedup()),
             bugs if bugs.contains(Bug::LoseVersions) => Rc::new(local.data.without_history()),
@@ -333,8 +339,10 @@ impl GroupStore {
             return None;
         }
         let is_current = epoch == self.epoch();
+        // The shard is incomplete here, so if it is no longer awaited, it is in phase `Fetching`.
         let is_fetching = is_current && !self.awaits(shard);
         let copy = self.incoming.entry((shard, epoch)).or_default();
+        // A chunk with a `requested_key` answers an on-demand fetch of that key.
         if let Some(key) = chunk.requested_key.as_ref().filter(|_| is_fetching) {
             copy.fetched.insert(key.clone(), ());
             self.backfill(chunk);
@@ -347,7 +355,8 @@ impl GroupStore {
             copy.apply_dual_write(chunk, self.keep_versions);
             return Some(InstallResult::Copied);
         }
-        // A handoff applies only at its own epoch.
+        // Ignore an out-of-order chunk, a fetch reply outside phase `Fetching`, and a handoff that
+        // would start serving before the group has adopted its epoch.
         if !copy.accepts(chunk)
             || chunk.requested_key.is_some()
             || chunk.handoff.is_some() && !is_current
@@ -362,11 +371,12 @@ impl GroupStore {
         }
         copy.cursor = chunk.end.clone();
         if is_fetching {
-            // Clients are already writing here, so verify the received items rather than the
-            // contents.
+            // Client writes have already made this shard differ from the source's, so checksum the
+            // received items instead.
             copy.received_checksum =
                 copy.received_checksum.wrapping_add(checksum(chunk.items.iter()));
             if chunk.checksum.is_some_and(|sum| sum != copy.received_checksum) {
+                // Restart at round 1, which copies the keys; round 0 only delivered the handoff.
                 (copy.cursor, copy.received_checksum) =
                     (CopyCursor { round: 1, ..CopyCursor::default() }, 0);
                 return Some(InstallResult::ChecksumMismatch);
@@ -376,13 +386,15 @@ impl GroupStore {
         }
         copy.data.ingest(&chunk.items, &chunk.txn_commit_timestamps, self.keep_versions);
         if let Some(handoff) = &chunk.handoff {
-            // The source may have collected versions that were copied earlier.
+            // The source may have garbage-collected versions after sending them. Adopt its GC
+            // horizon to drop them here too, or the checksums would differ.
             copy.data.advance_read_window(handoff.window);
         }
         if chunk.checksum.is_some_and(|sum| sum != checksum(copy.data.all_versions())) {
             *copy = IncomingShard::default();
             return Some(InstallResult::ChecksumMismatch);
         }
+        // Skip the versions that have already arrived as dual writes.
         copy.advance_cursor();
         let Some(handoff) = &chunk.handoff else { return Some(InstallResult::Copied) };
         copy.data.apply_handoff(handoff);
@@ -403,6 +415,7 @@ impl GroupStore {
             starts_serving,
         }))
     }
+    /// Adds the chunk's keys to a shard that is already being served.
 
     fn backfill(&mut self, chunk: &MigrationChunk) {
         let Some(local) = self.shards.get_mut(&chunk.shard) else { return };

@@ -3,6 +3,7 @@
 //! All strategies copy in *rounds*. The first round scans the whole shard, and each later one scans
 //! the keys written since the previous one began. A `CopyCursor` tracks the progress: its
 //! `last_key` is `None` between rounds, and it `covers` the shard once the copy has caught up.
+//! Each write raises the shard's *version*; a round copies the versions from `from_version` on.
 //!
 //! Strategies differ in when the source stops serving and in what is sent first. The target is
 //! unaware of the strategy.
@@ -15,9 +16,11 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_storage::Item;
 
-/// Approximate limit, to bound head-of-line blocking.
+/// Approximate size limit of one copy batch, to bound head-of-line blocking.
 pub const MAX_CHUNK_BYTES: u64 = 32 << 10;
+/// `CatchUp` and `DualWrite` cut over once the uncopied data fits in this size.
 const CUTOVER_LAG_BYTES: u64 = 2 << 10;
+/// `AtomicSlot` pauses writes once the uncopied data fits in this size.
 const PAUSE_LAG_BYTES: u64 = 16 << 10;
 /// Forces a cutover, since clients may write as fast as the copy proceeds.
 const MAX_ROUNDS: u32 = 8;
@@ -43,7 +46,7 @@ impl CopyBatch {
             last_key: None,
             ..*cursor
         };
-        finish_batch(data, Vec::new(), end, true)
+        finish_batch(data, Vec::new(), end, /* stopped */ true)
     }
 }
 
@@ -82,7 +85,7 @@ pub trait MigrationProtocol {
 pub struct CopySource<'d> {
     pub data: &'d ShardData,
     pub stream: Option<&'d WriteStream>,
-    /// Writes from this version on were sent individually.
+    /// Writes from this version on were already sent to the target as dual writes.
     pub first_dual_write: Option<u64>,
 }
 
@@ -168,6 +171,7 @@ impl MigrationProtocol for OnDemand {
         match (stopped, cursor.round) {
             (false, _) => None,
             (true, 0) => {
+                // The handoff state goes first, without keys, so that the target can start serving.
                 let end = CopyCursor { round: 1, ..CopyCursor::default() };
                 let handoff = Some(Rc::new(data.handoff()));
                 Some(CopyBatch { items: Vec::new(), end, handoff, is_final: false })
@@ -194,11 +198,13 @@ impl MigrationProtocol for DualWrite {
         stopped: bool,
         max_bytes: u64,
     ) -> Option<CopyBatch> {
+        // Whether every write that the next round would copy was dual-written. Versions embed a
+        // timestamp and so have gaps: `first` may exceed `from_version` and still be the next write.
         let is_delta_dual_written = source.first_dual_write.is_some_and(|first| {
             cursor.from_version >= first || is_next_version(cursor.from_version, first)
         });
         if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_delta_dual_written {
-            // Nothing to send; probe the target's cursor.
+            // Nothing is left to copy. An empty batch makes the target report its cursor.
             let (items, end) = (Vec::new(), cursor.clone());
             return Some(CopyBatch { items, end, handoff: None, is_final: false });
         }
@@ -216,7 +222,8 @@ struct AtomicSlot;
 
 impl MigrationProtocol for AtomicSlot {
     fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
-        // An empty shard never advances the cursor.
+        // Test whether the next batch would be empty, not whether `cursor` covers the shard,
+        // because an empty shard never advances the cursor.
         let is_caught_up =
             |(items, end): (Vec<Item>, CopyCursor)| items.is_empty() && end.covers(data);
         target_ready && data.next_batch(cursor, 0).is_some_and(is_caught_up)

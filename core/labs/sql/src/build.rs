@@ -1,4 +1,5 @@
-//! Parses a `sql` declaration and builds its gateway and shards.
+//! Parses a scenario's `sql` declaration and builds its shards and its gateway, the node that
+//! receives SQL statements and coordinates the shards.
 
 use super::bugs::Bug;
 use super::client::Clients;
@@ -38,7 +39,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
-    // The noun for this lab's clusters, each of which has one gateway.
+    // Messages call this lab's clusters "gateways", since each cluster has exactly one.
     plural: "gateways",
     max_clusters: 8,
     // The key-value statements `load` and `traffic` do not apply; SQL clients use `run`.
@@ -53,12 +54,13 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// Clients can send statements at any time, so faults always matter.
+    /// True makes the cluster a target of random fault injection. It generates no load itself, but
+    /// the user can send statements at any time.
     fn has_builtin_workload(&self) -> bool {
         true
     }
 
-    /// The lab is queried interactively rather than benchmarked.
+    /// The page does not lead with metrics, since this lab is queried rather than benchmarked.
     fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
         false
     }
@@ -110,11 +112,12 @@ impl Setup for Spec {
         };
         builder.install(gateway, Config::Gateway(Rc::new(gateway_config)));
         let early_ack = bugs.contains(&Bug::EarlyAck);
+        // Only hedged reads are cancelled, and hedging needs a second replica.
         let config = Config::Shard { early_ack, cancellable: self.replicas > 1, budget };
         shards.iter().for_each(|shard| builder.install(*shard, config.clone()));
         let world = builder.world();
         for node in core::iter::once(gateway).chain(shards) {
-            // A service time set by the scenario takes precedence.
+            // `cpu_load` is `Some` if the scenario set the node's CPU costs, which take precedence.
             if world.cpu_load(node).is_none() {
                 // The simulator charges per message entry, which in this lab is a row.
                 let per_entry = Some(self.time_per_row);

@@ -1,5 +1,7 @@
-//! The `run` command: `ann: run "select count(*) from orders"`. Adjacent string literals are
-//! joined.
+//! The scenario command `run`, and helpers for editing SQL on the page.
+//!
+//! In `ann: run "select count(*) from orders"`, the client `ann` sends a query. Adjacent string
+//! literals are joined with newlines.
 
 use super::inspect::TableView;
 use alloc::format;
@@ -44,7 +46,7 @@ pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
     }
 }
 
-/// The partial word before the cursor and its completions: schema names first, then keywords.
+/// The partial word before the cursor and its completions. Column names precede keywords.
 #[must_use]
 pub fn completions<'t>(
     text_before_cursor: &'t str,
@@ -52,6 +54,7 @@ pub fn completions<'t>(
 ) -> (&'t str, Vec<String>) {
     let rest = text_before_cursor.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
     let (prefix, mut candidates) = (&text_before_cursor[rest.len()..], Vec::new());
+    // An odd number of quotes means that the cursor is inside a string literal.
     if prefix.is_empty() || rest.matches('\'').count() % 2 == 1 {
         return (prefix, candidates);
     }
@@ -67,7 +70,8 @@ pub fn completions<'t>(
         }
     };
     let previous_word = rest.split_whitespace().next_back().unwrap_or(";").to_ascii_lowercase();
-    // `shard_key_candidates` lists all columns of a table, and is empty for a global index.
+    // `tables` includes global indexes. `shard_key_candidates` is empty for those, and lists all
+    // columns of a real table.
     if previous_word.ends_with(';') {
         STATEMENT_KEYWORDS.into_iter().for_each(add_candidate);
     } else if ["from", "join", "into", "update", "table"].contains(&&*previous_word) {
@@ -83,8 +87,11 @@ pub fn completions<'t>(
     (prefix, candidates)
 }
 
-/// The statement that reshards a table by `column`, or makes it a reference table if there is none.
-/// If a table emulates another database's (`vendor`) hash function, reuses it to stay colocated.
+/// The statement that reshards a table by `column`, or without one makes it a reference table
+/// (copied to every shard).
+///
+/// A table's `vendor` names the database whose hash function it emulates. The statement reuses this
+/// table's, or else any other's, so that equal keys of different tables share a shard.
 #[must_use]
 pub fn reshard_statement(
     tables: &[TableView],
@@ -133,7 +140,7 @@ pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
         Err(error) => error,
     };
     let scenario_offset = |offset: u32| {
-        let starts_before = |literal: &&(usize, u32)| literal.0 <= offset as usize;
+        let starts_before = |(sql_start, _): &&(usize, u32)| *sql_start <= offset as usize;
         let (sql_start, start) =
             literals.iter().rev().find(starts_before).copied().unwrap_or_default();
         start + (offset - sql_start as u32)

@@ -1,4 +1,4 @@
-//! Formats the lab's messages, timers and trace events.
+//! Formats the SQL lab's messages, timers and trace events.
 
 use super::message::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
@@ -98,7 +98,7 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// Formats node indexes as `n1 and n3`.
+/// Formats zero-based node indexes as names: `[0, 2]` becomes `n1 and n3`.
 #[must_use]
 pub fn node_names(shards: &[u32]) -> String {
     let names: Vec<String> = shards.iter().map(|shard| format!("n{}", shard + 1)).collect();
@@ -228,7 +228,7 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
     }
 }
 
-/// Whether an event is marked on the timeline. A `LabelledWithNode` marker is labelled with the node name.
+/// Only statements that fail, block or return partial results, and aborts, mark the timeline.
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
     match event {

@@ -7,6 +7,11 @@
 //!
 //! A started statement's `implicit_txn` is `None` outside any transaction, `Some(true)` in a
 //! single-statement transaction, and `Some(false)` in a `BEGIN` block.
+//!
+//! A *batch* is the statements of one client request. `in_block` means that the client issued a
+//! statement inside a `BEGIN` block, and `is_blocked` that it waits for a lock. `is_write` covers
+//! everything except queries and EXPLAIN, and `is_two_phase` means PREPARE TRANSACTION or its commit
+//! or rollback. `ctx.fence()` holds back later effects until all pending disk writes are durable.
 
 use super::client::{ClientStatus, TRANSACTION_LOST, ends_block};
 use super::command::SqlCommand;
@@ -119,13 +124,14 @@ impl Gateway {
         };
         gateway.engine.reset_options();
         let in_flight = snapshot.map_or(&[][..], |snapshot| &snapshot.in_flight);
-        // Shards may hold writes under transaction IDs that never reached this disk. Reusing one
-        // would commit those writes.
+        // Shards may hold uncommitted writes under transaction IDs that never reached this disk. A
+        // new transaction with such an ID would commit them, so derive fresh IDs from the clock.
         gateway
             .engine
             .transactions
             .recover_from_crash(TxnId(ctx.now.0 * TRANSACTION_IDS_PER_MICROSECOND));
         if gateway.has_seen_transaction {
+            // A transactional statement is in the snapshot only if its commit was decided.
             let committed =
                 in_flight.iter().filter(|running| running.queued.implicit_txn.is_some());
             ctx.trace(SqlEvent::Recovered(
@@ -280,13 +286,16 @@ impl Gateway {
         }
         let is_non_transactional =
             |running: &RunningStatement| running.queued.implicit_txn.is_none();
-        // Lock waiters take no slot, or they could keep the lock holder from ever finishing.
+        // Lock waiters do not count toward the limit. Otherwise they could fill it and keep out the
+        // COMMIT that they are waiting for.
         let active = self.in_flight.iter().filter(|running| !running.is_blocked).count();
         if active >= MAX_CONCURRENT_STATEMENTS || self.in_flight.iter().any(is_non_transactional) {
             return Admission::BlockQueue;
         }
-        // Lock ownership is in flux during a commit. That affects NOWAIT and SKIP LOCKED, and any
-        // locking statement that could overtake a waiter.
+        // A commit releases its locks before it is reported. A statement that overlaps it could
+        // take a lock ahead of an older waiter, and the result of NOWAIT or SKIP LOCKED would depend
+        // on timing. Waiters lose this protection once a statement is pending, since that may last
+        // indefinitely.
         let has_waiters = self.in_flight.iter().any(|running| running.is_blocked)
             && !self.in_flight.iter().any(|running| running.reported_pending);
         let needs_stable_locks = |queued: &QueuedStatement| {
@@ -304,6 +313,7 @@ impl Gateway {
         let is_set = matches!(*queued.statement, Statement::Set { .. });
         let is_ddl =
             queued.is_write() && !is_set && !queued.takes_locks() && !queued.is_txn_control();
+        // DDL from a session without a transaction waits until all transactions have ended.
         let can_run = !is_ddl || transactions.is_open(queued.session);
         admit_if(can_run && self.in_flight.iter().all(is_compatible), Admission::BlockSession)
     }
@@ -357,6 +367,8 @@ impl Gateway {
             return;
         }
         let ends_block = ends_block(&queued.statement);
+        // A cancelled COMMIT or ROLLBACK ends the transaction. Any other statement leaves it open
+        // in the failed state, as in PostgreSQL.
         if ends_block {
             transactions.abort_session(queued.session);
         } else {
@@ -377,7 +389,7 @@ impl Gateway {
             && !matches!(*queued.statement, Statement::Transaction(TransactionControl::Rollback))
     }
 
-    /// Rejects a statement of a lost transaction, and skips the rest of its request.
+    /// Rejects a statement of a lost transaction, and skips the rest of its batch.
     fn reject(&mut self, queued: &QueuedStatement, ctx: Ctx<'_, '_>) {
         let error = SqlError::new(SqlState::ConnectionFailure, TRANSACTION_LOST)
             .hint("the gateway restarted or BEGIN never ran; roll back and retry");
@@ -407,6 +419,7 @@ impl Gateway {
             }
             None => SqlEvent::Started { client, text },
         });
+        // Without a transaction to roll back, a timed-out write is undone by restoring the engine.
         let needs_backup = queued.is_write() && queued.implicit_txn.is_none();
         let engine_backup = needs_backup.then(|| Box::new(self.engine.clone()));
         match StatementJob::for_session(&mut self.engine, queued.session, &queued.statement) {
@@ -653,8 +666,8 @@ impl Gateway {
                 let index = self.in_flight.iter().position(|running| running.queued.id == id);
                 if let Some(index) = index {
                     if self.in_flight[index].is_irrevocable {
-                        // A timer from the previous round must not announce a decision that is
-                        // not durable yet.
+                        // This timer may date from the previous round and fire before the snapshot
+                        // is durable. Shards must not see writes that a crash would make us forget.
                         ctx.fence();
                     }
                     self.in_flight[index].rotate_replicas();

@@ -1,4 +1,5 @@
-//! View models of a gateway and its shards.
+//! View models of an SQL cluster: the gateway, which plans statements and holds the catalog, and
+//! the shards. A *partition* is the part of one table that one shard stores.
 
 use super::Process;
 use super::machine::{Config, SqlDurableState};
@@ -81,15 +82,15 @@ pub struct TableView {
     pub name: String,
     /// A caption: the comma-separated column names, or "a global index of …".
     pub columns: String,
-    /// Empty for a global index.
+    /// The columns by which the table could be sharded: all of them, or none for a global index.
     pub shard_key_candidates: Vec<String>,
     /// The sharding rule, such as `by hash of customer`.
     pub sharding: String,
     /// The database system whose hash function is emulated, if any.
     pub vendor: Option<&'static str>,
-    /// Row count per node.
+    /// Row count per storage node, in the order of `SqlClusterView::shards`.
     pub rows: Vec<u64>,
-    /// Size per node.
+    /// Size per storage node, in the same order.
     pub bytes: Vec<u64>,
     /// Row count excluding copies.
     pub total_rows: u64,
@@ -129,6 +130,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     let has_role = |node: &NodeId, role| {
         view.cluster.node_table().get(*node).is_some_and(|it| it.role == role)
     };
+    // In the roles that all labs share, the gateway is registered as the controller.
     let gateway = *nodes.iter().find(|node| has_role(node, Role::Controller))?;
     let storage_nodes: Vec<NodeId> =
         nodes.into_iter().filter(|node| has_role(node, Role::Storage)).collect();
@@ -158,6 +160,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
         };
         let first_replicas = rows.iter().take(rows.len() / replicas.max(1) as usize);
         let is_reference = table.sharding.rule == ShardingRule::Reference;
+        // Every shard has a full copy of a reference table, so count only one.
         let total_rows = if is_reference {
             first_replicas.max().copied().unwrap_or(0)
         } else {

@@ -1,11 +1,16 @@
 //! Differential checking: every result must match that of a single-node reference database.
 //!
+//! The gateway is the node that receives statements and runs them on the shards. The checker
+//! replays its events on the reference.
+//!
 //! Non-transactional statements are replayed in completion order, which is their serial order
-//! because a write runs alone. Timed-out statements are skipped. Results marked as partial, and
-//! those that exceed a single node's limits, are counted but not checked.
+//! because the gateway runs nothing concurrently with such a write. Timed-out statements are
+//! skipped. Partial results, which declare that they lack the rows of unresponsive nodes, and those
+//! that exceed a single node's limits are counted but not checked.
 //!
 //! Transactional statements are replayed when the gateway starts them, and commits when it reports
-//! them. The results agree because the gateway locks rows in statement start order.
+//! them. The gateway locks rows in statement start order, so the reference grants the same locks in
+//! the same order and must produce the same results.
 
 use super::machine::Config;
 use super::message::{SqlEvent, StatementOutcome, StatementResult};
@@ -37,7 +42,7 @@ pub struct ResultChecker {
     /// The reference missed a write, so no later result can be checked.
     has_diverged: bool,
     mismatches: u64,
-    /// Event sequence number and description.
+    /// Position in the simulation trace (not a gateway sequence number) and description.
     first_mismatch: Option<(u32, String)>,
     /// Client names. A client's session ID in the reference database is its index plus one.
     pub(super) clients: Vec<Rc<str>>,
@@ -119,12 +124,13 @@ impl ResultChecker {
     fn check_outcome(&mut self, outcome: &StatementOutcome) -> Option<String> {
         let StatementOutcome { text, result, .. } = outcome;
         let expected = match result {
+            // `TimedOut` had no effect. `Pending` is a write that is reported again once complete.
             StatementResult::TimedOut(_) | StatementResult::Pending(_) => return None,
             // The statement never ran, because its transaction was lost.
             StatementResult::Error(error) if error.state == SqlState::ConnectionFailure => {
                 return None;
             }
-            // Rejected by `SET scatter = off`, which never applies to a single node.
+            // `SET scatter = off` rejects queries that span all shards, but never on a single node.
             StatementResult::Error(error)
                 if error.state == SqlState::ProhibitedSqlStatementAttempted =>
             {
@@ -229,6 +235,7 @@ impl Monitor<Process> for ResultChecker {
         if let Some(Config::Gateway(config)) =
             cluster.nodes().next().and_then(|it| cluster.config(it))
         {
+            // The budget is a callback that cancels a statement that takes too much real time.
             self.reference.set_budget(config.budget);
         }
         let seq = match event {
@@ -243,7 +250,7 @@ impl Monitor<Process> for ResultChecker {
             SqlEvent::Started { .. } | SqlEvent::Blocked { .. } => return MonitorResult::default(),
         };
         if seq < self.next_seq {
-            // The gateway restarted; events that it had not emitted are lost.
+            // Numbering began again, so the gateway restarted. Gaps in the buffer will never fill.
             self.reorder_buffer.clear();
             self.next_seq = 1;
         }

@@ -1,6 +1,8 @@
-//! The lab's `Machine`: a node is either the gateway or a shard.
+//! The SQL lab's `Machine`, the state machine that the simulator runs on each node. A node is
+//! either a shard replica or the gateway, which plans statements and coordinates transactions.
 //!
-//! A `budget` is an optional limit on the work that executing SQL may take.
+//! A `budget` is an optional limit on the work that executing SQL may take. A write record carries
+//! one because applying the record to the disk executes the write again.
 
 use super::gateway::{Gateway, GatewaySnapshot};
 use super::message::ScanBatch;
@@ -61,6 +63,7 @@ pub struct SqlDurableState {
 
 #[derive(Clone, Debug)]
 pub enum SqlWalRecord {
+    /// Replaces the gateway's entire durable state.
     Snapshot(Box<GatewaySnapshot>),
     /// A non-transactional write.
     Write {
@@ -80,10 +83,12 @@ impl GatewayConfig {
     }
 }
 
-/// Runs a gateway step and saves only its last snapshot, at the position of its first save.
+/// Runs a gateway step and merges its `Persist` effects: the last snapshot takes the place of the
+/// first, and the others are dropped.
 ///
-/// A second save would be issued only after the first was durable. By then a later step may have
-/// saved a commit decision, which the stale snapshot would overwrite.
+/// The effects after a `Persist` are held back until it is durable, so a second `Persist` would be
+/// issued late. By then a later step may have persisted a commit decision, which the stale snapshot
+/// would overwrite.
 fn with_single_save(ctx: &mut Context<'_, Process>, step: impl FnOnce(&mut Context<'_, Process>)) {
     let mut effects = Vec::new();
     let mut first_save = None;
@@ -204,6 +209,7 @@ impl Machine for Process {
         }
     }
 
+    /// The number of rows for which the simulator charges CPU time.
     fn message_entries(message: &Message) -> u64 {
         match message {
             Message::Request(request) => request.payload.rows(),

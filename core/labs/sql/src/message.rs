@@ -3,6 +3,8 @@
 //! The gateway is the node that plans statements and sends rounds of requests to the shards. The
 //! `Hash` implementations feed the trace hash, which verifies that runs are deterministic;
 //! `tagged!` implements `Hash` with a fixed number for each variant.
+//!
+//! A *hedge* repeats a slow read on another replica of the shard. It wins if it is answered first.
 
 use super::client::ClientStatus;
 use super::command::SqlCommand;
@@ -115,7 +117,7 @@ pub enum Request {
 
 impl Hash for Request {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        // The status follows from earlier requests, which the trace hash covers already.
+        // The status follows from earlier requests, which are hashed already. 0 is the variant tag.
         let Self::Run(command, _) = self;
         (0_u8, command).hash(state);
     }
@@ -133,7 +135,7 @@ tagged!(Timer { 0 Timeout(payload), 1 Retransmit(payload), 2 Hedge(payload) });
 
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
-    /// A statement started outside any transaction.
+    /// A statement started outside any transaction, even an implicit one.
     Started { client: Rc<str>, text: Rc<str> },
     /// A statement finished or timed out.
     Completed(Rc<StatementOutcome>),
@@ -145,7 +147,8 @@ pub enum SqlEvent {
     /// The gateway restarted. The listed clients' transactions will commit; other open ones are
     /// lost.
     Recovered(Rc<[Rc<str>]>),
-    /// A transaction failed because one of its statements was dropped from the queue.
+    /// A transaction failed because one of its statements was dropped, unexecuted, from the
+    /// gateway's queue of waiting statements.
     Aborted {
         client: Rc<str>,
         /// The dropped statement would have ended the transaction block, as COMMIT does.
@@ -173,7 +176,7 @@ pub struct StatementOutcome {
     /// The gateway's event sequence number. Events that wait for the disk can be emitted out of
     /// order.
     pub seq: u64,
-    /// The statement was reported as pending earlier, or resumed after a restart.
+    /// The statement was earlier reported as `StatementResult::Pending` or resumed after a restart.
     pub was_pending: bool,
     pub cost: StatementCost,
     pub hedge_stats: HedgeStats,

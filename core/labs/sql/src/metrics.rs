@@ -1,8 +1,10 @@
 //! Statement counts, latencies and costs.
 //!
-//! A statement is *pending* if it timed out while its write is still going to complete. It is then
-//! reported a second time with `was_pending` set; that report is left out of the latency histogram
-//! and the time series. `keywords::METRICS` describes the metric names.
+//! A statement is *pending* if it timed out while its write is still going to complete. When it
+//! does, it is reported a second time with `was_pending` set; that report is left out of the
+//! latency histogram and the time series. A *partial* result lacks the rows of unresponsive nodes.
+//! A *query* is a statement that returned a result set. A `keyword` is a metric's name in a
+//! scenario; `keywords::METRICS` describes them.
 
 use super::message::{SqlEvent, StatementOutcome, StatementResult};
 use alloc::rc::Rc;
@@ -41,6 +43,7 @@ struct StatementStats {
     /// Successful statements that read from all shards.
     scatters: u64,
     shard_reads: u64,
+    /// Shard reads that were also sent to a second replica because the first was slow.
     hedges: u64,
     /// Hedged reads where the second replica responded first.
     hedges_won: u64,
@@ -81,6 +84,7 @@ impl StatementStats {
             // Quantiles are given in thousandths.
             "p50" => latency_metric(self.query_latencies.quantile(500)),
             "p99" => latency_metric(self.query_latencies.quantile(990)),
+            // All other metrics describe only the most recent statement.
             _ => statement_metric(keyword, &self.last.as_ref()?.outcome),
         }
     }
@@ -90,6 +94,7 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
     let cost = &outcome.cost;
     Some(match keyword {
         "shards-touched" => Number::count(cost.shards.len() as u64),
+        // "Moved" means sent over the network while executing the statement.
         "rows-moved" => Number::count(cost.sum(|entry| entry.rows)),
         "bytes-moved" => Number::bytes(cost.sum(|entry| entry.bytes)),
         "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
@@ -166,6 +171,7 @@ impl MetricsCollector for SqlMetrics {
         let values = clusters.clone().filter_map(|metrics| metrics.total.metric(keyword, now));
         values.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
     }
+    /// Classifies an event as a successful query or a timeout. Anything else yields `None`.
 
     fn attempt_outcome(event: &SqlEvent) -> Option<AttemptOutcome> {
         match event {

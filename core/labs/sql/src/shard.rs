@@ -1,4 +1,8 @@
-//! A shard replica: executes gateway requests against its part of each table.
+//! A shard replica: executes requests from the gateway (the node that coordinates SQL statements)
+//! against its part of each table.
+//!
+//! A message sent after `ctx.persist` is held back until that write is durable; one sent before it
+//! leaves at once.
 
 use super::machine::{Process, SqlWalRecord};
 use super::message::{Message, RequestEnvelope, ResponseEnvelope, ScanBatch, ShardRequestId};
@@ -14,7 +18,7 @@ use shardlab_sql::{Dialect, limits};
 #[derive(Clone, Debug)]
 pub struct ShardState {
     pub store: ShardStore,
-    /// Sequence number and response of the last write, for deduplication.
+    /// Sequence number and response of the last non-transactional write, for deduplication.
     last_write: (u64, Rc<ShardResponse>),
 }
 
@@ -58,6 +62,8 @@ const SCAN_BATCH_ROWS: u64 = 500;
 type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Shard {
+    /// `state` is what survived on disk. `budget` limits the real computation that SQL execution
+    /// may do, as opposed to simulated time.
     pub(super) fn boot(
         (early_ack, cancellable): (bool, bool),
         state: Option<&ShardState>,
@@ -79,6 +85,7 @@ impl Shard {
     }
 
     pub(super) fn on_request(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
+        // The gateway sets `write_seq` only on writes, so that each is applied once and in order.
         match (&*request.payload, request.write_seq) {
             (ShardRequest::InTransaction(..), Some(_)) => self.write_in_txn(from, request, ctx),
             (ShardRequest::Prepare { .. } | ShardRequest::Commit { .. }, _) => {
@@ -189,7 +196,8 @@ impl Shard {
         self.scan_next_batch(self.reads.len() - 1, ctx);
     }
 
-    /// Simulates scan time with a message to this node, whose cost depends on its row count.
+    /// Simulates scan time: the node sends itself a `Scan` message, for which the simulator charges
+    /// processing time by row count. Its arrival calls `on_batch_scanned`.
     fn scan_next_batch(&mut self, index: usize, ctx: Ctx<'_, '_>) {
         let PendingRead { response, remaining_rows, .. } = &mut self.reads[index];
         let rows =

@@ -2,6 +2,7 @@
 //!
 //! The gateway (the coordinating node) runs a statement in *rounds*: it sends requests to shards in
 //! parallel and waits for all responses. A node's index is `shard + replica * shard_count`.
+//! A *hedged* read is one that is also sent to another replica because the first is slow.
 
 use super::cost::StatementCost;
 use super::message::{HedgeStats, RequestEnvelope, ResponseEnvelope, ShardRequestId};
@@ -25,10 +26,10 @@ pub(super) struct QueuedStatement {
     pub statement: Rc<Statement>,
     pub started_at: Time,
     pub session: u32,
-    /// Set on start: `None` outside a transaction, `Some(true)` in a single-statement one,
-    /// `Some(false)` in a block.
+    /// Set when the statement starts: `None` if it runs without a transaction, `Some(true)` in an
+    /// implicit single-statement transaction, `Some(false)` in a `BEGIN` block.
     pub implicit_txn: Option<bool>,
-    /// Sent inside a transaction block, so the statement must never run in autocommit mode.
+    /// The client sent it inside a `BEGIN` block, so it must never run in autocommit mode.
     pub in_block: bool,
     /// The statement will not run. It stays queued to fail its transaction after the session's
     /// earlier statements.
@@ -36,7 +37,7 @@ pub(super) struct QueuedStatement {
 }
 
 impl QueuedStatement {
-    /// Whether the statement may modify state, and so must run alone.
+    /// Whether the statement may modify state. Without a transaction, such a statement runs alone.
     pub(super) fn is_write(&self) -> bool {
         !matches!(*self.statement, Statement::Query(_) | Statement::Explain(..))
     }
@@ -78,12 +79,14 @@ pub(super) struct RequestSlot {
     /// The stage of the distributed plan that the request executes, if any.
     pub stage: Option<u32>,
     pub payload: Rc<ShardRequest>,
+    /// The replica that a read tries first. Each further attempt goes to the next one.
     first_replica: u32,
+    /// Copies of the request sent: one per attempt for a read, one per replica for a write.
     attempts: u32,
-    /// One bit per replica that has acknowledged the write.
+    /// One bit per replica that has responded to the write, even with an error.
     ack_mask: u32,
-    /// An error from any replica fails the write: that replica may have lost the transaction's
-    /// earlier writes.
+    /// The first error from any replica. It fails the write even if the others succeed, because that
+    /// replica may have lost the transaction's earlier writes in a restart.
     first_error: Option<Rc<ShardResponse>>,
     /// The response, rows scanned and latency.
     pub response: Option<(Rc<ShardResponse>, u64, Duration)>,
@@ -138,6 +141,7 @@ fn is_write_request(payload: &ShardRequest) -> bool {
 #[derive(Clone, Debug)]
 pub(super) struct RunningStatement {
     pub queued: QueuedStatement,
+    /// The SQL engine's execution state, which produces the requests of each round.
     pub job: StatementJob,
     pub plan: Option<Rc<Plan>>,
     /// The gateway's SQL engine state, to restore if a non-transactional write times out.
@@ -158,8 +162,10 @@ pub(super) struct RunningStatement {
     /// The client was told that the write timed out but will still complete.
     pub reported_pending: bool,
     pub cost: StatementCost,
+    /// Counts reads and hedges. Its `replicas` field is the number of replicas per shard.
     pub hedge_stats: HedgeStats,
-    /// Nodes that timed out. Later rounds skip their shards.
+    /// Nodes that timed out in a query that allows partial results. Later rounds treat their shards
+    /// as empty.
     pub skipped_nodes: Vec<u32>,
 }
 
@@ -352,7 +358,8 @@ impl RunningStatement {
         slots.into_iter().map(into_response).collect()
     }
 
-    /// Resets timing after a gateway restart and marks the write as reported to be pending.
+    /// Continues a write that the gateway recovered after a restart. Restarts its timing and sets
+    /// `reported_pending`, treating it like a write whose client has already seen a timeout.
     pub(super) fn resume(&mut self, now: Time) {
         (self.round_started_at, self.queued.started_at, self.reported_pending) = (now, now, true);
     }

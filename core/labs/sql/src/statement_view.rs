@@ -1,4 +1,7 @@
 //! The view model of a completed statement: result, annotated plan and per-shard costs.
+//!
+//! A *stage* is a fragment of the plan that runs on the shards. A `CostEntry`'s `index` is a stage
+//! or a shard, depending on its list. A slow read is *hedged* by sending it to a second replica too.
 
 use super::cost::{CostEntry, StatementCost};
 use super::display;
@@ -64,7 +67,8 @@ pub struct StatementView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PlanLine {
     pub depth: usize,
-    /// For a rejected alternative, the `join_strategy` that would force it.
+    /// If the line is a join plan that the planner rejected, the value of `SET join_strategy` that
+    /// would force it.
     pub rejected: Option<&'static str>,
     pub text: String,
     /// `None` if the operator contacts no shard.
@@ -86,6 +90,7 @@ pub struct ShardCostView {
 
 fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec<PlanLine>) {
     let mut child_depth = depth;
+    // A node without text only groups its children.
     if !plan.text.is_empty() {
         let stage_cost =
             |stage: usize| cost.stages.iter().find(|entry| entry.index as usize == stage).copied();
@@ -220,7 +225,7 @@ impl CompletedStatement {
     }
 }
 
-/// The client under which the UI reruns a query with a forced join strategy.
+/// The client name under which the UI reruns a query with a forced join strategy.
 pub const FORCED_PLAN_CLIENT: &str = "forced";
 
 /// The latest execution of each distinct query, ignoring forced plans.
@@ -237,7 +242,8 @@ pub fn latest_queries(completed: &[CompletedStatement]) -> Vec<&CompletedStateme
     latest
 }
 
-/// The last ALTER or index statement, and the queries that ran both before and after it.
+/// The last ALTER or index statement, and the latest [before, after] executions of each query that
+/// ran on both sides of it.
 #[must_use]
 pub fn queries_around_ddl(
     completed: &[CompletedStatement],

@@ -3,6 +3,7 @@
 //! A completed statement is identified by the sequence number of its trace event. Results can have
 //! millions of rows, so they stay in the session and are fetched a window at a time.
 //! A `Session` is a simulation run, not an SQL session, and `cluster` arguments are indexes.
+//! `session.views::<Process>()` iterates over the run's SQL clusters.
 
 use crate::Process;
 use crate::dry_run::run_on_copy;
@@ -162,7 +163,8 @@ pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> 
     let history = history(session, cluster);
     let (ddl, _) = statement_view::queries_around_ddl(history)?;
     let ddl_seq = ddl.seq;
-    // Keep only the first execution after the change: later ones may hit unrelated faults.
+    // Keep only each query's first execution after the change, so that the comparison is not skewed
+    // by faults injected later in the run.
     let mut relevant: Vec<CompletedStatement> = Vec::new();
     for statement in history {
         if !relevant.iter().any(|it| it.seq > ddl_seq && it.outcome.text == statement.outcome.text)
@@ -177,8 +179,8 @@ pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> 
     })
 }
 
-/// Runs `sql` on a copy of every cluster until `budget` is spent, and returns the last cluster's
-/// error message, if any.
+/// Runs `sql` on a copy of every cluster, and returns the last cluster's error message, if any.
+/// `budget` cancels a statement that takes too much real time.
 #[must_use]
 pub fn dry_run(
     session: &Session,

@@ -35,7 +35,7 @@ fn bytes(count: u64) -> String {
     Number::bytes(count).format()
 }
 
-/// Returns the event's kind (a short tag) and its text, as does `background`.
+/// Returns the event's kind (a short tag) and its text.
 fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
     let CompletedStorageOp { worker, key, latency, response, .. } = operation;
     let (kind, action) = match response {
@@ -56,6 +56,7 @@ fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
     (kind, format!("worker {} {action} in {latency}", worker + 1))
 }
 
+/// Returns the event's kind (a short tag) and its text.
 fn background(background: BackgroundEvent) -> (&'static str, String) {
     match background {
         BackgroundEvent::Stalled => ("stalled", String::from("stalls writes")),
@@ -88,7 +89,7 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
             let text = format!("recovered {keys} after reading {bytes_read}");
             EventDescription::new(TimelineLane::Protocol, "opened", text)
         }
-        // The `Network` lane also holds routine timers and disk I/O.
+        // The first open is routine, and the timeline lists routine events in its `Network` lane.
         EngineEvent::Opened(_) => EventDescription::new(
             TimelineLane::Network,
             "opened",

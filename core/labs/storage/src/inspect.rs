@@ -1,4 +1,7 @@
 //! UI views of a storage engine's structure and amplification.
+//!
+//! A `Process` is the simulated node that hosts one engine. Its *workers* are closed-loop clients
+//! that each run one operation at a time.
 
 use super::Process;
 use super::amplification::{self, ExpectedAmplification};
@@ -61,7 +64,8 @@ pub struct EngineView {
     pub wal_bytes: u64,
     /// Workers blocked by a write stall.
     pub stalled_writes: usize,
-    /// With MVCC: the number of versions, and the GC watermark's lag in writes.
+    /// With MVCC: the number of stored versions, and how many writes the GC watermark (the oldest
+    /// timestamp still being read) is behind the last acknowledged write.
     pub versions: Option<(u64, u32)>,
     /// Write, read and space amplification.
     pub measured: [Option<Number>; 3],
@@ -148,8 +152,9 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
         let (mut level, mut next_row) = (Vec::new(), Vec::new());
         for id in &row {
             let (page, state) = match pool.peek(*id) {
-                Some((page, true)) => (page, PageState::Dirty),
-                Some((page, false)) => (page, PageState::Cached),
+                Some((page, is_dirty)) => {
+                    (page, if is_dirty { PageState::Dirty } else { PageState::Cached })
+                }
                 None => match files.block(BlockAddr { file: PAGE_FILE, block: *id }) {
                     Some(Block::Page(page)) => (&**page, PageState::Cold),
                     _ => continue,
@@ -202,6 +207,7 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         versions: process
             .and_then(Process::mvcc)
             .map(|it| (it.versions(), it.last_acked_ts() - it.watermark())),
+        // Amplification does not depend on the current time, so any time can be passed.
         measured: metric_names
             .map(|name| MetricsCollector::aggregate(name, &cluster_metrics, Time::ZERO)),
         // The formulas do not model multiple versions.

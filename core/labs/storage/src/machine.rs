@@ -1,5 +1,9 @@
 //! The storage lab's simulated node: an embedded storage engine, its disk and its workers. A worker
 //! is a closed-loop client that runs one operation at a time.
+//!
+//! The simulator calls `step` once per input, and the node responds with *effects* on `ctx`:
+//! timers, trace events and disk I/O. Effects issued after a `persist` in the same step are held
+//! back until that write completes.
 
 use super::message::{CompletedStorageOp, EngineEvent, MvccInfo, RecoveryReport, Timer};
 use super::workload::EngineWorkload;
@@ -42,7 +46,8 @@ pub struct Process {
     config: Rc<EngineNodeConfig>,
     engine: DiskEngine,
     mvcc: Option<Box<Mvcc>>,
-    /// The open snapshot. An extra worker, numbered after the workload's own, scans it.
+    /// The open MVCC snapshot. It is scanned by the *snapshot reader*, an extra worker whose index
+    /// follows those of the workload's workers.
     snapshot: Option<Timestamp>,
     /// The files including writes that are not durable yet.
     files: Files,
@@ -195,8 +200,9 @@ impl Process {
         }
     }
 
-    /// Delivers one completion per step, because a write issued in response delays all later
-    /// effects of that step.
+    /// Tells the engine of one write that the disk has completed (`ctx.completed_writes` counts
+    /// them). Further completions get their own steps: if the engine responds with a new write,
+    /// their effects would otherwise be held back until that write completes too.
     fn on_write_completed(&mut self, ctx: Ctx<'_, '_>) {
         if self.completed_writes == ctx.completed_writes {
             return;
@@ -226,6 +232,7 @@ impl Machine for Process {
 
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
         let (engine, mut bytes_read) = DiskEngine::open(config.engine, config.bugs, &disk.files);
+        // The recovered entries are traced, so that the checker can detect lost writes.
         let mut entries =
             if disk.has_run { recoverable_entries(config.engine, &disk.files) } else { Vec::new() };
         let mvcc = config.workload.mvcc.then(|| {
@@ -239,6 +246,7 @@ impl Machine for Process {
             bytes_read,
             entries: entries.into(),
         })));
+        // The workers start once the simulated disk has spent the time that recovery's reads take.
         ctx.read_disk(Timer::Recovered, bytes_read);
         let EngineWorkload { workers, key_count, distribution, snapshot, .. } = config.workload;
         Self {
@@ -304,6 +312,8 @@ impl Machine for Process {
     fn wiped_disk(_: &Self::Config) -> EngineDisk {
         EngineDisk { has_run: true, ..EngineDisk::default() }
     }
+
+    /// This lab does not simulate corruption.
 
     fn corrupt(_: &mut EngineDisk, _: &mut Rng) -> bool {
         false

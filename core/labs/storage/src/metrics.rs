@@ -1,4 +1,7 @@
 //! Storage engine metrics: amplification, write stalls and latency.
+//!
+//! *Workers* are the closed-loop clients that run the workload. Each cluster of this lab is a
+//! single engine. `seq` is the sequence number of a trace event.
 
 use super::message::{CompletedStorageOp, EngineEvent};
 use super::reference_model::ReferenceModel;
@@ -10,6 +13,7 @@ use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
 
 #[derive(Clone, Debug, Default)]
 pub struct EngineMetrics {
+    /// The acknowledged writes, against which reads and recovery are checked.
     pub model: ReferenceModel,
     /// Number of times the engine has started, including recoveries.
     pub open_count: u32,
@@ -35,8 +39,9 @@ pub struct EngineMetrics {
     pub past_stall_time: Duration,
     /// Start of the current write stall.
     pub stalled_since: Option<Time>,
-    /// Bytes by which levels exceed their targets.
+    /// Bytes by which the LSM tree's levels exceed their target sizes.
     pub compaction_debt: u64,
+    /// Acknowledged writes that were missing after a recovery.
     pub lost_writes: Violations,
     pub wrong_reads: Violations,
     /// Number of stored versions; `None` without MVCC.
@@ -74,6 +79,7 @@ impl EngineMetrics {
         (self.file_bytes, self.versions) = (completed.file_bytes, completed.mvcc.version_count);
         let (accessed, fetched) =
             (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.blocks_read));
+        // `fetched` counts cache misses. The maximum keeps the hit count from going negative.
         self.block_accesses += accessed.max(fetched);
         self.cache_misses += fetched;
         match &completed.response {
@@ -159,6 +165,7 @@ impl MetricsCollector for EngineMetrics {
                 self.lost_writes.record(lost, seq);
             }
             EngineEvent::Completed(completed) => self.record_op(at, seq, completed, common),
+            // The workload opened (`Some`) or released (`None`) its MVCC snapshot.
             EngineEvent::Snapshot(snapshot_ts) => {
                 self.model.set_snapshot_open(snapshot_ts.is_some());
             }

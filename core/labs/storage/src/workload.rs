@@ -30,8 +30,9 @@ pub struct EngineWorkload {
     pub scan_length: u32,
     pub distribution: KeyDistribution,
     pub think_time: Duration,
-    /// The YCSB workload letter. A load phase first writes each key once.
+    /// The YCSB workload, `b'a'` to `b'f'`. If set, a load phase first writes each key once.
     pub ycsb: Option<u8>,
+    /// Whether each write is stored as a new version of its key.
     pub mvcc: bool,
     /// The interval during which an extra worker holds a snapshot open and scans it.
     pub snapshot: Option<(Time, Time)>,
@@ -97,7 +98,7 @@ impl EngineWorkload {
             }
             "zipf" => {
                 reader.next_token();
-                // Amounts are parsed in millionths.
+                // Convert the parser's millionths to thousandths.
                 let exponent =
                     reader.amount("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
                 if exponent > MAX_ZIPF_EXPONENT {
@@ -135,6 +136,7 @@ impl EngineWorkload {
 
     fn parse_snapshot(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let text = reader.word("a time interval such as `1s..3s`")?;
+        // Millionths of a second are microseconds, the unit of `Time`.
         let time = |bound: Quantity| {
             u64::try_from(bound.millionths).ok().filter(|_| bound.unit == Unit::Time).map(Time)
         };
@@ -203,6 +205,8 @@ impl EngineWorkload {
         rng: &mut Rng,
     ) -> StorageOp {
         let mut roll = rng.below(1_000_000) as u32;
+        // Each call tests the next slice of the range. After a hit, `roll` wraps to a huge value,
+        // so later calls miss.
         let mut falls_in = |fraction_ppm: u32| {
             let hit = roll < fraction_ppm;
             roll = roll.wrapping_sub(fraction_ppm);
@@ -212,8 +216,13 @@ impl EngineWorkload {
             (falls_in(self.reads_ppm), falls_in(self.scans_ppm), falls_in(self.deletes_ppm));
         let key_index = match self.distribution {
             KeyDistribution::Sequential => op_index % u64::from(self.key_count.max(1)),
-            // All workers share one insert counter, so they sample as client 0 of 1.
-            _ => keys.sample(OpKind::Get, rng, inserted.into(), (0, 1)),
+            _ => {
+                // The generator gives each client its own series of inserted keys. The workers
+                // share one series, so they act as a single client. Sampling for a `Get` yields an
+                // existing key; `next_op` chooses the keys of inserts.
+                let (client_index, client_count) = (0, 1);
+                keys.sample(OpKind::Get, rng, inserted.into(), (client_index, client_count))
+            }
         };
         let key = key_index as Key;
         match (is_read, is_scan, is_delete) {

@@ -43,7 +43,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
     commands: keywords::COMMANDS,
     plural: "databases",
     max_clusters: 16,
-    // The generic `load` and `traffic` statements do not apply to this lab.
+    // This lab has its own rows and clients, so the generic key-value `load` (`holds_keys`) and
+    // `traffic` (`has_clients`) statements do not apply.
     holds_keys: false,
     has_clients: false,
     supports_join: false,
@@ -82,7 +83,8 @@ impl Capabilities for Spec {
 }
 
 impl Setup for Spec {
-    /// The node that hosts the scripted sessions, which represents the cluster as its coordinator.
+    /// The node that hosts the scripted sessions. The runtime needs one node to stand for each
+    /// cluster, which it calls the `coordinator`; this has nothing to do with atomic commit.
     type Built = NodeId;
     type Process = Process;
     type Mode = NoMode;
@@ -98,7 +100,8 @@ impl Setup for Spec {
         let (bugs, early_ack) =
             (bugs::engine_bugs(&enabled), enabled.contains(&Bug::AckBeforeSync));
         let (rows, has_workload) = (self.rows.as_slice().into(), self.workload.is_some());
-        // Read-only transactions also commit through Raft, in case the leader has been deposed.
+        // Read-only transactions also commit through Raft. Otherwise a deposed leader could commit
+        // one that read stale data.
         let log_read_only = self.replicas > 1;
         let db_config = Rc::new(DatabaseConfig {
             product,
@@ -169,7 +172,7 @@ impl ClusterSyntax for Spec {
                 "a workload requires rows; add an option such as `100 rows = 10`",
             ));
         }
-        // The database is not sharded, so the strategy is unused.
+        // `CommonConfig` requires a placement strategy, which this unsharded database ignores.
         Ok((
             spec.clone(),
             CommonConfig { nodes: spec.replicas, ..CommonConfig::new(Strategy::Directory) },
@@ -217,7 +220,8 @@ impl CommandHooks for Spec {
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, SessionCommand)> {
         let step = step::parse(keyword, reader)?;
-        // An empty target list addresses all nodes. `set_session` fills in the session name.
+        // The empty list of target nodes offers the command to all; `command_request` picks the one
+        // that hosts the sessions. `set_session` fills in the session name.
         Ok((Vec::new(), SessionCommand { session: Arc::default(), step }))
     }
 
@@ -252,6 +256,7 @@ impl CommandHooks for Spec {
 impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {
+    /// A leader's term. In a scenario, `leader` names the node with the highest rank.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
@@ -269,6 +274,7 @@ impl MetricHooks for Spec {
         if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
             metrics.on_crash(node);
         }
+        // An unreplicated database stores `rows`; a replica stores only its Raft state, `log`.
         let is_empty =
             |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
         if fault == Fault::Wiped

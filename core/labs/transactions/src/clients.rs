@@ -21,6 +21,7 @@ use shardlab_runtime::client::workload::KeyGenerator;
 
 #[derive(Clone, Debug)]
 pub struct Config {
+    /// The replicas of the database.
     pub databases: Rc<[NodeId]>,
     pub workload: TxnWorkload,
     pub row_names: Rc<[Arc<str>]>,
@@ -129,7 +130,8 @@ impl WorkloadClients {
         let txn_kind = secondary_kind
             .filter(|(_, share)| ctx.rng.bernoulli(*share))
             .map_or(txn_kind, |(kind, _)| kind);
-        // All clients share one insert sequence, so they count as client 0 of 1.
+        // The sampler numbers inserted keys per client. Here all clients share one insert sequence,
+        // so they count as client 0 of 1.
         let client_index_and_count = (0, 1);
         let mut sample_row = || {
             self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, client_index_and_count)
@@ -236,8 +238,8 @@ impl WorkloadClients {
         }
     }
 
-    /// A leader change loses the transaction. A redirected commit has an unknown outcome, since a
-    /// duplicate may have succeeded.
+    /// A leader change aborts the open transaction. A redirected commit has an unknown outcome,
+    /// since the network may have duplicated the request and an earlier copy may have committed.
     fn on_redirect(&mut self, client_id: u32, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
         let databases = &self.config.databases;
         let index = leader.and_then(|leader| databases.iter().position(|node| *node == leader));

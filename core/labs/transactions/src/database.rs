@@ -2,6 +2,8 @@
 //!
 //! A session executes *steps*, the statements written in a scenario. Requests from the *workload*
 //! (generated clients) are handled in `serve`.
+//!
+//! Rows have names, which are mapped to the engine's integer keys. A restart discards all sessions.
 
 use super::level::DatabaseProduct;
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
@@ -31,7 +33,8 @@ struct Session {
     name: Arc<str>,
     transaction: Option<TransactionId>,
     previous_txn: Option<TransactionId>,
-    /// The first transaction since the last commit. Retries inherit its deadlock-prevention age.
+    /// The first transaction since the last commit. Retries inherit its age, so that wound-wait and
+    /// wait-die, which favor older transactions, cannot starve them.
     first_attempt: Option<TransactionId>,
     blocked_step: Option<SessionStep>,
     /// Steps submitted while blocked.
@@ -57,13 +60,16 @@ pub struct Database {
     pub(super) clients: BTreeMap<(NodeId, u32), ClientConnection>,
     /// The workload client of each transaction that the engine still tracks.
     pub(super) client_ids: BTreeMap<TransactionId, u32>,
-    /// Accesses since the last reported workload commit. `None` without a workload.
+    /// Reads and writes since the last workload commit, whose trace event passes them to the
+    /// isolation checker. `None` without a workload; each step then reports its own accesses.
     pub(super) access_log: Option<AccessLog>,
     /// Planted bug: acknowledge commits before they are durable.
     pub(super) early_ack: bool,
-    /// Write a commit record even for read-only transactions.
+    /// Write a commit record even for read-only transactions. Set under Raft, where the record
+    /// proves that the leader had not been deposed.
     pub(super) log_read_only: bool,
-    /// Unknown sessions may have been connected before the restart.
+    /// If set, an unknown session is assumed to have lost its connection in the restart, so its
+    /// first step fails unless it begins a transaction.
     has_restarted: bool,
     /// Timestamps come from a hybrid logical clock instead of a commit counter.
     hybrid_clock: bool,
@@ -88,7 +94,8 @@ impl Database {
         engine.set_bugs(db_config.bugs);
         engine.set_deadlock_policy(db_config.deadlock_policy);
         if db_config.hybrid_clock && durable.initialized {
-            // Only the newest versions were persisted, so earlier snapshots are unavailable.
+            // Only the newest versions were persisted. Advance the engine's clock and its GC
+            // watermark to the present, so that it rejects earlier snapshots.
             engine.observe(Timestamp::from_wall_micros(ctx.wall.0));
             engine.collect_garbage();
         }
@@ -153,6 +160,7 @@ impl Database {
         if let Some(index) = self.row_names.iter().position(|existing| existing == name) {
             return Some(index as Key);
         }
+        // A workload gets extra room for the rows that it inserts.
         let capacity = MAX_ROWS + if self.access_log.is_some() { MAX_INSERTS } else { 0 };
         (self.row_names.len() < capacity).then(|| {
             self.row_names.push(name.clone());
@@ -170,7 +178,7 @@ impl Database {
                 names => {
                     let mut keys = KeySet::default();
                     for name in names {
-                        // A `KeySet` holds only the first `MAX_NAMED_ROWS` keys.
+                        // A `KeySet` can hold only keys below `MAX_NAMED_ROWS`.
                         let key =
                             self.intern_key(name).filter(|key| *key < MAX_NAMED_ROWS as Key)?;
                         keys = keys.with(key);
@@ -288,7 +296,7 @@ impl Database {
         id
     }
 
-    /// Registers a session that is known to be new.
+    /// Registers a session that is known to be new, so it cannot have lost a connection.
     pub(super) fn connect(&mut self, name: &Arc<str>) {
         let index = self.find_or_add_session(name);
         self.sessions[index].disconnected = false;

@@ -188,6 +188,7 @@ fn event_kind(outcome: &StepOutcome) -> &'static str {
         StepResult::RowsAffected(_) => "wrote",
         StepResult::Blocked(_) => "blocked",
         StepResult::Savepoint => "savepoint",
+        // The transaction was aborted earlier, so this step is not a new abort.
         StepResult::Failed(StepError::Aborted) => "failed",
         StepResult::Failed(_) if outcome.aborts_txn => "aborted",
         StepResult::Failed(_) => "failed",
@@ -196,7 +197,9 @@ fn event_kind(outcome: &StepOutcome) -> &'static str {
     }
 }
 
-/// Background events share the `Network` lane with messages, timers and disk I/O.
+/// Describes an event and picks its lane (a row of the UI's timeline). Scripted steps go in
+/// `Protocol`, workload transaction attempts in `Operation`, and routine events in `Network`, along
+/// with messages, timers and disk I/O.
 #[must_use]
 pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
     match event {
@@ -224,6 +227,7 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             EventDescription::new(TimelineLane::Protocol, event_kind(outcome), text)
         }
         DatabaseEvent::CommitRecovered(_, commit) => {
+            // Only a scripted commit has a `session_step`; others come from workload clients.
             let session =
                 commit.session_step.as_ref().map_or("a client", |(outcome, _)| &outcome.session);
             EventDescription::new(

@@ -2,6 +2,8 @@
 //!
 //! A step is one statement of a scripted session. Its `reads`, `writes` and `examined` list
 //! versions as (row index, version index); `examined` includes those that failed the predicate.
+//! A `chain` is a row's versions, oldest first. A version is *resolved* once it is committed or
+//! rolled back. The database's `findings` are the anomalies that the checker found.
 
 use super::database::Database;
 use super::history::TransactionStatus;
@@ -63,6 +65,7 @@ impl Database {
             self.format_statement(report.statement),
             self.format_statement(report.other_statement),
         );
+        // The other transaction belongs to a workload client or else to a scripted session.
         let client =
             self.client_ids.get(&report.other).map(|it| format!("client {}", it + 1).into());
         let (other, row) =
@@ -104,7 +107,8 @@ impl Database {
 }
 
 /// The dependency graph of committed transactions: one edge per ordered pair, and whether it is
-/// part of an anomaly. Predicate anti-dependencies appear only in anomalies.
+/// part of an anomaly. Predicate anti-dependencies are not derived here, so they appear only if a
+/// finding lists them.
 #[must_use]
 pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
     let mut edges: Vec<(DependencyEdge, bool)> = Vec::new();
@@ -140,7 +144,8 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
                 if let Some((from, to)) =
                     endpoints.filter(|_| version.status == TransactionStatus::Committed)
                 {
-                    // For an anti-dependency, the third transaction that wrote the version read.
+                    // An anti-dependency follows from two premises: `from` read a version, and `to`
+                    // overwrote it. `premise_txn` wrote that version, if it is a third transaction.
                     let premise_txn = version
                         .writer
                         .filter(|writer_txn| ![from, to].contains(writer_txn))
@@ -168,7 +173,7 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
 #[must_use]
 pub fn explain_reads(db: &DatabaseView, index: usize) -> Vec<String> {
     let Some(step) = db.steps.get(index) else { return Vec::new() };
-    // Time is measured in step indexes here.
+    // Times are step indexes. A step that blocked completes during a later step.
     let completed_at = step.completed_at.unwrap_or(index as u32).max(index as u32);
     let is_resolved = |version: &RowVersionView| {
         version.resolved_at.is_some_and(|resolved_at| resolved_at <= completed_at)
@@ -231,6 +236,7 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
     // `None` if the step did not access the row; `Some(None)` if it found the row absent.
     let accessed_version = |step: &SessionStepView, writes: bool| {
         if writes {
+            // A commit lists buffered writes again; the witness is the statement that made them.
             return version(&step.writes).filter(|_| step.step != SessionStep::Commit).map(Some);
         }
         let rows = predicate_of(&step.step)?;
@@ -250,6 +256,8 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
         DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => (false, true),
         DependencyKind::Order => return None,
     };
+    // Take the source's last access that the target follows: by writing a later version, or by
+    // reading that version or a later one. An absent row (`None`) sorts before every version.
     let witness_pair = endpoints(edge.from, first_writes).rev().find_map(|first| {
         let (_, first_version) = first;
         let follows = |version: Option<usize>| {

@@ -67,7 +67,7 @@ const CASES: [(&str, &str); 14] = [
     ),
 ];
 
-/// Builds a scenario from initial rows and newline-separated steps.
+/// Builds a scenario from initial rows and newline-separated steps, allowing a second per step.
 #[must_use]
 pub fn scenario(level: IsolationLevel, rows: &str, steps: &str) -> String {
     let ((product, level), end_seconds) =
@@ -119,6 +119,7 @@ pub fn cell(
     for (_, steps) in CASES.iter().filter(|(case_anomaly, _)| *case_anomaly == anomaly) {
         let scenario_text = scenario(level, "x = 10, y = 20", &steps.replace("; ", "\n"));
         if has_anomaly(&run(&scenario_text)?, anomaly) {
+            // `result` is already set if an earlier, simpler interleaving was prevented.
             let prevented = if result.is_some() { Prevented::Sometimes } else { Prevented::Never };
             result = Some((prevented, scenario_text));
             break;
@@ -216,8 +217,10 @@ pub fn has_anomaly(db: &DatabaseView, anomaly: &str) -> bool {
     let found = |names: &[&str]| db.findings.iter().any(|it| names.contains(&it.name));
     match anomaly {
         "G0" | "G1a" | "G1b" => found(&[anomaly]),
+        // A cycle of only write dependencies is reported as G0, but is also a case of G1c.
         "G1c" => found(&["G0", "G1c"]),
         "OTV" => has_otv(db),
+        // The other cases each provoke just one anomaly, so any non-serializable run shows it.
         _ => !db.is_serializable,
     }
 }

@@ -4,6 +4,8 @@
 //! A *step* is one statement of a scripted session. Transactions of the generated *workload* have
 //! no steps; only their effects are recorded. Each row is a name with an integer value. An *epoch*
 //! begins whenever the database is opened, and the engine's IDs are unique only within an epoch.
+//! The *engine* is the transaction engine that runs the steps. A *deposed* leader has been replaced
+//! in a Raft failover, but does not know it yet.
 
 use super::message::{DatabaseEvent, SavepointRollback, StepOutcome, StepResult, WrittenVersion};
 use alloc::collections::BTreeMap;
@@ -79,7 +81,7 @@ pub struct History {
     tombstones: Vec<(u32, usize)>,
     /// Number of times the database has been opened: at boot, restart or failover.
     pub epoch_count: u32,
-    /// The epoch in which events are being recorded.
+    /// The epoch in which events are being recorded. Trails `epoch_count` after a deposed open.
     epoch: u32,
     /// Sum of the latest committed values of all rows.
     pub total: i64,
@@ -99,6 +101,7 @@ impl History {
             DatabaseEvent::CommitRecovered(_, commit) => match &commit.session_step {
                 Some((outcome, _)) => self.record_step(at, seq, outcome),
                 None => {
+                    // A workload commit. Its intended change is unknown, so assume the actual one.
                     let previous_total = self.total;
                     self.apply_workload_commit(&commit.rows);
                     self.expected_total += self.total - previous_total;
@@ -128,6 +131,7 @@ impl History {
                 *stored_value = *value;
             } else if self.epoch_count > 0 {
                 self.total += value.unwrap_or(0);
+                // A new row. Workload commits carry no version IDs, so 0 is a placeholder.
                 self.add_version(
                     self.last_step(),
                     &WrittenVersion { row: row.clone(), version: 0, value: *value },
@@ -203,6 +207,7 @@ impl History {
         }
         true
     }
+    /// Records each row whose latest committed value differs from the recovered `rows`.
 
     pub(super) fn detect_lost_rows(&mut self, rows: &[WrittenVersion]) {
         for index in 0..self.versions.len() {
@@ -239,7 +244,8 @@ impl History {
         epoch: u32,
         outcome: &Rc<StepOutcome>,
     ) {
-        // The next leader reports commits from its log and receives blocked steps again.
+        // Skip these to avoid duplicates: the next leader reports commits from its log, and
+        // sessions resend blocked steps to it.
         if matches!(outcome.result, StepResult::Ended { committed: true } | StepResult::Blocked(_))
         {
             return;
@@ -305,6 +311,7 @@ impl History {
         let blocked_index = self.steps.iter().rposition(is_blocked);
         let current_step =
             if blocked_index.is_some() { self.last_step() } else { self.steps.len() as u32 };
+        // `begin_level` is set only on the step that begins a transaction.
         if let (Some(id), Some(level)) = (outcome.transaction, outcome.begin_level) {
             let session = outcome.session.clone();
             let earlier_txn_count =
@@ -319,7 +326,8 @@ impl History {
         let txn_index = self.transactions.iter().rposition(|it| Some(it.epoch_and_id) == id);
         let transaction = txn_index.map(|txn_index| txn_index as u32);
         for written in &outcome.writes {
-            // A write buffered until commit is ordered after those committed in the meantime.
+            // Some isolation levels buffer writes, and report them again at commit. The version
+            // then moves to the end, after those that others committed in the meantime.
             let is_own_version = |version: &VersionRecord| {
                 version.writer == transaction
                     && version.row == written.row
@@ -366,6 +374,7 @@ impl History {
             Some(txn) if txn.status == TransactionStatus::Open => {
                 (txn.status, txn.end_step) = (status, Some(current_step));
                 let total = self.committed_sum();
+                // Lost updates are counted only for the workload, so accept a session's change.
                 self.expected_total += total - self.total;
                 self.total = total;
                 true

@@ -1,6 +1,8 @@
-//! View models of a database's transactions and row versions. Positions in time are step indexes.
+//! View models of a database's transactions and row versions.
 //!
-//! A *step* is one statement of a scripted session. Workload clients generate their own statements.
+//! A *step* is one statement of a session that the scenario scripts. Fields ending in `_at` or
+//! `_step` are indexes into `DatabaseView::steps`. `Process::SessionClients` sends the scripted steps
+//! to a replicated database; `Process::Clients` are workload clients, which generate statements.
 
 use super::Process;
 use super::database::Database;
@@ -135,7 +137,7 @@ fn replicas(cluster: ClusterView<'_, Process>) -> Vec<DatabaseReplicaView> {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TxnSpanView {
     pub session: usize,
-    /// The session name, numbered from its second transaction on.
+    /// The session's name, such as `T1`. Its later transactions are `T1 (2)`, `T1 (3)` and so on.
     pub name: String,
     pub start_step: u32,
     pub end_step: Option<u32>,
@@ -148,13 +150,15 @@ pub struct SessionStepView {
     pub session: usize,
     /// Index into `DatabaseView::transactions`.
     pub transaction: Option<usize>,
+    /// Simulated time, not a step index.
     pub at: Time,
     /// Sequence number of the event that reported the result.
     pub seq: u32,
     pub step: SessionStep,
     pub result: StepResult,
+    /// The sessions that this step waited for.
     pub blocked_by: Vec<Arc<str>>,
-    /// The step at which this one completed; `None` while blocked.
+    /// The step during which this one completed, a later one if it blocked; `None` while blocked.
     pub completed_at: Option<u32>,
     /// Versions returned, as (row index, version index).
     pub reads: Vec<(usize, usize)>,
@@ -228,6 +232,7 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
     });
     let transactions = spans.collect();
     let (product, keyword) = level::product_and_keyword(spec.level);
+    // Locks and the watermark are shown only for scripted sessions, from the primary's live state.
     let scripted_database = metrics.primary.filter(|_| spec.workload.is_none()).and_then(|node| {
         match view.cluster.machine(node)? {
             Process::Database(database) => Some(&**database),

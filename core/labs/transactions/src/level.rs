@@ -1,4 +1,8 @@
 //! The isolation levels that a scenario can name, by database product.
+//!
+//! A `KeywordDoc` is a scenario keyword and its help text. `IsolationLevel` variants without a
+//! product prefix are PostgreSQL's, except `Optimistic`, which is FoundationDB's `serializable`.
+//! The keyword `optimistic` instead selects TiDB's optimistic mode.
 
 use alloc::vec::Vec;
 use shardlab_base::text::KeywordDoc;

@@ -1,4 +1,8 @@
-//! The lab's `Machine`: a database node or a client node.
+//! The transaction lab's `Machine`, the state machine that the simulator runs on each node.
+//!
+//! A *step* of a machine handles one input and emits effects, such as messages and disk writes.
+//! `Message::Step` is unrelated: it carries a statement of a *scripted session*, a client whose
+//! statements the scenario lists. Workload clients generate their transactions instead.
 
 use super::clients::{self, WorkloadClients};
 use super::database::Database;
@@ -53,11 +57,14 @@ pub struct DatabaseConfig {
     pub early_ack: bool,
     /// Initial rows.
     pub rows: Rc<[(Arc<str>, i64)]>,
-    /// With a workload, accesses go to the online checker instead of the full history.
+    /// With a workload, reads and writes are checked for anomalies as the run proceeds, instead of
+    /// being kept as a full history.
     pub has_workload: bool,
-    /// Commit read-only transactions through the log too, in case the leader has been deposed.
+    /// Commit read-only transactions through the Raft log too. A deposed leader, whose reads may be
+    /// stale, then cannot commit them.
     pub log_read_only: bool,
     pub deadlock_policy: isolation::DeadlockPolicy,
+    /// Timestamps come from a hybrid logical clock, which follows the node's wall clock.
     pub hybrid_clock: bool,
 }
 
@@ -91,7 +98,7 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
     inner.wall = ctx.wall;
     run(&mut inner);
     // A fence defers later effects until pending writes are durable, so those effects must follow
-    // the combined write.
+    // the combined write. `persist` implies a fence. `replica::emit` passes an effect to `ctx`.
     let (mut rows, mut after_fence): (Option<Vec<_>>, Option<Vec<_>>) = (None, None);
     for effect in effects {
         match (effect, &mut after_fence) {
@@ -213,7 +220,7 @@ impl Machine for Process {
     }
 
     fn disk_bytes(durable: &DatabaseDisk) -> u64 {
-        // An unreplicated database has no log.
+        // A log without a replica ID is unformatted, as in an unreplicated database.
         let log = durable.log.replica.map_or(0, |_| durable.log.bytes());
         log + durable.rows.keys().map(|name| name.len() as u64 + VALUE_BYTES).sum::<u64>()
     }

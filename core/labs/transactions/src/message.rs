@@ -19,7 +19,8 @@ use shardlab_base::{Duration, NodeId};
 use shardlab_isolation::{Access, Assignment, IsolationLevel, TransactionId, VersionId};
 use shardlab_raft::{self as raft, Index};
 
-/// Scripted sessions use the network only if the database is replicated.
+/// `Request` and `Response` serve the workload. `Step`, `StepAck` and `Redirect` serve sessions,
+/// which use the network only if the database is replicated.
 #[derive(Clone, Debug)]
 pub enum Message {
     Request(Box<WorkloadRequest>),
@@ -49,7 +50,7 @@ pub struct StepRequest {
 pub struct WorkloadRequest {
     pub client: u32,
     pub attempt: u32,
-    /// Statement index within the attempt.
+    /// Statement index within the attempt; unrelated to a session's steps.
     pub step: u32,
     pub op: WorkloadOp,
 }
@@ -61,7 +62,7 @@ pub enum WorkloadOp {
         for_update: bool,
     },
     Write(Arc<str>, Assignment),
-    /// Carries the transaction's intended change to the sum of all rows.
+    /// Carries the intended change to the sum of all rows, against which the actual sum is checked.
     Commit {
         expected_delta: i64,
     },
@@ -222,11 +223,11 @@ pub struct AccessLog {
     pub accesses: Vec<Access>,
     /// Finished transactions, each with whether it committed.
     pub ended: Vec<(TransactionId, bool)>,
-    /// Reads tracked by SSI since the database opened.
+    /// Number of reads that serializable snapshot isolation has tracked since the database opened.
     pub tracked_reads: u64,
 }
 
-/// Not hashed: follows from messages that the trace hash already covers.
+/// Adds nothing to the trace hash, because the log is determined by messages that are hashed.
 impl Hash for AccessLog {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -262,7 +263,8 @@ pub struct StepOutcome {
     pub result: StepResult,
     /// The database aborted the transaction.
     pub aborts_txn: bool,
-    /// Versions examined, whether or not they matched. `None` if the step searched for no rows.
+    /// Row name and ID of each version examined, whether or not it matched the step's predicate.
+    /// `None` if the step does not search for rows.
     pub examined: Option<Vec<(Arc<str>, VersionId)>>,
     pub writes: Vec<WrittenVersion>,
     pub conflict: ConflictDetail,
@@ -270,13 +272,13 @@ pub struct StepOutcome {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ConflictDetail {
-    /// Names the two statements and the row. `None` without a conflict.
+    /// Describes the two conflicting statements and their row. `None` without a conflict.
     pub text: Option<Arc<str>>,
-    /// For a deadlock, each session with the row on which it waits for the next.
+    /// For a deadlock, (session, row) pairs: each session waits for the next one's lock on the row.
     pub cycle: Vec<(Arc<str>, Arc<str>)>,
 }
 
-/// Not hashed: follows from steps that the trace hash already covers.
+/// Adds nothing to the trace hash, because the conflict is determined by steps that are hashed.
 impl Hash for ConflictDetail {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -330,7 +332,7 @@ pub enum StepError {
     ReadOnly,
     /// The snapshot is below the GC watermark, or in the future.
     NoSnapshot,
-    /// `as of` a time requires hybrid timestamps; `as of commit` requires a timestamp oracle.
+    /// `as of <time>` requires a hybrid clock, and `as of commit <n>` requires a commit counter.
     WrongTimestampKind,
 }
 

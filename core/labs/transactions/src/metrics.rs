@@ -25,6 +25,7 @@ use shardlab_runtime::metric::CommonMetrics;
 pub struct DatabaseMetrics {
     pub history: History,
     pub workload: WorkloadMetrics,
+    /// Checks the workload's transactions for anomalies as they commit.
     pub checker: OnlineChecker,
     pub verdict: Rc<IsolationVerdict>,
     /// Violated invariants, each with the event that revealed the violation.
@@ -38,7 +39,8 @@ pub struct DatabaseMetrics {
     node_epochs: BTreeMap<NodeId, (Term, u32)>,
     /// The primary crashed and no node has opened the database since.
     pub(super) is_down: bool,
-    /// Commits up to this log index have been reported.
+    /// Commits up to this Raft log index are already recorded here. A new leader emits
+    /// `CommitRecovered` for commits that it finds in its log, which must not count twice.
     reported_index: Index,
 }
 
@@ -47,7 +49,8 @@ impl DatabaseMetrics {
         self.is_down |= self.primary == Some(node);
     }
 
-    /// Records total data loss. Replicas without logs elect no leader, so no event would reveal it.
+    /// Records total data loss. Loss is normally detected when the database reopens, but wiped
+    /// replicas elect no leader, so it never does.
     pub(super) fn on_all_disks_wiped(&mut self) {
         let surviving_rows = [];
         self.history.detect_lost_rows(&surviving_rows);
@@ -79,6 +82,7 @@ impl DatabaseMetrics {
             "aborts" => {
                 count_with_status(TransactionStatus::Aborted) + workload_count(aborted + timed_out)
             }
+            // Aborts that the database imposed, as opposed to requested rollbacks and timeouts.
             "forced-aborts" => {
                 // Statements of an already aborted transaction do not count again.
                 let already_aborted =
@@ -130,13 +134,15 @@ impl MetricsCollector for DatabaseMetrics {
             }
             DatabaseEvent::Opened(_) => {
                 (self.primary, self.term, self.is_down) = (Some(node), *term, false);
+                // `history.record` below starts this epoch.
                 *epoch = self.history.epoch_count + 1;
             }
             DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { term: new_term, .. }) => {
                 *term = *new_term;
+                // A primary whose role changes has stopped leading.
                 self.primary.take_if(|_| is_primary);
             }
-            // The leader reports everything that waited for these entries in the same step.
+            // The leader traces the transactions of these entries as soon as the entries commit.
             DatabaseEvent::Raft(raft::RaftEvent::Committed { upto, .. }) if is_primary => {
                 self.reported_index = self.reported_index.max(*upto);
             }
@@ -152,7 +158,8 @@ impl MetricsCollector for DatabaseMetrics {
             _ => {}
         }
         self.workload.record(at, event, common);
-        // Count a workload commit that a new leader found in its log and nobody has reported.
+        // Count a workload commit (one without a session step) that a new leader found in its log
+        // and that its predecessor never traced.
         if let DatabaseEvent::CommitRecovered(_, commit) = event
             && commit.session_step.is_none()
             && self.history.epoch_count > 0
@@ -208,6 +215,7 @@ impl MetricsCollector for DatabaseMetrics {
             clusters.clone().map(|metrics| metrics.count(keyword, None)).collect();
         Some(Number::count(per_cluster?.iter().sum()))
     }
+    /// Why the metric has no samples, so that an expectation on it would prove nothing.
 
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
         let lacks_samples =

@@ -1,9 +1,13 @@
-//! Sliding-window isolation checking of workload transactions.
+//! Sliding-window isolation checking of the generated workload's transactions, as opposed to the
+//! scripted ones that the UI displays.
 //!
-//! The transaction that closes a dependency cycle must serialize before one that has already
-//! committed: it read a version that the other replaced, or wrote an earlier version. Only such
-//! transactions trigger a check, which covers the last `WINDOW_SIZE` transactions. Checking stops
-//! after `MAX_CHECKS`.
+//! If all dependencies followed commit order, there would be no cycle. The last transaction of a
+//! cycle to commit must therefore serialize before an earlier one: it read a version that the other
+//! replaced, or wrote an older version. Only such transactions and dirty reads trigger a check,
+//! which covers the last `WINDOW_SIZE` transactions. Checking stops after `MAX_CHECKS`.
+//!
+//! A row's newer versions have greater IDs. A *finding* is an anomaly; one is kept for each
+//! *phenomenon*, or kind of anomaly.
 //!
 //! Cycles that exceed the window, and predicate anti-dependencies, are missed.
 
@@ -138,7 +142,7 @@ impl OnlineChecker {
         found_new
     }
 
-    /// Whether the transaction precedes one that already finished, or is involved in a dirty read.
+    /// Whether the transaction must serialize before a committed one, or is part of a dirty read.
     /// Also updates `newest` and `dirty_reads`.
     fn may_close_cycle(&mut self, txn: &FinishedTxn) -> bool {
         let mut is_suspect = txn.accesses.iter().any(|access| match access {
@@ -150,6 +154,7 @@ impl OnlineChecker {
         }
         for (key, version) in txn.reads().flatten() {
             let newest = self.newest.get(&key).copied().unwrap_or(0);
+            // An older version has been replaced, and a newer one is uncommitted.
             is_suspect |= version != newest;
             if version > newest {
                 self.dirty_reads.insert(version);
@@ -190,7 +195,8 @@ impl OnlineChecker {
                 known_versions.insert(version_id);
             }
         }
-        // Each statement counts as a read of exactly the keys that it saw, whatever their values.
+        // The checker models each read as a predicate over a set of keys. Use the keys that the
+        // statement saw, and a predicate that accepts every row.
         let matches = |_: Symbol, _: Symbol| true;
         for (txn_index, txn) in (0..).zip(&self.window) {
             for statement in txn.reads() {

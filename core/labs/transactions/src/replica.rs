@@ -1,7 +1,7 @@
 //! A Raft replica of the database.
 //!
-//! Only the leader runs the engine. Its disk writes become log entries, and the effects that follow
-//! a write are deferred until the entry commits.
+//! Only the leader runs the `Database` and its transaction engine. The database's disk writes become
+//! log entries, and the effects that follow a write are deferred until the entry commits.
 //!
 //! A deposed leader drops its open transactions, as in a crash. The next leader opens the database
 //! from the applied state and reports the commits that it finds in the log, so an outcome stays in
@@ -42,6 +42,7 @@ const SNAPSHOT_THRESHOLD_BYTES: u64 = 256 << 10;
 #[derive(Clone, Debug)]
 pub struct Replica {
     db_config: Rc<DatabaseConfig>,
+    /// The Raft node together with the table to which it applies committed entries.
     log: raft::Replica<TableApp>,
     leader_state: Option<LeaderState>,
     applied_term: Term,
@@ -54,6 +55,7 @@ struct LeaderState {
     last_proposed: Index,
     /// Effects to emit once the given index commits.
     deferred: VecDeque<(Index, Effect<Process>)>,
+    /// Keyed by session name; used to recognize retransmitted steps.
     latest_steps: BTreeMap<Arc<str>, LatestStep>,
 }
 
@@ -90,7 +92,7 @@ impl Embeds<raft::Node<TableApp>> for crate::Process {
         NodeEvent::Lab(DatabaseEvent::Raft(event))
     }
 
-    /// The embedded Raft node receives no requests, so its replies carry nothing.
+    /// Never called, because the embedded Raft node receives no requests to reply to.
     fn lift_reply(_: raft::machine::Reply) -> Self::Reply {
         Self::Reply::Accepted
     }
@@ -133,6 +135,7 @@ impl Replica {
     }
 
     pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
+        // Raft combines its disk writes until `apply_committed` ends the batch.
         self.log.node_mut().begin_batch();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
@@ -221,14 +224,16 @@ impl Replica {
         while let Some(effect) = remaining.pop_front() {
             match effect {
                 Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
+                    // Log a session's commit step with its rows, so that a later leader can report
+                    // the outcome and recognize a retransmission.
                     let session_step =
                         remaining.iter().find_map(|effect| leader_state.committed_step(effect));
                     let commit = Rc::new(CommitRecord { rows, session_step });
                     let proposed = ctx.run_embedded(|inner| {
                         self.log.node_mut().propose(Vec::from([commit]), inner)
                     });
-                    // The engine has a commit that the log rejected. Drop the engine so that it is
-                    // reopened.
+                    // If Raft rejects the proposal, the database holds a commit that the log lacks.
+                    // Returning drops `leader_state`; it is rebuilt from the applied state.
                     let Ok(EntryId { index, .. }) = proposed else { return };
                     (leader_state.last_proposed, must_defer) = (index, true);
                 }
@@ -300,6 +305,7 @@ impl Replica {
             deferred,
             latest_steps,
         });
+        // Replay the effects of booting, so that a write of the initial rows goes through Raft.
         self.with_database(ctx, |_, inner| {
             for effect in effects {
                 match effect {

@@ -1,4 +1,7 @@
-//! Handles requests from workload clients.
+//! Handles requests from workload clients, which generate transactions and retry aborted ones.
+//!
+//! An *attempt* is one try at a transaction, and a *step* is the index of a statement within it.
+//! `ctx.fence()` holds back later messages and trace events until pending writes are durable.
 
 use super::database::{Ctx, Database};
 use super::machine::{CommitBatch, DatabaseWrite};
@@ -70,7 +73,8 @@ impl Database {
         let Some(connection) =
             self.clients.get_mut(&client_key).filter(|it| it.last_request.0 == *attempt)
         else {
-            // This may be a duplicate of a commit that succeeded before the database reopened.
+            // The attempt is unknown, as after a restart. A commit request may then be a duplicate
+            // of one that succeeded before the restart, so it must not be reported as aborted.
             let outcome = if matches!(op, WorkloadOp::Commit { .. }) {
                 TxnAttemptOutcome::Unknown
             } else {
@@ -142,7 +146,8 @@ impl Database {
         let reply = match result {
             StatementStatus::Blocked(_) => return,
             StatementStatus::Done(StatementOutput::Rows(rows)) => {
-                // The minimum answers `Min`, and is the only value of a point read.
+                // A reply carries one value. The minimum is the answer to `Min`, and for a point
+                // read it is simply the row's value.
                 WorkloadReply::Value(rows.iter().map(|(_, value)| *value).min())
             }
             StatementStatus::Done(StatementOutput::RowsAffected(_)) => WorkloadReply::Done,
@@ -160,7 +165,8 @@ impl Database {
         self.send_response(node, WorkloadResponse { client, attempt, step, reply, conflict }, ctx);
     }
 
-    /// Logs the end of a transaction. The checker receives it with the next commit.
+    /// Adds the end of a transaction to the in-memory `access_log`, which the isolation checker
+    /// receives in the trace event of the next commit.
     fn record_end(&mut self, id: TransactionId, is_committed: bool) {
         if let Some(access_log) = &mut self.access_log {
             access_log.accesses.extend(self.engine.take_accesses());
@@ -185,6 +191,7 @@ impl Database {
         let write_set = written.into_iter().map(|(key, value)| (self.row_name(key), value));
         let write_set: Vec<_> = write_set.collect();
         self.engine.collect_garbage();
+        // Forget the clients of transactions that the engine has just garbage-collected.
         self.client_ids.extract_if(..self.engine.first_retained(), |_, _| true).for_each(drop);
         self.record_end(id, true);
         let access_log = self.access_log.as_mut().map(core::mem::take).unwrap_or_default();
@@ -205,6 +212,7 @@ impl Database {
             ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
             return;
         }
+        // Under Raft, read-only commits are logged too, to prove that this node still leads.
         if !write_set.is_empty() || self.log_read_only {
             ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
         }

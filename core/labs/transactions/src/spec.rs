@@ -1,5 +1,6 @@
 //! Parses the options of a scenario's `database` statement, such as
-//! `like mysql repeatable-read, x = 10, y = 20` or `100 rows = 10, 32 clients transfer`.
+//! `like mysql repeatable-read, x = 10, y = 20` (a model of MySQL with two named rows) or
+//! `100 rows = 10, 32 clients transfer` (rows `r1` to `r100` of value 10, and a transfer workload).
 
 use super::level::{self, DatabaseProduct, PRODUCTS};
 use super::workload::{MAX_CLIENTS, TxnWorkload};
@@ -14,7 +15,7 @@ use shardlab_isolation::{DeadlockPolicy, IsolationLevel};
 use shardlab_raft as raft;
 
 pub const MAX_ROWS: usize = 500;
-/// Limit on individually named rows, which are all displayed.
+/// Limit on rows declared as `x = 10`. It is below `MAX_ROWS` because the UI lists each of them.
 pub const MAX_NAMED_ROWS: usize = 64;
 
 const MAX_REPLICAS: u64 = 9;

@@ -36,6 +36,7 @@ pub enum RowPredicate {
     MultipleOf(i64),
 }
 
+// `tagged!` implements `Hash` with fixed variant tags.
 tagged!(RowPredicate { 0 All, 1 Named(payload), 2 Value(payload), 3 MultipleOf(payload) });
 
 /// Which snapshot a read-only transaction asks for.
@@ -118,12 +119,14 @@ pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionS
             reader.accept("savepoint");
             SessionStep::RollbackTo(parse_savepoint_name(reader)?)
         }
+        // The remaining step keywords are `abort` and a plain `rollback`.
         _ => SessionStep::Abort,
     })
 }
 
 /// Parses a level, `read only`, and `deferrable` or `as of`, all optional.
 fn parse_begin(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
+    // `read` also starts levels such as `read committed`, so the second word decides.
     let is_read_only_next =
         |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|it| it.raw == "only");
     let has_level =

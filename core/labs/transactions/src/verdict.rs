@@ -1,4 +1,8 @@
 //! Checks a history for Adya's phenomena (Adya, 1999) and gives the anomalies their common names.
+//!
+//! A *step* is one statement of a session. The checker (`check_exact`) names anomalies as Elle
+//! does, and works on interned strings (`Symbol`). `ABSENT` is the value of a deleted row, and
+//! `OPEN` the end time of an unfinished transaction.
 
 use super::history::{History, TransactionStatus};
 use super::step::{RowPredicate, SessionStep};
@@ -117,7 +121,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             display_id: index,
         });
     let transactions: Vec<isolation::Transaction> = transactions.collect();
-    // Maps each symbol back to `(row name, value)`. Only the part that it stands for is set.
+    // Maps symbols back for `matcher`: a row name's symbol sets `.0`, and a value's symbol `.1`.
     let mut decoded: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
     for (version_id, version) in (0..).zip(&history.versions) {
@@ -143,7 +147,8 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let resolve_version = |(row, version_id): &(Arc<str>, u64)| {
             Some((symbols.intern(row), history.version_index(txn_index, *version_id)? as u64))
         };
-        // The statement also observed deletions for which the engine no longer has a version.
+        // The engine keeps no version for some rows deleted before the transaction began, so they
+        // are missing from `seen`. Add their tombstones: the statement did find those rows absent.
         let tombstones = history
             .implicit_tombstones(txn_index)
             .map(|index| (&history.versions[index].row, index as u64));
@@ -246,7 +251,8 @@ pub(super) fn classify_anomalies(
 ) -> Vec<AnomalyFinding> {
     let mut findings: Vec<AnomalyFinding> = Vec::new();
     for Anomaly { name, edges, .. } in anomalies {
-        // These refine another anomaly and show only in the violated levels.
+        // These are special cases of anomalies that are also reported under a general name. They
+        // affect only `violated_levels`.
         if matches!(name, "G-cursor" | "G-monotonic" | "G-MSR" | "predicate-read-miss") {
             continue;
         }

@@ -7,7 +7,7 @@ use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_runtime::client::workload::KeyDistribution;
 
 pub const MAX_CLIENTS: u64 = 500;
-/// Beyond this limit, inserts become updates.
+/// Limit on the rows that a workload inserts. Further inserts increment an existing row instead.
 pub const MAX_INSERTS: usize = 1_500;
 /// YCSB's default Zipf exponent, 0.99.
 const YCSB_ZIPF_THOUSANDTHS: u32 = 990;
@@ -70,9 +70,9 @@ pub struct TxnWorkload {
     /// Whether reads lock their rows, as with `SELECT ... FOR UPDATE`.
     pub for_update: bool,
     pub key_distribution: KeyDistribution,
-    /// The exponent given in the scenario, in thousandths.
+    /// The exponent of an explicit `zipf` option, kept for the UI. Clients use `key_distribution`.
     pub zipf_thousandths: Option<u32>,
-    /// Initial and maximum bound of the retry delay.
+    /// The initial and the maximum limit on the delay before an aborted transaction is retried.
     pub backoff: (Duration, Duration),
 }
 
@@ -93,6 +93,7 @@ impl TxnWorkload {
                 let letter =
                     if has_letter { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
                 key_distribution = if letter == "d" {
+                    // Workload D favors the most recently inserted rows.
                     KeyDistribution::Latest(YCSB_ZIPF_THOUSANDTHS)
                 } else {
                     KeyDistribution::Zipf(YCSB_ZIPF_THOUSANDTHS)
@@ -141,6 +142,7 @@ impl TxnWorkload {
             return Ok(false);
         }
         let text = reader.word("a backoff range such as `1ms..50ms`")?;
+        // A time quantity is in millionths of a second, that is, microseconds.
         let to_duration = |amount: shardlab_base::text::quantity::Quantity| {
             let is_valid =
                 amount.unit == Unit::Time && (0..=MAX_BACKOFF_MICROS).contains(&amount.millionths);

@@ -1,8 +1,9 @@
 //! Greedy replica balancing with costs, host exclusions and zone diversity.
 //!
-//! The optimum is as hard as bin packing. Unassigned or misplaced replicas are placed first,
-//! heaviest first. Replicas then leave overloaded hosts as long as the target ends up less utilized
-//! than the source was.
+//! Finding the optimum is as hard as bin packing. Replicas that are unassigned or violate the
+//! invariant below are placed first, costliest first. Replicas then leave *overloaded* hosts, whose
+//! utilization (load over capacity) exceeds the cluster's, as long as the target ends up less
+//! utilized than the source was.
 //!
 //! Invariant: no replica is on an excluded host or shares a host with another of its shard, and
 //! replicas share a zone only when they must.
@@ -80,7 +81,8 @@ impl Plan<'_> {
         self.loads[host] += cost;
     }
 
-    /// Keeps a replica in place if an equivalent one would move onto its host.
+    /// If a replica would leave its host while an interchangeable one of the same shard moves
+    /// there, swaps their destinations. The result is the same with one move fewer.
     fn cancel_redundant_moves(&mut self) {
         for shard_replicas in self.shards.values() {
             for &index in shard_replicas {

@@ -1,4 +1,8 @@
 //! Ranks candidate shard keys and explains the recommendation.
+//!
+//! A candidate's `imbalance` is its max/mean load. Its `single_node_share` is the fraction of
+//! queries that can be routed to one node, and its `peak_query_share` the fraction that the fullest
+//! node serves. `hot_value_isolation` is the result of giving frequent values dedicated nodes.
 
 use alloc::format;
 use alloc::string::String;
@@ -12,7 +16,8 @@ pub const MAX_IMBALANCE: f64 = 2.0;
 /// Fewer distinct values per node cannot be spread evenly.
 const MIN_VALUES_PER_NODE: usize = 4;
 
-/// Growth factors above this are not worth a caveat.
+/// Headroom is the factor by which the most frequent value can grow before its node exceeds
+/// `MAX_IMBALANCE`. More than this is not worth a caveat.
 const MAX_REPORTED_HEADROOM: f64 = 50.0;
 
 /// Keys whose busiest nodes differ by less than this share of the queries are equally good.
@@ -281,7 +286,8 @@ fn reasons(
 fn steps(candidates: &[Candidate], best: &Candidate, column_names: &[String]) -> Vec<String> {
     let mut steps = Vec::new();
     if let Some(isolation) = &best.hot_value_isolation {
-        // A secondary column needs high cardinality to split a hot value.
+        // Choose another column by which to split a hot value: the one that routes the most queries
+        // to a single node, or on a tie the one with the most distinct values.
         let secondary = candidates
             .iter()
             .filter(|candidate| {
@@ -369,6 +375,8 @@ fn caveats(
         let bypass_share = |candidate: &Candidate| {
             1.0 - candidate.imbalance / f64::from(requirements.nodes.max(1))
         };
+        // A key spares its fullest node `exclusive share * bypass share` of the queries. This is
+        // the alternative's share at which both keys spare equally many, if the sum stays fixed.
         let break_even = (alternative_share + best_share) * bypass_share(best)
             / (bypass_share(best) + bypass_share(alternative));
         let (alternative, best) =

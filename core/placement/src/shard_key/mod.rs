@@ -1,9 +1,9 @@
 //! Shard key advisor: samples a table, measures each candidate key against a query mix, and ranks
 //! them.
 //!
-//! Rows are placed by jump hash, the most even hashing strategy. The hash is that of the scenario
-//! statement `place jump`, so that the placement lab reproduces the metrics. Columns with range
-//! queries are also tried with equal-sized ranges.
+//! Rows are placed by jump hash, the most even hashing strategy. Keys are hashed as in a scenario
+//! with `place jump`, so running such a scenario reproduces the advisor's numbers. Columns with
+//! range queries are also tried with equal-sized ranges.
 
 mod advice;
 pub mod example;
@@ -71,8 +71,8 @@ pub struct Candidate {
     pub mean_fan_out: f64,
     /// Share of queries that can be routed to one node.
     pub single_node_share: f64,
-    /// Share of queries served by the fullest node, assuming values are queried in proportion to
-    /// their rows. Combines locality and balance.
+    /// Share of queries that reach the node with the most rows: all multi-node queries, plus the
+    /// single-node ones in proportion to its rows. Lower is better.
     pub peak_query_share: f64,
     /// Whether values mostly increase, which makes the last range a write hotspot.
     pub is_monotonic: bool,
@@ -114,8 +114,9 @@ fn is_eligible(key: &ShardKey, queries: &[QueryPattern]) -> bool {
     key.columns.len() == 1 || queries.iter().any(|query| query.is_routable(key))
 }
 
-/// Returns the equal-sized range containing `rank`, and whether that row moves on resize. Growing
-/// takes the tail of every range; shrinking removes the last nodes.
+/// Returns the node of the row at sorted position `rank` of `total`, given one equal-sized range
+/// per node, and whether that row moves on resize. Growing hands the tail of every range to the new
+/// nodes; shrinking removes the last nodes.
 fn locate_in_ranges(rank: usize, total: usize, nodes: u32, target_nodes: u32) -> (u32, bool) {
     let position = rank as f64 / total as f64 * f64::from(nodes);
     let node = position as u32;
@@ -164,10 +165,13 @@ pub fn measure(
     // Returns the node of a group of rows with equal keys, and whether the group moves on resize.
     let locate = |group: &[(u64, u32)]| match key.by_range {
         true => {
+            // Equal keys stay together, on the node of their middle row.
             locate_in_ranges(group[0].0 as usize + group.len() / 2, rows.len(), nodes, target_nodes)
         }
         false => {
-            (jump(group[0].0, nodes), jump(group[0].0, nodes) != jump(group[0].0, target_nodes))
+            let (key_hash, _) = group[0];
+            let node = jump(key_hash, nodes);
+            (node, node != jump(key_hash, target_nodes))
         }
     };
     for group in rows.chunk_by(|row, next| row.0 == next.0) {
@@ -182,14 +186,15 @@ pub fn measure(
             top_rows = group;
         }
     }
-    let first = top_rows.first()?;
+    let &(_, top_row_index) = top_rows.first()?;
     let format_value = |index: u32| {
         let cells = sample.cells(columns).nth(index as usize).into_iter().flatten();
         cells.map(format_cell).collect::<Vec<_>>().join(" + ")
     };
     let mean = total / f64::from(nodes);
     let max_load = f64::from(loads.iter().copied().max().unwrap_or_default());
-    let node_load = f64::from(loads[locate(top_rows).0 as usize]);
+    let (top_value_node, top_value_moves) = locate(top_rows);
+    let node_load = f64::from(loads[top_value_node as usize]);
     let single_node_share =
         requirements.queries.iter().filter(|it| it.is_routable(key)).map(|it| it.share).sum();
     let imbalance = max_load / mean;
@@ -197,7 +202,7 @@ pub fn measure(
         key: key.clone(),
         distinct_values,
         is_unique: distinct_values == rows.len(),
-        top_value: (format_value(first.1), top_rows.len() as f64 / total),
+        top_value: (format_value(top_row_index), top_rows.len() as f64 / total),
         imbalance,
         hot_value_isolation: (!key.by_range)
             .then(|| hot_values::isolate_hot_values(&rows, nodes, imbalance, format_value))
@@ -205,7 +210,7 @@ pub fn measure(
         headroom: growth_headroom(node_load, total, top_rows.len() as f64, nodes),
         moved_share: moved_rows as f64 / total,
         moved_bytes,
-        top_value_moves: locate(top_rows).1,
+        top_value_moves,
         mean_fan_out: requirements
             .queries
             .iter()
@@ -217,8 +222,8 @@ pub fn measure(
     })
 }
 
-/// Solves `(node_load + extra) / (total + extra) = MAX_IMBALANCE / nodes` for the value's growth
-/// factor.
+/// The factor by which a value with `value_rows` rows can grow. The `extra` rows that its node can
+/// take satisfy `(node_load + extra) / (total + extra) = MAX_IMBALANCE / nodes`.
 fn growth_headroom(node_load: f64, total: f64, value_rows: f64, nodes: u32) -> Option<f64> {
     let share = MAX_IMBALANCE / f64::from(nodes);
     let extra = (share * total - node_load) / (1.0 - share);

@@ -1,4 +1,7 @@
 //! The query mix: which columns each query filters on, and how often it runs.
+//!
+//! The shard key advisor uses the mix to rate candidate keys. Columns are indexes into the table's
+//! column names.
 
 use super::ShardKey;
 use alloc::format;
@@ -15,8 +18,8 @@ pub struct QueryPattern {
 }
 
 impl QueryPattern {
-    /// Whether the query constrains every key column and so reaches one node. Ranges are assumed to
-    /// fit in one range partition.
+    /// Whether the query constrains every shard key column and so reaches one node. A range filter
+    /// counts only under range partitioning, where it is assumed to fall within one partition.
     #[must_use]
     pub fn is_routable(&self, key: &ShardKey) -> bool {
         let constrains = |column| {
@@ -32,8 +35,11 @@ impl QueryPattern {
     }
 }
 
-/// Parses a mix such as `tenant 70%, tenant + order 20%, created range 10%`. Shares default to
-/// equal. If percentages total less than 100, the remaining queries scatter to all nodes.
+/// Parses a mix such as `tenant 70%, tenant + order 20%, created range 10%`. A query filters on the
+/// columns joined by `+`, by equality unless `range` follows the name.
+///
+/// Shares are relative weights and default to 1. If all are percentages and total less than 99, the
+/// remainder becomes a query without filters, which scatters to all nodes.
 ///
 /// # Errors
 /// Fails on an unknown column or invalid share.
@@ -43,7 +49,7 @@ pub fn parse_queries(text: &str, column_names: &[String]) -> Result<Vec<QueryPat
     for part in text.split([',', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
         let (mut terms, mut share) = (part, 1.0);
         all_percentages &= part.ends_with('%');
-        // A trailing number is the share, with or without `%`.
+        // A trailing number is the share, unless it is part of a column name such as `line 2`.
         let ends_with_number = part.rsplit_once(char::is_whitespace).is_some_and(|(_, last)| {
             last.parse::<f64>().is_ok()
                 && !column_names.iter().any(|name| name.eq_ignore_ascii_case(part))
@@ -93,7 +99,7 @@ pub fn parse_queries(text: &str, column_names: &[String]) -> Result<Vec<QueryPat
     Ok(queries)
 }
 
-/// Default mix: equally frequent lookups by each identifier-like column.
+/// Default mix: equally frequent lookups by up to four ID-like columns, or by the first column.
 #[must_use]
 pub fn guess_queries(column_names: &[String]) -> String {
     let is_identifier = |name: &&String| {

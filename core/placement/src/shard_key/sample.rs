@@ -1,4 +1,4 @@
-//! Reservoir sampling of a streamed CSV table.
+//! Reservoir sampling of a streamed CSV table, used to evaluate its columns as shard keys.
 
 use alloc::format;
 use alloc::string::String;
@@ -7,12 +7,13 @@ use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_base::text::csv::RowReader;
 
-/// Reservoir size. Sampled shares are accurate to about 0.3 percentage points.
+/// Reservoir size. A value's estimated share of the rows is accurate to about 0.3 percentage
+/// points.
 pub const MAX_SAMPLE_ROWS: usize = 100_000;
 
 pub const MAX_COLUMNS: usize = 16;
 
-/// A row number and the concatenated cells.
+/// A row's zero-based position in the file, and its concatenated cells.
 #[derive(Clone, Debug, Default)]
 struct Row {
     number: u64,
@@ -49,8 +50,9 @@ pub struct TableSample {
 }
 
 impl TableSample {
-    /// Creates an empty sample, detecting the CSV format from `first_chunk`. The first row is a
-    /// header unless a cell is empty or numeric.
+    /// Creates an empty sample. `first_chunk` only serves to detect the CSV format and must still
+    /// be passed to `read`, which takes the first row as a header unless a cell is empty or
+    /// numeric.
     #[must_use]
     pub fn new(first_chunk: &[u8]) -> Self {
         let (reader, rng) = (RowReader::new(first_chunk), Rng::derive(0, 0));
@@ -90,7 +92,7 @@ impl TableSample {
         self.reader.pending_bytes()
     }
 
-    /// Whether the sample holds every row, making the metrics exact.
+    /// Whether the sample holds every row, so that statistics computed from it are exact.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.total_rows == self.rows.len() as u64
@@ -113,18 +115,19 @@ impl TableSample {
         self.rows.iter().map(|row| columns.iter().map(|column| row.cell(*column)))
     }
 
-    /// Returns (rank in `column`, row index) pairs. Numbers sort before text.
+    /// Returns (rank, row index) pairs sorted by `column`. A rank is the number of rows with a
+    /// smaller cell. Numbers sort before text.
     pub(super) fn ranks(&self, column: usize) -> Vec<(u64, u32)> {
         let value = |row: &'_ Row| parse_number(row.cell(column)).unwrap_or(f64::INFINITY);
         let mut rows: Vec<(f64, u32)> = self.rows.iter().map(value).zip(0..).collect();
-        let cell = |row: &(f64, u32)| self.rows[row.1 as usize].cell(column);
+        let cell = |(_, row_index): &(f64, u32)| self.rows[*row_index as usize].cell(column);
         let compare =
             |a: &(f64, u32), b: &(f64, u32)| a.0.total_cmp(&b.0).then_with(|| cell(a).cmp(cell(b)));
         rows.sort_by(compare);
         let mut ranks = Vec::new();
         for ties in rows.chunk_by(|a, next| compare(a, next).is_eq()) {
             let rank = ranks.len() as u64;
-            ranks.extend(ties.iter().map(|row| (rank, row.1)));
+            ranks.extend(ties.iter().map(|(_, row_index)| (rank, *row_index)));
         }
         ranks
     }

@@ -1,9 +1,12 @@
 //! Tests of the shard key advisor.
 //!
 //! A query mix such as `tenant 70%, order 30%` gives the share of queries that filter on each
-//! column. Candidates are listed in column order, hashed columns first. *Imbalance* is max/mean
-//! rows per node. *Headroom* is the factor by which the most frequent value can grow before its
-//! node exceeds `MAX_IMBALANCE`.
+//! column. Candidates are listed in column order, hashed keys before ranges. *Imbalance* is
+//! max/mean rows per node. *Headroom* is the factor by which the most frequent value can grow
+//! before its node exceeds `MAX_IMBALANCE`.
+//!
+//! *Fan-out* is the number of nodes that a query contacts: one if it filters on the shard key, and
+//! otherwise all eight (it *scatters*). To *isolate* a hot value is to give it dedicated nodes.
 
 use super::*;
 use alloc::format;
@@ -75,7 +78,7 @@ fn range_queries_add_range_candidates() {
         (order.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9
             && (results[0].mean_fan_out - 8.0).abs() < 1e-9
     );
-    // Rows with the same value stay in one range.
+    // Rows with the same value stay in one range, so t0's 25 % is twice the mean of eight nodes.
     assert!(
         tenant.imbalance >= 2.0 && tenant.distinct_values == results[1].distinct_values,
         "{tenant:?}"
@@ -92,7 +95,8 @@ fn range_queries_add_range_candidates() {
     )
     .expect("the sample has rows");
     assert!((scaled_in.moved_share - 0.25).abs() < 1e-9);
-    // Ranks are numeric, not lexicographic: 9 sorts before 10.
+    // `order` is the row number, so each row's sort rank equals its index, provided that values
+    // sort numerically (9 before 10).
     let mut ranks = sample.ranks(0);
     ranks.retain(|(rank, index)| *rank != u64::from(*index));
     assert_eq!(ranks, []);
@@ -140,6 +144,7 @@ fn imbalance_matches_direct_count() {
     let tenant =
         measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
     let mut loads = [0_u32; 8];
+    // The advisor places rows by jump consistent hashing of the key's hash (`position`).
     for row in 0..3_000_u64 {
         let value = if row % 100 < 10 { 0 } else { 1 + row % 997 };
         loads[jump(HashedKey::new(format!("t{value}").as_bytes()).position, 8) as usize] += 1;

@@ -1,4 +1,7 @@
 //! Property tests of key placement for any nodes, weights and replication factor.
+//!
+//! `Strategy` is proptest's input generator; a placement algorithm is a `PlacementStrategy`.
+//! `scale::count(quick, full)` picks the number of cases for a quick or a full test run.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -88,7 +91,7 @@ proptest! {
 
     #[test]
     fn keys_move_only_to_the_joining_node(strategy in minimal_movement_strategy(), nodes in nodes()) {
-        // Use equal weights; otherwise quota rounding can move a slot between existing nodes.
+        // Use equal weights; otherwise rounding the slots per node can move one between old nodes.
         let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
         let before = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));
         let newcomer = NodeId(nodes.len() as u32);
@@ -133,6 +136,7 @@ proptest! {
 
     #[test]
     fn only_the_keys_of_a_leaving_node_move(strategy in minimal_movement_strategy(), nodes in nodes(), pick in any::<u32>()) {
+        // Jump hashing moves the minimum only if the last node leaves.
         prop_assume!(strategy != PlacementStrategy::Jump && nodes.len() > 1);
         let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
         let before = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));
@@ -260,6 +264,7 @@ proptest! {
             for key in 0..20 {
                 match map.owner(hashed_key(key)) {
                     Some(owner) => prop_assert!(members.contains(&owner), "{strategy:?}"),
+                    // On a ring, the members' weights may be too low to give them any point.
                     None => prop_assert!(members.is_empty() || matches!(strategy, PlacementStrategy::Ring { .. }), "{strategy:?}"),
                 }
             }
@@ -294,6 +299,7 @@ proptest! {
     ) {
         const REGIONS: [&str; 4] = ["eu", "us", "ap", "br"];
         let texts = |values: &[&str]| values.iter().map(|value| Rc::from(*value)).collect();
+        // `part` is the column's position in a key of the form `region:month:user`.
         let levels: Rc<[PartitionLevel]> = Rc::from([
             PartitionLevel { column: "region".into(), part: Some(0), method: PartitionMethod::List(texts(&REGIONS[..3])) },
             PartitionLevel { column: "month".into(), part: Some(1), method: PartitionMethod::Range(texts(&["03", "06", "09"])) },

@@ -1,6 +1,8 @@
 //! Compares each placement strategy with the predictions of its paper.
 //!
-//! Node weights are percentages, so `[100; 100]` is 100 nodes of equal weight.
+//! Node weights are percentages, so `[100; 100]` is 100 nodes of equal weight. A key's
+//! `position` is its hash. "Logical" placement (`Strategy::Slots`) hashes keys to a fixed number of
+//! shards, which it assigns to nodes.
 
 use std::fmt::Write as _;
 
@@ -146,6 +148,8 @@ fn strategies_match_theoretical_predictions() {
         let claim = format!("maglev, {count} nodes, {size} slots: moved by a join");
         table.check_row(&claim, theory, moved, 0.004);
     }
+    // Bounded loads cap each node at (1 + slack) times the mean. With one vnode per node, the ring
+    // is uneven enough that some node reaches the cap.
     for (slack_percent, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
         let mut ring = Bounded::new(1, slack_percent);
         for node in 0..100 {
@@ -164,7 +168,10 @@ fn strategies_match_theoretical_predictions() {
     // With k probes, the predicted max/mean is k / (k - 1).
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
         let layout = |layout| build_map(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
-        let peak = |layout_index| imbalance(&keys_per_node(&layout(layout_index), 100)).1;
+        let peak = |layout_index| {
+            let (_, max_to_mean) = imbalance(&keys_per_node(&layout(layout_index), 100));
+            max_to_mean
+        };
         let claim = format!("multi-probe, {probes} probes: max/mean");
         // With 2,000 keys per node, sampling noise raises the peak by a few percent.
         table.check_row(&claim, theory, (0..6).map(peak).sum::<f64>() / 6.0, 0.12);

@@ -1,5 +1,9 @@
 //! The simulator's `Machine` interface for `Host`, which runs replicas of many Raft groups on one
-//! node. A `member` is the local replica of a group; an idle group quiesces (stops its heartbeats).
+//! server. A `member` is the local replica of a group, and its `node` is its Raft state machine.
+//!
+//! An idle group *quiesces* (stops its heartbeats) until a request or message *wakes* it; hosts
+//! then detect failures by per-host *liveness* heartbeats. An `Envelope` batches the messages of
+//! all groups for one peer. A *tombstone* records a replica that was destroyed on this host.
 
 use super::{
     App, Config, Durable, Envelope, GroupId, GroupMessage, GroupWrite, Host, HostContext,
@@ -103,17 +107,19 @@ impl<A: App> Host<A> {
     ) {
         if let Some(tombstone) = self.tombstones.get(&group) {
             let reply = GroupMessage::ReplicaDestroyed(tombstone.replica);
-            // Hold the reply until the pending disk write is durable.
+            // The tombstone may not be durable yet, so the reply waits for the pending write.
             let after_write = true;
             self.outbox.send(from, group, reply, after_write);
             return;
         }
         let quiesced = self.replica(group).filter(|member| member.quiesced);
         let is_quiesced = quiesced.is_some();
+        // A reply that was still in flight when the group quiesced must not wake it again.
         if quiesced.is_some_and(|member| member.node().is_redundant_reply(from, message)) {
             return;
         }
         if matches!(message.body, Body::ReadIndex { .. }) {
+            // A follower's read counts as a request, which also resets an awake group's idle time.
             self.wake(group, WakeReason::Request, ctx);
         }
         if is_quiesced {
@@ -121,6 +127,7 @@ impl<A: App> Host<A> {
         }
         self.step_group(group, ctx, |node, node_ctx| node.receive(from, message, node_ctx));
     }
+    /// A leader treats a follower's destruction as data loss, unless it concerns another replica ID.
 
     #[inline(never)]
     fn on_replica_destroyed(
@@ -166,14 +173,17 @@ impl<A: App> Host<A> {
         let reply = match request {
             Request::Group(group, request) => self.on_group_request(id, group, request, ctx),
             Request::Create(group, voters) => {
+                // A replica on the lost disk may have voted, so the new one needs a fresh ID.
                 let may_have_existed = self.wiped;
                 Some(self.create(group, voters, may_have_existed, ctx))
             }
             Request::Bootstrap(group, voters) => {
+                // The caller knows that the group is new.
                 let may_have_existed = false;
                 Some(self.create(group, voters, may_have_existed, ctx))
             }
             Request::SetDiskId(disk_id) => {
+                // The disk ID belongs to no group, so the group ID is a placeholder.
                 self.outbox.write(GroupId::default(), GroupWrite::SetDiskId(disk_id));
                 Some(Reply::Accepted)
             }

@@ -12,11 +12,12 @@
 //! group changes no other group's draws. Timing may still change, because groups share the disk and
 //! the network.
 //!
-//! A destroyed replica leaves a tombstone, which tells the leader that its log is gone. If the
-//! group is later recreated on this host, its replica gets a new id (see `readmit`).
+//! A destroyed replica leaves a tombstone, so that the host can tell the leader that the replica's
+//! log is gone. If the group is recreated on this host, its replica gets a new id (see `readmit`).
 //!
-//! CockroachDB's range quiescence and TiKV's region hibernation are similar. Instead of a shared
-//! liveness record, hosts here compare digests of their quiesced groups.
+//! Silencing idle groups resembles CockroachDB's range quiescence and TiKV's region hibernation.
+//! Instead of reading a shared liveness record, hosts here exchange *liveness heartbeats*, which
+//! carry a digest of their quiesced groups.
 //!
 //! Invariant: a group behaves like a standalone node, except that heartbeats may be up to one
 //! interval early and quorum checks up to one interval late.

@@ -1,5 +1,9 @@
 //! Batches the messages, disk writes and replies of all Raft groups on one host (a Multi-Raft
 //! server). A "node" here is the Raft state machine of one group's replica on this host.
+//!
+//! Each flush sends `Envelope`s of batched messages and makes at most one disk write. An envelope
+//! carries the host's `incarnation`, which changes on restart, and may carry a `liveness` heartbeat
+//! that stands for the whole host rather than for one group.
 
 use super::{
     App, Envelope, GroupId, GroupMessage, GroupWrite, HostContext, HostEvent, LivenessHeartbeat,
@@ -35,6 +39,7 @@ impl<A: App> PeerBatches<A> {
             if self.active == self.batches.len() {
                 self.batches.push(PeerBatch { to: peer, liveness: None, items: Vec::new() });
             }
+            // Move the first unused batch down to `position`.
             (position..self.active)
                 .rev()
                 .for_each(|position| self.batches.swap(position, position + 1));
@@ -69,12 +74,14 @@ pub(super) struct Outbox<A: App> {
     writes: Vec<(GroupId, GroupWrite<A>)>,
     /// Sent once `writes` are durable.
     deferred: PeerBatches<A>,
-    /// Set if deferred messages must wait for an earlier write that is still in flight.
+    /// Set if deferred messages must wait for an earlier write that is still in flight. A new write
+    /// implies that wait; without one, `flush` issues a fence.
     pub fence: bool,
     events: VecDeque<HostEvent<A>>,
     replies: VecDeque<(RequestId, Reply)>,
-    /// Oldest first, each with the sequence number of its batch.
+    /// Oldest first, each with the `write_seq` of the host's disk write that contains it.
     inflight_writes: VecDeque<(u32, NodeWriteId)>,
+    /// Sequence number of the host's latest disk write. Wraps around.
     write_seq: u32,
     flush_armed: bool,
     /// Set by the host when the flush timer fires.
@@ -122,7 +129,7 @@ impl<A: App> Outbox<A> {
         self.writes.push((group, change));
     }
 
-    /// Records that a node's write completes with the current batch.
+    /// Records that a node's write `seq` completes with the host's next disk write.
     pub(super) fn track_write(&mut self, group: GroupId, generation: u32, seq: u32) {
         self.inflight_writes.push_back((self.write_seq.wrapping_add(1), (group, generation, seq)));
     }
@@ -135,8 +142,8 @@ impl<A: App> Outbox<A> {
         self.replies.push_back((id, reply));
     }
 
-    /// Drops a destroyed replica's pending votes and acknowledgements, which it can no longer
-    /// honor.
+    /// Drops a destroyed replica's unsent votes and acknowledgements: they promise durable state
+    /// that is being deleted.
     pub(super) fn discard_deferred(&mut self, group: GroupId) {
         for batch in &mut self.deferred.batches {
             batch.items.retain(|(item_group, _)| *item_group != group);
@@ -151,7 +158,7 @@ impl<A: App> Outbox<A> {
             && self.replies.is_empty()
     }
 
-    /// Returns whether to keep batching, arming the flush timer if needed.
+    /// Returns whether to keep batching, for at most `linger`. Arms the flush timer if needed.
     pub(super) fn defer_flush(&mut self, linger: Duration, ctx: &mut HostContext<'_, A>) -> bool {
         if linger == Duration::ZERO || self.flush_due || self.halted || self.is_empty() {
             self.flush_armed &= !self.flush_due;
@@ -191,7 +198,7 @@ impl<A: App> Outbox<A> {
         }
     }
 
-    /// Pops the next node write contained in a batch up to `seq`.
+    /// Pops the next node write that is durable, given that the host's writes up to `seq` are.
     pub(super) fn pop_completed(&mut self, seq: u32) -> Option<NodeWriteId> {
         let completed = self
             .inflight_writes

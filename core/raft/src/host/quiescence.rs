@@ -2,6 +2,7 @@
 //!
 //! A *host* is a process with replicas of many Raft groups. It batches their messages to each peer
 //! host into one *envelope*.
+//! A `NodeId` names a host, and a `ReplicaId` one replica on it; the latter changes on data loss.
 //!
 //! A leader whose followers are caught up sends `Quiesce` and cancels its timers; followers with
 //! the same log do likewise. Their hosts then exchange one `LivenessHeartbeat` per interval,
@@ -17,7 +18,8 @@
 //! the receiver checks each group.
 //!
 //! A follower that misses `Quiesce` times out, and its pre-vote wakes the leader without changing
-//! the term. Quiescence is safe because it is indistinguishable from message delay.
+//! the term. Quiescence only postpones heartbeats and timeouts, and Raft's safety does not depend
+//! on their timing.
 
 use super::{
     App, GroupId, GroupMessage, Host, HostContext, HostEvent, LivenessHeartbeat, WakeReason,
@@ -137,7 +139,7 @@ impl<A: App> Host<A> {
         {
             return;
         }
-        // `Quiesce` from the current leader implies that `last` is committed.
+        // A leader quiesces only once its whole log is committed, so `last` is committed.
         self.step_group(group, ctx, |node, node_ctx| node.commit_to(last.index, None, node_ctx));
         self.quiesce(group, ctx);
     }
@@ -329,7 +331,8 @@ impl<P: Payload> Node<P> {
         all_durable && self.incoming_snapshot.is_none()
     }
 
-    /// A forwarded read does not prevent quiescence: its reply, if any, wakes the group.
+    /// Unlike a leader, a follower may quiesce with pending reads. It has forwarded them to the
+    /// leader, whose reply wakes the group.
     fn follower_can_quiesce(&self, last: EntryId) -> bool {
         self.role == Role::Follower && self.is_io_idle() && self.log.last() == last
     }
@@ -337,7 +340,8 @@ impl<P: Payload> Node<P> {
     fn leader_can_quiesce(&self) -> bool {
         let last = self.log.last().index;
         let members = self.members();
-        // `target` is an unfinished membership change. Readmitted replicas rejoin after data loss.
+        // `target` is an unfinished membership change. A readmitted replica has rejoined after
+        // losing its data, and `pending_promotion` means that it is not a voter again yet.
         let membership_stable = !members.is_joint()
             && members.target.is_none()
             && members.readmitted.iter().all(|replica| !replica.pending_promotion);
@@ -360,6 +364,7 @@ impl<P: Payload> Node<P> {
     /// Restarts the timers. `last_contact` is when a follower last heard from the leader's host.
     fn unquiesce(&mut self, last_contact: Option<Time>, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
+            // Followers were silent on purpose; that must not fail the next quorum check.
             for (_, progress) in &mut self.leader_state.progress {
                 progress.active = true;
             }

@@ -3,6 +3,9 @@
 //! A host runs one replica, or *member*, of each of its groups. An idle group *quiesces*: it stops
 //! sending heartbeats. A replica that is recreated without its data gets a new replica ID and is
 //! excluded from quorums until the group *readmits* it under that ID.
+//!
+//! `Request::Create` takes a group and its initial voters. `Request::Destroy` deletes a replica and
+//! leaves a *tombstone* on disk, so that the host remembers having had it.
 
 use super::{
     App, Config, Durable, GroupId, GroupWrite, Host, HostEvent, Request, Tombstone, WakeReason,
@@ -42,7 +45,8 @@ struct TestCluster {
 impl TestCluster {
     /// Every group has a replica on every host.
     fn new(seed: u64, hosts: u32, groups: u32, configure: impl Fn(&mut Config)) -> Self {
-        // Constant latency keeps each group's timing independent of other traffic.
+        // Constant latency and unlimited bandwidth (0) keep each group's timing independent of
+        // other traffic.
         let latency = DelayDistribution::Constant(Duration::millis(1));
         let mut world =
             World::new(seed, LinkProfile { latency, bandwidth: 0, ..LinkProfile::default() });
@@ -137,6 +141,8 @@ fn every_group_elects_and_commits() {
         }
     }
 }
+/// A follower that receives an append twice must acknowledge neither copy before the entry is
+/// durable.
 
 #[test]
 fn duplicate_ack_waits_for_batched_write() {
@@ -220,6 +226,7 @@ fn idle_groups_quiesce() {
         quiesced <= 3 * single_group,
         "100 quiesced groups: {quiesced:?}, one group: {single_group:?}"
     );
+    // Awake groups are cheap too, because a host combines their heartbeats into shared messages.
     assert!(awake <= 4 * single_group, "100 awake groups: {awake:?}, one group: {single_group:?}");
 }
 
@@ -311,7 +318,8 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
     cluster.events.clear();
     cluster.world.request(old_leader, Request::Destroy(GroupId(1)), &mut cluster.events);
     cluster.run(Duration::seconds(2));
-    // The host is healthy, so only its heartbeats' digest of quiesced groups reveals the loss.
+    // The old leader's host is still up, so no follower times out. Hosts also exchange heartbeats,
+    // with a digest of their quiesced groups. A mismatch there is what wakes the followers.
     let detected = cluster.events.iter().any(|event| {
         matches!(
             event.kind,
@@ -355,6 +363,7 @@ fn partitioned_quiesced_leader_steps_down() {
 
 #[test]
 fn linger_batches_writes_and_messages() {
+    // `linger` is how long a host collects writes and messages before flushing them.
     let count_messages_and_writes = |linger| {
         let mut cluster = TestCluster::new(7, 3, 50, |config| config.linger = linger);
         cluster.run(Duration::seconds(3));
@@ -389,8 +398,11 @@ fn linger_batches_writes_and_messages() {
 fn returning_group_gets_new_replica_id() {
     let mut cluster = TestCluster::new(8, 4, 1, |config| {
         // Host 3 is not an initial member.
-        config.groups[0].1 = Rc::new(Membership::from_voters((0..3).map(NodeId)));
+        let (_, members) = &mut config.groups[0];
+        *members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
     });
+    // `TestCluster` gave host 3 a replica anyway. Replace it with an empty one that knows no voters
+    // and waits to be added.
     cluster.world.request(NodeId(3), Request::Destroy(GroupId(0)), &mut cluster.events);
     cluster.run(Duration::seconds(1));
     cluster.world.request(NodeId(3), Request::Create(GroupId(0), Vec::new()), &mut cluster.events);
@@ -456,7 +468,8 @@ fn wiped_host_does_not_vote_in_recreated_group() {
     cluster.world.start(leader, &mut cluster.events);
     cluster.run(Duration::seconds(4));
     assert_eq!(cluster.state(NodeId(others[1]), 7), [1]);
-    // A bootstrapped group needs no readmission.
+    // `Bootstrap` creates a group that is known to be new. The wiped host cannot have lost any of
+    // its data, so it needs no readmission.
     let request = Request::Bootstrap(GroupId(8), Vec::from([NodeId(others[1])]));
     cluster.world.request(NodeId(others[1]), request, &mut cluster.events);
     cluster.run(Duration::seconds(1));

@@ -1,8 +1,9 @@
 //! Checks Raft's invariants against the nodes' trace events.
 //!
 //! Log Matching is checked on every append, so a log is identified by its last entry. The checker
-//! stores each log as run-length encoded terms and reconstructs it from the last entry after a
-//! restart.
+//! stores each log as run-length encoded terms. It also keeps a bounded *history* of the entries
+//! that any node appended, each with its predecessor's term. After a restart, it rebuilds a node's
+//! log by following that history back from the last entry.
 //!
 //! Events must be observed in emission order; `seq` is an event's sequence number in the trace.
 //! Corrupt disks and lying disks (which lose writes that they reported durable) are outside Raft's
@@ -28,7 +29,7 @@ use terms::TermRuns;
 
 #[derive(Clone, Debug, Default)]
 struct ObservedNode {
-    /// The next event reports the recovered log.
+    /// The node has booted, and its next `RoleChanged` event reports the last recovered entry.
     just_started: bool,
     is_leader: bool,
     term: Term,
@@ -61,6 +62,7 @@ struct ObservedLeader {
 /// The first commit made during a term.
 #[derive(Clone, Copy, Debug)]
 struct FirstCommit {
+    /// The lowest index that this commit newly covered.
     index: Index,
     term: Term,
     seq: u32,
@@ -177,8 +179,9 @@ impl RaftChecker {
         index.max(snapshot)
     }
 
-    /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tests the
-    /// disk of the replica listed in `members`. Disks that lie or were wiped since are exempt.
+    /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tells whether
+    /// a voter's disk holds the entry, under the replica id that `members` lists for that voter. A
+    /// disk that lied, or that lost the entry after persisting it, counts as holding it.
     pub fn check_durability(
         &mut self,
         at: Time,
@@ -341,9 +344,9 @@ impl RaftChecker {
         }
     }
 
-    /// A new leader must hold all entries committed in terms up to its own (its own matters if a
-    /// lost disk lets a term repeat). A stale leader elected by delayed votes may lack those of
-    /// later terms.
+    /// A new leader must hold all entries committed in terms up to and including its own. Its own
+    /// term can already have commits if a voter lost its disk and voted twice in that term. A stale
+    /// leader elected by delayed votes may lack entries committed in later terms.
     fn check_leader_completeness(&mut self, origin: EventOrigin, term: Term) {
         let node = origin.node;
         self.coverage.leaders_after_commit += u32::from(self.committed.last() > Index(0));
@@ -572,7 +575,7 @@ impl RaftChecker {
         for index in previous_commit.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1..=upto.0 {
             match log.term_at(Index(index)) {
                 Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
-                // The prefix is unknown.
+                // Earlier indexes were skipped or their terms are unknown, so restart from here.
                 Some(term) => {
                     self.committed = TermRuns::ending_at(EntryId::new(Index(index), term));
                 }

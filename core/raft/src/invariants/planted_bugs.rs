@@ -4,6 +4,9 @@
 //! Nodes are numbered from zero, and a log is written as the terms of its entries. The helpers
 //! take `inject(from, to, term, body)`, `deliver(from, to)`, `propose(node, command)`,
 //! `read(node, read_id, use_lease)` and `entry_id(index, term)`.
+//!
+//! Besides the invariants of the Raft paper, `OneVote` allows a node one vote per term, and
+//! `CommitStability` forbids removing a committed entry from a log.
 
 use super::{RaftChecker, RaftInvariant};
 use crate::bug::Bugs;
@@ -55,7 +58,7 @@ fn add_node(net: &mut TestNetwork, bugs: Bugs) -> u32 {
     node
 }
 
-/// The first attempt may only discover a higher term.
+/// Campaigns up to twice, because the first attempt may only discover a higher term.
 fn try_to_elect(net: &mut TestNetwork, node: u32) {
     for _ in 0..2 {
         if net.role(node) != Role::Leader {
@@ -184,7 +187,8 @@ fn detects_snapshot_with_initial_membership() {
         net.deliver_all();
         net.heartbeat(0);
         net.heartbeat(0);
-        // n1 and n2 restart from their snapshots and are partitioned from the rest.
+        // n1 and n2 restart from their snapshots and are partitioned from the rest. With the bug,
+        // they revert to the initial three voters, of which they form a majority.
         for node in [1, 2] {
             net.compact(node);
             net.restart(node);
@@ -250,6 +254,7 @@ fn detects_learners_counted_in_quorum() {
         net
     });
 }
+/// Whether `node` completed a read at a log index below `committed`.
 
 fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
     assert_eq!(violated_invariants(net), [], "a stale read should violate no log invariant");
@@ -271,6 +276,7 @@ fn read_before_first_commit_of_term_is_stale() {
         net.drop_all();
         net.crash(0);
         net.expire_election_timer(1);
+        // One round trip for the pre-vote, and one for the vote.
         for _ in 0..2 {
             net.deliver(1, 2);
             net.deliver(2, 1);
@@ -278,6 +284,7 @@ fn read_before_first_commit_of_term_is_stale() {
         assert_eq!(net.role(1), Role::Leader);
         net.drop_all();
         net.read(1, 5, false);
+        // Confirm n1's leadership, although the no-op of its term was dropped and is uncommitted.
         for round in 1..4 {
             net.inject(2, 1, 2, Body::HeartbeatReply { round });
         }

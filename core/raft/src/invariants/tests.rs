@@ -1,4 +1,7 @@
 //! Tests each invariant with a violating history and a similar valid one.
+//!
+//! The `History` helpers take the acting node first. `last` is the id of its last log entry, and
+//! `after` is the log index after which it appends or truncates.
 
 use super::*;
 use crate::{EntryData, Membership};
@@ -121,9 +124,10 @@ fn rejects_double_vote_across_restart() {
     let mut history = History::new(3);
     history.votes(0, 1, 1).checker.on_wiped(NodeId(0));
     history.votes_as(7, 0, 2, 1).assert_violations(&[]);
-    // The old replica id has already voted, despite the disk loss.
     let disk_lost = RaftEvent::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
+    // Votes count per replica id: 7 may repeat its vote, and the new id 8 may vote differently.
     history.observe(0, &disk_lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).assert_violations(&[]);
+    // The checker still remembers that replica id 0 voted for node 1 in this term.
     history.votes(0, 2, 1).assert_violations(&[(RaftInvariant::OneVote, Some(3))]);
 }
 
@@ -233,6 +237,7 @@ fn rejects_truncating_committed_entries() {
 #[test]
 fn rejects_term_or_commit_regression() {
     let mut history = History::new(1);
+    // A restart may lower the term or the commit index; only a running node must not.
     history.changes_role(0, Role::Follower, 4, (0, 0)).start(0, 3, (0, 0)).assert_violations(&[]);
     history
         .changes_role(0, Role::Follower, 2, (0, 0))
@@ -319,6 +324,7 @@ fn counts_coverage() {
         leaders_elected: 1,
         candidates: 1,
         pre_candidates: 1,
+        // A candidate's vote for itself is not counted.
         votes: 1,
         quorums_lost: 1,
         appends: 1,
@@ -348,7 +354,7 @@ fn tolerates_many_violations_and_extreme_indexes() {
     for _ in 0..100 {
         history.commits(0, 9).commits(0, 1);
     }
-    // The cap is per invariant, so one cannot hide another.
+    // The checker stores up to `MAX_VIOLATIONS` per invariant, so one cannot crowd out another.
     let invariants = [RaftInvariant::StateMachineSafety, RaftInvariant::Monotonicity];
     let violation_count = |invariant| {
         history
@@ -360,6 +366,7 @@ fn tolerates_many_violations_and_extreme_indexes() {
     };
     assert_eq!(invariants.map(violation_count), [MAX_VIOLATIONS; 2]);
     assert!(history.checker.violation_count() > MAX_VIOLATIONS as u32);
+    // Extreme node ids and indexes must not make the checker panic or hang.
     history.commits(u32::MAX, u64::MAX).truncates(0, u64::MAX).appends(
         0,
         u64::MAX - 1,

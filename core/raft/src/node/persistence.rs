@@ -2,6 +2,8 @@
 //!
 //! The context holds back every effect that follows `persist` or `fence` until the writes are
 //! durable. A *replica id* identifies a node's disk contents and changes when it loses data.
+//! The *hard state* is the term and vote. Write sequence numbers wrap around, so they are compared
+//! by the sign of their difference.
 
 use super::{Node, NodeContext, Role};
 use crate::bug::Bug;
@@ -72,6 +74,7 @@ impl<P: Payload> WriteState<P> {
 
 impl<P: Payload> Node<P> {
     pub(crate) fn hard_state(&self) -> HardState {
+        // This planted bug does not persist the vote.
         let vote = self.vote.filter(|_| !self.has_bug(Bug::ForgetVote));
         HardState { term: self.term, vote }
     }
@@ -114,7 +117,8 @@ impl<P: Payload> Node<P> {
         write_seq
     }
 
-    /// Sends once the hard state is durable: receivers rely on the term, for example for leases.
+    /// Sends once the hard state is durable. Every message carries the sender's term, and receivers
+    /// assume that a crash cannot revert it.
     #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
     pub(crate) fn send(&mut self, to: NodeId, body: Body<P>, ctx: &mut NodeContext<'_, P>) {
         self.send_or_defer(self.is_hard_state_pending(), to, body, ctx);
@@ -160,10 +164,10 @@ impl<P: Payload> Node<P> {
         self.flush(ctx);
     }
 
-    /// Issues the queued writes as one batch, then the deferred messages. If they were issued
-    /// separately, the second would wait for the first, and a write from a later step could
-    /// overtake it. Messages that depend only on earlier writes use a fence instead of another
-    /// sync.
+    /// Issues the queued writes as one batch, then the deferred messages. With two `persist` calls,
+    /// the context would hold back the second write until the first is durable, and a write from a
+    /// later input could overtake it. If nothing is queued, a fence makes the messages wait for the
+    /// writes in flight. Does nothing while a barrier write is in flight.
     #[inline]
     pub(crate) fn flush(&mut self, ctx: &mut NodeContext<'_, P>) {
         if !(self.write_state.batching
@@ -176,7 +180,7 @@ impl<P: Payload> Node<P> {
 
     #[inline(never)]
     fn flush_pending(&mut self, ctx: &mut NodeContext<'_, P>) {
-        // Earlier writes may carry an older term.
+        // The hard state goes last, to override any older one that the queued writes carry.
         if let Some(hard_state) = self.take_dirty_hard_state() {
             self.write_state.writes.push(Write::HardState(hard_state));
         }

@@ -5,6 +5,9 @@
 //!
 //! `TestNetwork` methods take node numbers first: `propose(node, command)` and
 //! `inject(from, to, term, body)`. `net.events` holds `(node, event)` pairs.
+//!
+//! `is_promotable` means that a node may campaign. `prev_acked`, in an append and its rejection,
+//! means that the follower had acknowledged `prev`; only then does a rejection prove data loss.
 
 use super::TestPayload;
 use super::net::{TestMessage, TestNetwork, entry_id, ids};
@@ -153,6 +156,7 @@ fn stale_rejection_is_not_data_loss() {
 fn corruption_covered_by_snapshot_is_harmless() {
     let mut net = three_node_cluster(20);
     let applied = net.node(2).applied();
+    // The snapshot's state, `[1]`, is arbitrary.
     net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
     net.propose(0, 99).expect("the leader should accept the request");
     net.deliver_all();
@@ -220,7 +224,8 @@ fn any_subset_of_inflight_writes_may_survive() {
         let mut net = TestNetwork::from_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_| {});
         net.stall_writes(1);
         net.elect(0);
-        // Persist the vote and some of the overwrites while more arrive.
+        // Node 1's writes complete only on demand. Complete the first two and a random share of the
+        // rest, while the leader overwrites the conflicting entries and sends new ones.
         for number in 0..2 + rng.below(6) as u32 {
             if number < 2 || rng.below(3) == 0 {
                 net.complete_write(1);
@@ -270,7 +275,7 @@ fn wiped_new_voter_does_not_block_joint_change() {
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 4]));
     wipe(&mut net, 2);
     wipe(&mut net, 3);
-    // Bypass the catch-up phase.
+    // Propose the change directly; `reconfigure` would first wait for the new voters to catch up.
     let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), &[]);
     let auto_leave = true;
     net.step(0, |node, ctx| node.propose_membership_change(&changes, auto_leave, ctx))
@@ -283,7 +288,8 @@ fn wiped_new_voter_does_not_block_joint_change() {
     assert_eq!(members.voters, ids(&[0, 2, 3]));
     assert_eq!(members.replica_of(NodeId(3)), net.node(3).replica());
     assert_eq!(net.nodes[3].applied, net.nodes[0].applied);
-    // An outgoing voter's replica id cannot be replaced.
+    // During a joint change, only a voter that is absent from the old (outgoing) configuration may
+    // have its replica id replaced. Node 2 is in both configurations.
     let joint =
         members.enter_joint(&[crate::membership::MembershipChange::Remove(NodeId(0))], auto_leave);
     let joint = joint.expect("two voters should remain");
@@ -342,9 +348,11 @@ fn messages_to_old_replica_are_ignored() {
     ];
     let replica = net.node(2).replica();
     for body in delayed_messages {
+        // `replica` is the sender's id and `to` the receiver's. Both began as `ReplicaId::FIRST`.
         let message = TestMessage { term, replica: old_replica, to: old_replica, body };
         net.deliver_message(0, 2, message);
         assert_eq!((net.last_entry(2), net.commit_index(2)), (entry_id(0, 0), 0));
+        // An accepted heartbeat could set `safe_time`, the time up to which the node is current.
         assert_eq!((net.node(2).safe_time(), net.node(2).replica()), (None, replica));
         assert_eq!(net.role(2), Role::Follower);
         assert!(net.in_flight.is_empty(), "the new replica should not reply");
@@ -368,6 +376,8 @@ fn new_replica_id_is_durable_before_use() {
     assert!(net.node(2).log().last().index > Index(0));
     let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
     assert_eq!(peer.map(|(_, progress)| progress.replica), Some(ReplicaId::FIRST));
+    // A single `Reset` write stores the recovered state with the new id. It is atomic: tearing it
+    // leaves nothing.
     let writes = net.take_writes(2);
     assert!(matches!(writes.as_slice(), [Write::Reset(_)]), "{writes:?}");
     let mut rng = Rng::derive(3, 4);
@@ -437,8 +447,9 @@ fn follower_with_data_loss_confirms_nothing() {
     assert_eq!(net.role(0), Role::Follower, "the leader has no active quorum");
 }
 
-/// The leader's match index describes the old replica, while a stale leader has given the new one
-/// different entries at those indexes.
+/// Node 2 is wiped and then refilled with conflicting entries by the stale leader, node 0. The
+/// current leader, node 1, still believes that node 2's log matches its own, so its heartbeat
+/// carries a commit index that node 2 must ignore.
 #[test]
 fn heartbeat_to_old_replica_commits_nothing() {
     let mut net = TestNetwork::with_config(3, |config| config.check_quorum = false);

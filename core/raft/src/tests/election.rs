@@ -3,6 +3,7 @@
 //! The helpers take plain numbers: `entry_id(index, term)` and `net.inject(from, to, term, body)`.
 //! `from_logs` takes the terms of each node's entries. A *promotable* node may campaign, and a
 //! `forced` vote request belongs to a leadership transfer.
+//! `prev_acked` says that the follower has already acknowledged an append's `prev` entry.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
@@ -228,6 +229,7 @@ fn a_new_leader_overwrites_newer_entries_that_are_not_committed() {
         net.elect(0);
         // Nodes with newer entries would refuse, but the quorum does not need them.
         net.heal();
+        // A higher term on the other side may depose node 0; if so, elect it again.
         for _ in 0..4 {
             net.heartbeat(0);
             if net.leaders() != [0] {
@@ -266,6 +268,7 @@ fn late_self_vote_is_ignored() {
     net.complete_write(0);
     assert_eq!(net.node(0).votes(), []);
     net.complete_write(0);
+    // `votes` lists (voter, granted) pairs.
     assert_eq!(net.node(0).votes(), [(NodeId(0), true)]);
 }
 
@@ -295,7 +298,7 @@ fn write_completed_in_later_term_is_ignored() {
     assert_eq!(net.commit_index(0), net.last_entry(0).index.0);
     assert_eq!(
         net.log_terms(0),
-        net.nodes[0].durable.log.iter_from(Index(1)).map(|it| it.1.term.0).collect::<Vec<_>>()
+        net.nodes[0].durable.log.iter_from(Index(1)).map(|(_, entry)| entry.term.0).collect::<Vec<_>>()
     );
 }
 
@@ -312,7 +315,7 @@ fn non_voters_do_not_campaign() {
     net.expire_election_timer(2);
     assert_eq!(net.role(2), Role::Follower);
     assert!(!net.node(2).is_promotable());
-    // The removed node never learns that the change finished, but is not disruptive.
+    // Node 3 was removed and never learns that the change finished, but its timeout deposes no one.
     net.heartbeat(0);
     net.fire_timer(3, Timer::Election);
     net.deliver_all();
@@ -366,7 +369,8 @@ fn removed_voter_may_campaign_until_commit() {
     net.step(0, |node, ctx| node.reconfigure(&ids(&[1, 2]), &[], ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
-    // The isolated leader steps down with the longest log.
+    // The isolated leader steps down with the longest log. That takes two checks, because a new
+    // leader passes its first.
     net.fire_timer(0, Timer::CheckQuorum);
     net.fire_timer(0, Timer::CheckQuorum);
     assert_eq!(net.role(0), Role::Follower);

@@ -2,9 +2,15 @@
 //!
 //! `Progress` is the leader's record of one follower. The tests call it with literal arguments:
 //! `on_append_sent(last_index, bytes)`, `on_reject(prev_index, hint)`,
-//! `is_paused(max_appends, max_bytes)` and `on_heartbeat_reply(max_appends, max_bytes, log_end)`.
-//! `on_ack` and `on_reject` return false for a stale reply. `TestNetwork` numbers nodes from zero,
-//! and `entry_id` takes an index and a term.
+//! `is_paused(max_appends, max_bytes)` and
+//! `on_heartbeat_reply(max_appends, max_bytes, leader_last_index)`. A `hint` is the last index at
+//! which the logs may match. `on_ack` and `on_reject` return false for a stale reply.
+//!
+//! As in etcd, the leader sends one append at a time in the `Probe` state, until it finds where the
+//! logs match. In `Replicate`, it pipelines a *window* of unacknowledged appends.
+//!
+//! `TestNetwork` numbers nodes from zero, `propose` takes a node and a value, and `entry_id` takes
+//! an index and a term. Index 1 holds the leader's initial no-op entry.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
@@ -15,6 +21,7 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 
 type TestProgress = Progress<TestPayload>;
+/// A follower in the `Replicate` state that has acknowledged index 1.
 
 fn replicating() -> TestProgress {
     let mut progress = TestProgress::new(crate::ReplicaId::FIRST, Index(1));
@@ -102,6 +109,7 @@ fn heartbeat_detects_lost_append() {
     net.propose(0, 1).expect("the leader should accept the request");
     net.drop_all();
     net.propose(0, 2).expect("the leader should accept the request");
+    // Both followers lost the first append. Node 1 loses the second one as well.
     net.take_message(0, 1).expect("an append should be in flight");
     net.deliver_all();
     assert_eq!(net.commit_index(0), 3, "node 2 should reject the second append, then receive both");
@@ -158,6 +166,7 @@ fn snapshot_pauses_appends() {
 
 #[test]
 fn retained_entries_avoid_snapshot() {
+    // Compaction keeps `retained` entries before the snapshot index; node 2 falls 8 entries behind.
     for (retained, snapshots) in [(16, 0), (2, 1)] {
         let mut net = TestNetwork::with_config(3, |config| config.retained_entries = retained);
         net.elect(0);

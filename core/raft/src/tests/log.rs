@@ -4,6 +4,10 @@
 //! `inject(from, to, term, body)`, `propose(node, command)` and `entry_id(index, term)`.
 //! `Body::Appended` acknowledges an append. In an append, `prev_acked` says that the follower has
 //! already acknowledged `prev`. Probabilities are in parts per million.
+//!
+//! Every new leader appends a no-op, so the first command in a new cluster has index 2. `net.step`
+//! runs a closure on a node. After `stall_writes`, a node's disk writes stay pending until
+//! `complete_write` finishes one or `resume_writes` finishes all.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
@@ -18,7 +22,7 @@ fn entries(terms: &[u32]) -> Rc<[Entry<TestPayload>]> {
     terms.iter().map(|term| Entry::new(Term(*term), EntryData::Command(*term))).collect()
 }
 
-/// Figure 8 of the paper: n0 and n1 hold an entry of term 2; only n4 holds one of term 3.
+/// Figure 8 of the Raft paper: n0 and n1 hold an entry of term 2; only n4 holds one of term 3.
 const FIGURE_8: [&[u32]; 5] = [&[1, 2], &[1, 2], &[1], &[1], &[1, 3]];
 
 #[test]
@@ -48,7 +52,7 @@ fn an_entry_of_an_old_term_is_not_committed_by_counting() {
 
 #[test]
 fn divergent_logs_converge() {
-    // Figure 7 of the paper: the leader and six followers.
+    // Figure 7 of the Raft paper: the leader and six followers.
     let leader: &[u32] = &[1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
     let followers: [&[u32]; 6] = [
         &[1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -78,6 +82,7 @@ fn divergent_logs_converge() {
 
 #[test]
 fn append_requires_matching_prev() {
+    // `prev` is an index and a term. The receiver, node 0, holds (1, 1) and (2, 2).
     for (prev, accepted) in
         [((0, 0), true), ((1, 1), true), ((2, 2), true), ((1, 2), false), ((3, 2), false)]
     {
@@ -112,6 +117,7 @@ fn backtracking_takes_few_round_trips() {
     net.delivered_count = 0;
     net.heartbeat(0);
     assert_eq!(net.log_terms(1), net.log_terms(0));
+    // Repeat the election message by message. Each rejection should skip a term, not one entry.
     let mut rerun = TestNetwork::from_logs(&[&leader_log, &follower_log, &leader_log], |_| {});
     rerun.expire_election_timer(0);
     let mut rejections = 0;
@@ -186,7 +192,8 @@ fn stale_append_does_not_truncate() {
 #[test]
 fn follower_commit_is_bounded_and_monotonic() {
     let mut net = TestNetwork::from_logs(&[&[1, 1, 1], &[1, 1, 1], &[1]], |_| {});
-    // The rest of node 0's log may not be the leader's.
+    // The append confirms node 0's log only through index 1. Later entries might differ from the
+    // leader's, so they must not be committed.
     let body = Body::Append {
         prev: entry_id(1, 1),
         entries: Rc::new([]),
@@ -221,8 +228,8 @@ fn follower_commit_is_bounded_and_monotonic() {
     assert_eq!((net.commit_index(0), net.node(0).safe_time()), (1, Some(net.now)));
 }
 
-/// If a quorum loses synced writes, a node whose committed entries conflict with the leader's
-/// halts.
+/// A leader can contradict committed entries only if a quorum has lost synced writes. The follower
+/// then keeps its entries and reports `CommitConflict`.
 #[test]
 fn committed_entries_are_never_truncated() {
     let mut net = TestNetwork::from_logs(&[&[1, 1, 1], &[1, 1], &[1]], |_| {});
@@ -405,7 +412,8 @@ fn ack_waits_for_writes_without_issuing_any() {
     // A durable prefix is acknowledged immediately.
     net.inject(0, 1, 1, append(1, &[]));
     assert_eq!(take_ack(&mut net), Some(Body::Appended { upto: Index(1) }));
-    // A duplicate append and a probe both depend on in-flight writes.
+    // A duplicate append and an empty one write nothing, but their acks cover entries that are not
+    // yet durable.
     net.inject(0, 1, 1, append(1, &[1]));
     net.inject(0, 1, 1, append(3, &[]));
     assert_eq!(
@@ -421,6 +429,7 @@ fn ack_waits_for_writes_without_issuing_any() {
     );
     assert_eq!(take_ack(&mut net), None);
     net.complete_write(1);
+    // These answer the second append, the duplicate and the empty append.
     let remaining_acks = [3, 2, 3].map(|upto| Some(Body::Appended { upto: Index(upto) }));
     assert_eq!([(); 3].map(|()| take_ack(&mut net)), remaining_acks);
     net.inject(0, 1, 1, append(3, &[]));
@@ -428,7 +437,8 @@ fn ack_waits_for_writes_without_issuing_any() {
         (net.pending_write_count(1), take_ack(&mut net)),
         (0, Some(Body::Appended { upto: Index(3) }))
     );
-    // Only acknowledgements at or after the modified index wait.
+    // Node 2 overwrites index 3 durably, then appends index 4, whose write stays pending. An ack
+    // through index 3 need not wait for that write.
     net.inject(
         2,
         1,
@@ -566,6 +576,7 @@ fn log_handles_boundary_indexes() {
     assert_eq!(log.slice(Index(2), 40).len(), 2);
     assert_eq!(log.slice(Index(2), 1_000).len(), 4);
     assert_eq!(log.slice(Index(9), 1_000).len(), 0);
+    // Finds the last entry whose index and term are at most the given ones.
     assert_eq!(log.find_conflict_by_term(Index(9), Term(4)), entry_id(4, 2));
     assert_eq!(log.find_conflict_by_term(Index(2), Term(9)), entry_id(2, 1));
     log.compact(Index(3));

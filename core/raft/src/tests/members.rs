@@ -2,6 +2,7 @@
 //!
 //! Nodes are numbered from 0, and commands are numbers. The main `TestNetwork` calls are
 //! `propose(node, command)`, `deliver(from, to)` and `inject(from, to, term, body)`.
+//! Log index 1 is the first leader's no-op, and every membership change takes an index too.
 
 use super::net::{TestNetwork, ids};
 use crate::membership::{MembershipChange, MembershipError};
@@ -20,6 +21,7 @@ fn reconfigure(
     net.step(node, |node, ctx| node.reconfigure(&voters, &learners, ctx))
 }
 
+/// Starts a node that is not yet a member, and returns its number.
 fn add_node(net: &mut TestNetwork) -> u32 {
     let config = Config { members: Rc::default(), ..Config::default() };
     let rng_stream = net.nodes.len() as u64;
@@ -293,7 +295,7 @@ fn learner_replicates_without_counting_until_promoted() {
         .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
-    assert!(net.node(new_node).is_promotable());
+    assert!(net.node(new_node).is_promotable(), "the new voter should be able to campaign");
     net.elect(new_node);
 }
 
@@ -396,12 +398,14 @@ fn new_voters_are_promoted_after_catch_up() {
     );
     // `target` holds the requested membership only while new voters catch up.
     assert_eq!((members.target.clone(), members.learners.len()), (None, 0));
+    // The membership records the new replica id that the node took because its disk was blank.
     assert_eq!(members.replica_of(NodeId(new_nodes[1])), net.node(new_nodes[1]).replica());
     assert_eq!(net.nodes[4].applied.len(), 5);
 }
 
 #[test]
 fn catch_up_completes_under_load() {
+    // A follower that always trails counts as caught up if its lag is within the timeout.
     let lag = Duration::millis(100);
     for (timeout, caught_up) in [(Duration::millis(150), true), (Duration::millis(90), false)] {
         let mut progress =

@@ -40,7 +40,7 @@ pub(crate) struct TestNetwork {
     pub(crate) in_flight: VecDeque<(u32, u32, TestMessage)>,
     /// Trace events, each with the node that emitted it.
     pub(crate) events: Vec<(u32, TestEvent)>,
-    /// Length of `events` at each node start.
+    /// The positions in `events` at which some node booted.
     pub(crate) starts: Vec<usize>,
     pub(crate) delivered_count: usize,
     /// Sender and receiver of each link that drops messages.
@@ -199,7 +199,7 @@ impl TestNetwork {
         }
     }
 
-    /// Number of pending writes.
+    /// Excludes fences.
     pub(crate) fn pending_write_count(&self, node: u32) -> usize {
         let pending_writes = &self.nodes[node as usize].pending_writes;
         pending_writes.iter().filter(|(write, _)| write.is_some()).count()
@@ -252,6 +252,8 @@ impl TestNetwork {
         }
     }
 
+    /// Runs `action` on a node, applies what it committed, collects its reads and carries out its
+    /// effects.
     pub(crate) fn step<T>(
         &mut self,
         node: u32,
@@ -305,6 +307,8 @@ impl TestNetwork {
         self.step(node, |node, ctx| node.compact(node.applied(), state, ctx));
     }
 
+    /// Delivers a hand-made message at once, even across a partition. A `ReplicaId` is a node's
+    /// incarnation; the sender is taken never to have lost its disk.
     pub(crate) fn inject(&mut self, from: u32, to: u32, term: u32, body: Body<TestPayload>) {
         let (replica, receiver) = (ReplicaId::FIRST, self.node(to).replica());
         let message = Message { term: Term(term), replica, to: receiver, body };

@@ -3,6 +3,9 @@
 //! Nodes are numbered from 0. The test network's helpers are called as `propose(node, payload)`,
 //! `inject(from, to, term, body)` and `take_message(from, to)`; `from_logs` takes the entry terms of
 //! each node's log. A vote request is `forced` only in a leadership transfer.
+//!
+//! Both features are on by default. Check-quorum includes *leader stickiness*: a node that recently
+//! heard from a leader ignores vote requests. A *promotable* node is one that may campaign.
 
 use super::net::{TestNetwork, entry_id};
 use crate::{Body, Index, Role, Timer};
@@ -58,6 +61,7 @@ fn pre_vote_and_check_quorum_matrix() {
             net.fire_timer(0, Timer::Heartbeat);
             net.deliver(0, 1);
             net.drop_all();
+            // A pre-candidate asks about the next term; a candidate has already entered it.
             let term = net.term(2) + u32::from(pre_vote);
             let body = Body::RequestVote { pre_vote, last: net.last_entry(2), forced: false };
             net.inject(2, 1, term, body.clone());
@@ -251,6 +255,7 @@ fn heartbeat_commit_is_capped_at_match_index() {
     net.heal();
     net.fire_timer(0, Timer::Heartbeat);
     let heartbeat = net.in_flight_between(0, 2)[0].body.clone();
+    // Node 2 has only entry 1, from the election; it missed the five committed proposals.
     assert!(
         matches!(heartbeat, Body::Heartbeat { commit: crate::EntryId { index: Index(1), .. }, .. }),
         "{heartbeat:?}"

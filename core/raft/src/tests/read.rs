@@ -2,6 +2,8 @@
 //!
 //! `net.read(node, read_id, ..)` starts a read. `net.nodes[node].reads` lists the completed ones as
 //! `(read id, read index)`. Index 1 is the leader's no-op, so the first proposal has index 2.
+//! `net.deliver(from, to)` delivers queued traffic, and `net.inject(from, to, term, body)` forges a
+//! message.
 
 use super::net::{TestNetwork, ids};
 use crate::config::RaftConfigError;
@@ -263,7 +265,8 @@ fn restarted_node_honors_lease() {
     net.isolate(0);
     net.restart(1);
     net.restart(2);
-    // The followers lost their last contact time, but the lease is still valid.
+    // The restarted followers have forgotten when they last heard from the leader, so they must
+    // assume that its lease is still valid.
     net.advance_time(Duration::millis(50));
     net.step(1, Node::campaign);
     net.deliver_all();

@@ -287,7 +287,8 @@ fn message_counts_are_bounded() {
     run(&mut world, Duration::millis(50), &mut events);
     let entries = world.machine(leader).map(|it| it.commit().0);
     assert_eq!(entries, Some(11), "ten commands and the leader's no-op");
-    // Exclude replies and periodic heartbeats. A heartbeat of round 0 only announces a commit.
+    // Exclude replies and periodic heartbeats, whose rounds count from 1. Round 0 marks an extra
+    // heartbeat that announces a new commit index, so it counts as a cost of replication.
     let requests = |event: &&Event<Node<TestPayload>>| match &event.kind {
         SimEventKind::Sent { message, .. } => matches!(
             message.body,
@@ -311,6 +312,7 @@ fn survives_one_way_partition() {
             NodeSelector::AllExcept(alloc::vec![old_leader]),
         );
         let (left, right) = if from_leader { (leader_only, rest) } else { (rest, leader_only) };
+        // A one-way partition drops messages from `left` to `right`.
         world.partition(NetworkPartition { left, right, one_way: true }, &mut events);
         run(&mut world, Duration::seconds(2), &mut events);
         let current_leaders = leaders(&world);

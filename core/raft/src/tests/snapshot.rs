@@ -2,6 +2,9 @@
 //!
 //! The helpers take `entry_id(index, term)` and `net.inject(from, to, term, body)`. `from_logs`
 //! takes the terms of each node's entries.
+//!
+//! Chunks are simulated: `InstallSnapshot` gives an `offset` and a size in `bytes`, and the last
+//! chunk carries the whole `snapshot`. A snapshot's state is the list of applied commands.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
@@ -29,6 +32,7 @@ fn with_lagging_follower() -> TestNetwork {
     net.heal();
     net
 }
+/// Delivers messages until the first chunk is in flight from node 0 to node 2.
 
 fn start_transfer(net: &mut TestNetwork) {
     net.fire_timer(0, Timer::Heartbeat);
@@ -65,7 +69,7 @@ fn snapshot_is_sent_in_chunks_before_log() {
     );
     net.delivered_count = 0;
     net.deliver_all();
-    assert!(net.delivered_count > 6, "56 bytes should take four chunks");
+    assert!(net.delivered_count > 6, "the 56-byte snapshot should take four 16-byte chunks, each with a reply");
     assert!(!is_sending_snapshot(&net));
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
     assert_eq!(net.nodes[2].applied.last(), Some(&77));
@@ -80,7 +84,8 @@ fn active_transfer_delays_compaction() {
     let mut net = with_lagging_follower();
     assert!(!net.node(0).is_log_needed(net.now));
     start_transfer(&mut net);
-    // The leader retains its log for the follower until that has been silent for too long.
+    // The follower will need the entries after the snapshot, so the leader postpones compaction. It
+    // stops waiting once the follower has been silent for a few seconds.
     assert!(net.node(0).is_log_needed(net.now + Duration::seconds(1)));
     assert!(!net.node(0).is_log_needed(net.now + Duration::seconds(4)));
     net.deliver_all();
@@ -203,7 +208,7 @@ fn ack_at_snapshot_index_ends_transfer() {
         start_transfer(&mut net);
         net.drop_all();
         assert!(is_sending_snapshot(&net));
-        // The follower reaches the snapshot index by other means.
+        // The injected acks pretend that the follower caught up without the snapshot.
         net.propose(0, 5).expect("the leader should accept the request");
         net.inject(2, 0, 1, Body::Appended { upto: Index(10) });
         assert!(is_sending_snapshot(&net), "the ack is below the snapshot index");

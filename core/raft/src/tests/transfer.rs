@@ -1,7 +1,9 @@
 //! Leadership transfer.
 //!
 //! `TimeoutNow` tells the target to start an election at once. `net.inject(from, to, term, body)`
-//! delivers a hand-made message.
+//! delivers a hand-made message. `net.propose(node, value)` proposes an integer, and `applied`
+//! lists the integers that a node has applied. `reconfigure` takes the new voters, then the
+//! learners.
 
 use super::net::{TestNetwork, ids};
 use crate::{Body, Index, RaftError, RaftEvent, Role, Timer};
@@ -10,6 +12,7 @@ use shardlab_base::NodeId;
 fn transfer(net: &mut TestNetwork, from: u32, to: u32) -> Result<(), RaftError> {
     net.step(from, |node, ctx| node.transfer(NodeId(to), ctx))
 }
+/// A cluster of `count` nodes in which node 0 leads term 1 and has committed the value 1.
 
 fn with_leader(count: u32) -> TestNetwork {
     let mut net = TestNetwork::new(count);
@@ -22,6 +25,7 @@ fn with_leader(count: u32) -> TestNetwork {
 #[test]
 fn transfer_overrides_leader_stickiness() {
     let mut net = with_leader(3);
+    // Followers that have just heard from a leader normally refuse to vote (leader stickiness).
     net.heartbeat(0);
     transfer(&mut net, 0, 1).expect("the leader should accept the request");
     assert_eq!(net.in_flight_between(0, 1).len(), 1);
@@ -100,6 +104,7 @@ fn transfer_blocks_proposals_until_timeout() {
     assert!(net.events.iter().any(|event| matches!(event, (0, RaftEvent::TransferAborted))));
     assert!(net.propose(0, 5).is_ok());
     net.deliver_all();
+    // The log holds the leader's no-op and the values 1 and 5.
     assert_eq!((net.leaders(), net.commit_index(0)), ([0].to_vec(), 3));
 }
 
@@ -123,6 +128,7 @@ fn higher_term_aborts_transfer() {
     net.isolate(2);
     transfer(&mut net, 0, 2).expect("the leader should accept the request");
     let last = net.last_entry(1);
+    // `forced` marks an election started by a transfer, which bypasses leader stickiness.
     net.inject(1, 0, 5, Body::RequestVote { pre_vote: false, last, forced: true });
     assert_eq!((net.role(0), net.node(0).transferee()), (Role::Follower, None));
 }
@@ -161,7 +167,7 @@ fn stale_or_misdirected_timeout_now_is_ignored() {
     net.inject(0, 2, 1, Body::TimeoutNow);
     assert_eq!(net.role(2), Role::Follower, "a learner should ignore `TimeoutNow`");
     let term = net.term(0);
-    // The second quorum check deposes the leader.
+    // The first check clears the record of responsive followers; the second deposes the leader.
     net.fire_timer(0, Timer::CheckQuorum);
     net.fire_timer(0, Timer::CheckQuorum);
     net.elect(1);

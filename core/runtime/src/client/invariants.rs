@@ -50,6 +50,7 @@ impl ClientInvariant {
     pub fn is_checked_at_end(self) -> bool {
         matches!(self, Self::Replicated | Self::Linearizable)
     }
+    /// Whether checking the invariant needs client operations in the scenario.
 
     #[must_use]
     pub fn requires_operations(self) -> bool {
@@ -84,11 +85,13 @@ impl ClientInvariant {
             ),
             Self::Durable if cluster.client.writes > 0 && !ledger.has_acknowledged() => (
                 "no write reached a storage node",
-                // A write that correctly went unacknowledged also exercises the invariant.
+                // Writes were sent but none was acknowledged. That still tests the invariant if the
+                // store had the chance to acknowledge one wrongly.
                 cluster.client.write_reached_store || cluster.client.answered_count() > 0,
             ),
             Self::Durable => ("no key was loaded or written", ledger.has_acknowledged()),
             Self::Replicated => ("there are no keys", ledger.keys() > 0),
+            // A read is checked only if its key had an acknowledged write when the read began.
             Self::Fresh => (NO_CHECKED_READS, cluster.client.checked_reads > 0),
             Self::Linearizable => return None,
         };

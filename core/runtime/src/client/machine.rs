@@ -5,7 +5,11 @@
 //! indeterminate: it may have taken effect, or may still do so.
 //!
 //! The `Router` supplies the protocol-specific part: where to send an operation and how to
-//! interpret the response.
+//! interpret the response. Some routers send several operations as one batch, which takes one slot
+//! and is identified by the ID of its first operation.
+//!
+//! Operations come from external requests, such as a scenario's `put`, or from a generated
+//! workload. A closed-loop workload schedules its next operation only when the previous one ends.
 
 use super::router::{
     ClientCommand, ClientTimer, Config, MessageOf, ResponseAction, Router, RouterContext,
@@ -135,6 +139,7 @@ impl<R: Router> Client<R> {
                     ctx.cancel_timer(ClientTimer::NextOp.into());
                     self.schedule_next(ctx);
                 }
+                // The request is not meant for clients and has no effect.
                 ClientCommand::Other => ctx.reply(id, Reply::Accepted),
             },
         }
@@ -186,8 +191,8 @@ impl<R: Router> Client<R> {
         }
     }
 
-    /// Drops an operation that never started. The rejection is traced, or overload would look like
-    /// idleness.
+    /// Drops an operation that never started. The rejection is traced, because the operation would
+    /// otherwise leave no event, and an overloaded client would look idle.
     fn reject(&self, queued: &QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         if let Some(id) = queued.request_id {
             ctx.reply(id, Reply::Completed(Outcome::Refused));
@@ -197,8 +202,8 @@ impl<R: Router> Client<R> {
         }
     }
 
-    /// Rejects an operation that is bound to fail. A closed loop waits at least 1 ms, so that time
-    /// advances even if every operation fails.
+    /// Rejects an operation that the router expects to fail. A closed-loop workload then waits at
+    /// least 1 ms, so that simulated time advances even if every operation is rejected.
     fn fail_fast(&self, queued: &QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         self.reject(queued, ctx);
         if let Some(workload) = self
@@ -264,13 +269,14 @@ impl<R: Router> Client<R> {
                     Some(delay) => self.back_off(op_id, delay, ctx),
                 }
             }
+            // The operation has several phases; send the next one.
             ResponseAction::Continue => self.send(op_id, ctx),
             ResponseAction::RetryAfter(delay) => self.back_off(op_id, delay, ctx),
         }
     }
 
-    /// Resends after `delay`. Without a resend timer, the timeout timer serves instead, and the
-    /// resend counts as a retry.
+    /// Resends after `delay`. If the router defines no `RESEND_TIMER`, the operation's timeout is
+    /// reset to `delay` instead, so `handle_timeout` resends it and traces a retry.
     fn back_off(&mut self, op_id: u32, delay: Duration, ctx: &mut RouterContext<'_, R>) {
         match R::RESEND_TIMER {
             None => ctx.set_timer(ClientTimer::Timeout(op_id).into(), delay),
@@ -325,6 +331,7 @@ impl<R: Router> Client<R> {
         }
         let outcomes = outcomes.map(R::Outcomes::as_ref).unwrap_or_default();
         let outcome = |index: usize| outcomes.get(index).cloned().unwrap_or(Outcome::Unknown);
+        // A read-modify-write skips its write if the client gave up on the read.
         let follow_up = follow_up.filter(|_| !outcomes.is_empty());
         if request_id.is_none()
             && follow_up.is_none()
@@ -333,6 +340,8 @@ impl<R: Router> Client<R> {
             self.schedule_next(ctx);
         }
         let reply = request_id.map(|id| (id, Reply::Completed(outcome(0))));
+        // The router chooses whether to reply before or after tracing the completion. The order
+        // affects only the hash of the trace, which tests pin.
         let (early_reply, late_reply) =
             if R::TRACE_BEFORE_REPLY { (None, reply) } else { (reply, None) };
         if let Some((id, reply)) = early_reply {
@@ -355,7 +364,8 @@ impl<R: Router> Client<R> {
                 ctx,
             );
         }
-        // After a timeout, also reject queued operations whose deadline has passed.
+        // Start the next queued operation. If the client gave up on this one, first reject those
+        // that have been queued for longer than the deadline.
         let timed_out = outcomes.is_empty();
         while let Some(queued) = self.queue.pop_front() {
             if self.router.should_fail_fast(&queued.ops, ctx.now) {

@@ -50,7 +50,7 @@ pub struct ClientMetrics {
     pub writes: u64,
     /// A storage node received a message from a client that had a write in flight.
     pub write_reached_store: bool,
-    /// Reads that could have missed a write: one of their key was acknowledged before they began.
+    /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.
     pub stale_reads: u64,
@@ -155,6 +155,8 @@ impl ClientMetrics {
         let pending = self.pending.remove(&(node, op_id))?;
         let latency = now.since(pending.started_at) + pending.queue_time;
         if pending.is_delete {
+            // Neither outcome reports a version, so the ledger cannot order the delete, and later
+            // reads may legitimately find the key absent.
             let is_indeterminate = matches!(outcome, Outcome::Unknown | Outcome::Committed);
             self.pending_deletes.end(&pending.key, is_indeterminate);
         }
@@ -205,7 +207,7 @@ impl ClientMetrics {
         if pending.kind.is_read() {
             let staleness =
                 missed_write_at.map_or(Duration::ZERO, |since| pending.started_at.since(since));
-            // Queue time says nothing about the read mode, so it is excluded.
+            // Unlike `latency`, this measures only the store, so the client's queue is excluded.
             self.read_latency.add(now.since(pending.started_at));
             self.staleness.add(staleness);
         }
@@ -230,6 +232,7 @@ impl ClientMetrics {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
         match found {
             Some(item) => write_history.stale_since(key, item.version, latest_ack, at),
+            // Absence is correct if an unfinished or acknowledged delete may be the last write.
             None if self.pending_deletes.may_be_absent(key)
                 || write_history.explains_absence(key, (latest_ack.last_write_start, at)) =>
             {
@@ -260,6 +263,7 @@ impl ClientMetrics {
         keys.iter().filter_map(missed_write_at).min()
     }
 
+    /// Records an acknowledged write, against which later reads are checked.
     pub fn acknowledge(
         &mut self,
         item: &Item,
@@ -349,7 +353,8 @@ pub fn is_read_metric(name: &str) -> bool {
 
 pub const NO_CHECKED_READS: &str = "no key was read after an acknowledged write to it";
 
-/// Aggregates a metric over clusters. Overdue operations count against availability.
+/// Aggregates a metric over clusters. Latency and staleness are those of the worst cluster.
+/// `overdue` counts operations pending past their timeout, which reduce availability.
 #[must_use]
 pub fn aggregate<'m>(
     name: &str,

@@ -24,19 +24,20 @@ enum Segment {
 #[derive(Clone, Debug)]
 pub struct KeyPattern {
     segments: Vec<Segment>,
-    /// The tenant of each hash bucket, or 0 if the bucket spans several tenants.
+    /// A cache that avoids computing `2^x` in `tenant`: the tenant for each small interval (bucket)
+    /// of `x`, or 0 if the bucket spans several tenants. Empty if there are too few keys.
     tenant_table: Vec<u16>,
 }
 
 /// Base-2 logarithm of the number of tenants.
 const LOG2_TENANT_COUNT: u64 = 10;
-/// A tenant is `2^x` for a uniform `x`; the lookup table has this many buckets per unit of `x`.
+/// A key's tenant number is `floor(2^x)`, where its hash picks `x` uniformly below
+/// `LOG2_TENANT_COUNT`. `tenant_table` has this many buckets per unit of `x`.
 const BUCKETS_PER_DOUBLING: u64 = 1_024;
 const MIN_KEYS_FOR_TABLE: u32 = 100_000;
 
 impl KeyPattern {
-    /// Parses a pattern. The expected `key_count` decides whether a lookup table
-    /// pays off.
+    /// Parses a pattern. The expected `key_count` decides whether to build `tenant_table`.
     #[must_use]
     pub fn new(text: &str, key_count: u32) -> Self {
         let mut segments = Vec::new();
@@ -81,6 +82,7 @@ impl KeyPattern {
     pub fn write(&self, number: u64, text: &mut Vec<u8>) {
         // The constant is SplitMix64's increment.
         let hash = mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15));
+        // Four bits of the hash, starting at bit `shift`, select one of the 16 names.
         let name = |shift: u32| NAMES[(hash >> shift & 15) as usize];
         for segment in &self.segments {
             match segment {
@@ -136,6 +138,7 @@ fn parse_placeholder(name: &str) -> Option<Segment> {
         "time" => Segment::Time,
         "tenant" => Segment::Tenant,
         "email" => Segment::Email,
+        // A `u64` has at most 20 digits.
         _ => Segment::Number(name.strip_prefix('n')?.parse().ok().filter(|width| *width <= 20)?),
     })
 }
@@ -199,6 +202,7 @@ fn write_time(text: &mut Vec<u8>, number: u64) {
         day -= days;
         month += 1;
     }
+    // December takes all remaining days. They exceed 31 only if the year was capped at 9999.
     let segments =
         [(year, 4, b'-'), (month, 2, b'-'), (day % 31 + 1, 2, b'T'), (minute / 60, 2, b':')];
     for (number, width, separator) in segments {
@@ -245,7 +249,7 @@ mod tests {
             assert_eq!(tenant, with_table.text(number));
             *tenants.entry(tenant).or_insert(0_u32) += 1;
         }
-        // log2(2)/10 of all keys are the first tenant's, log2(3/2)/10 the second's.
+        // Tenant k gets log2((k + 1) / k) / 10 of the keys: 10 % for t1 and 5.85 % for t2.
         assert!(tenants["t1"].abs_diff(10_000) < 500);
         assert!(tenants["t2"].abs_diff(5_850) < 400 && tenants.len() > 900);
     }

@@ -1,4 +1,4 @@
-//! The store-specific part of a client.
+//! The part of a simulated client that differs between labs, that is, between simulated stores.
 
 use super::workload::Workload;
 use super::{InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
@@ -27,7 +27,7 @@ pub enum ClientTimer {
 /// A scenario's request to a client.
 #[derive(Clone, Debug)]
 pub enum ClientCommand<R: Router> {
-    /// Executes a batch atomically, optionally in a specific mode.
+    /// Executes a batch atomically, optionally with a `Router::Mode`.
     Execute(R::Ops, Option<R::Mode>),
     /// Replaces the workload; `None` stops it.
     SetWorkload(Option<Rc<Workload>>),
@@ -59,7 +59,7 @@ pub trait Router: Clone + Debug + Sized {
     type Ops: AsRef<[Op]> + From<[Op; 1]> + Clone + Debug;
     /// One outcome for each operation of a batch.
     type Outcomes: AsRef<[Outcome]>;
-    /// Per-operation override, such as a read mode.
+    /// A per-operation choice of protocol, such as a lease read or a consistency level.
     type Mode: Clone + Debug;
     /// State kept for each operation in flight.
     type RouteState: Clone + Debug;
@@ -67,14 +67,15 @@ pub trait Router: Clone + Debug + Sized {
     const MAX_IN_FLIGHT: usize;
     /// Operations beyond this queue length are rejected.
     const MAX_QUEUED: usize;
-    /// The timer that resends an operation after a backoff, without counting a retry. Requires
-    /// `MAX_IN_FLIGHT == 1`. If `None`, the client backs off by setting the operation's timeout to
-    /// the delay, so the resend counts as a retry.
+    /// The timer that resends an operation after a backoff, without counting a retry. The timer
+    /// carries no operation ID, so it requires `MAX_IN_FLIGHT == 1`. If `None`, the client backs
+    /// off by setting the operation's timeout to the delay, so the resend counts as a retry.
     const RESEND_TIMER: Option<TimerOf<Self>> = None;
-    /// Whether completion is traced before the reply is sent. Affects only the trace hash.
+    /// Whether an operation's completion is traced before the client replies to the scenario. This
+    /// only orders two trace events, but tests pin the hash of each trace.
     const TRACE_BEFORE_REPLY: bool = false;
 
-    /// Returns the router and the ID that precedes the first operation's.
+    /// Returns the router and the initial operation counter; the first operation gets the next ID.
     fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> (Self, u32);
 
     /// Extracts the client's timer from the lab's timer type; `None` for any other timer.

@@ -2,6 +2,10 @@
 //!
 //! In the expected effects, the number after `reply` is the caller's request ID, the number after
 //! `to` is a node, and the other unitless numbers are operation IDs.
+//!
+//! The client handles timeouts and queuing, and its `Router` chooses where to send. A *retry*
+//! follows a timeout and is traced; a *resend* follows a redirect and is not counted as one. The
+//! outcome `Unknown` means that the client gave up, and `Refused` that it never sent the request.
 
 use super::router::{ClientCommand, ClientTimer, Config, ResponseAction, Router};
 use super::{Client, ClientEvent, InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
@@ -19,6 +23,7 @@ use shardlab_storage::{Key, Value};
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Message {
     Request(u32),
+    /// A successful reply: the key does not exist.
     Absent(u32),
     Redirect { op: u32, immediate: bool },
     Failed(u32),
@@ -53,7 +58,8 @@ impl From<ClientTimer> for Timer {
     }
 }
 
-/// With `SERIAL`, only one operation is in flight at a time.
+/// With `SERIAL`, one operation is in flight, one may queue, and backoff uses the `Resend` timer.
+/// Otherwise two may be in flight and none queues.
 #[derive(Clone, Debug)]
 struct TestRouter<const SERIAL: bool>;
 
@@ -101,7 +107,7 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
     type Ops = Rc<[Op]>;
     type Outcomes = Vec<Outcome>;
     type Mode = ();
-    /// The next target node: advances by 1 per send and 10 per retry.
+    /// The next target node. It grows by 1 per send and 10 per retry, so `to 11` shows one of each.
     type RouteState = u32;
 
     const MAX_IN_FLIGHT: usize = if SERIAL { 1 } else { 2 };
@@ -109,7 +115,8 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
     const RESEND_TIMER: Option<Timer> = if SERIAL { Some(Timer::Resend) } else { None };
 
     fn boot(_: &Rc<Config<()>>, _: &mut Context<'_, Process<SERIAL>>) -> (Self, u32) {
-        (Self, 0)
+        let last_op_id = 0;
+        (Self, last_op_id)
     }
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
@@ -130,6 +137,7 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
         _: Option<()>,
         _: &mut Context<'_, Process<SERIAL>>,
     ) -> u32 {
+        // The initial `RouteState`: every operation goes to node 0 first.
         0
     }
     fn send(
@@ -205,9 +213,9 @@ impl<const SERIAL: bool> Harness<SERIAL> {
         self.step(Input::Message { from: NodeId(9), message })
     }
 
-    fn fire_timer_at(&mut self, millis: u64, fire_timer_at: Timer) -> String {
+    fn fire_timer_at(&mut self, millis: u64, timer: Timer) -> String {
         self.now = Time::ZERO + Duration::millis(millis);
-        self.step(Input::Timer(fire_timer_at))
+        self.step(Input::Timer(timer))
     }
 }
 
@@ -244,6 +252,7 @@ fn retries_until_deadline() {
     assert_eq!(harness.request(7, "x"), "invoked 1 x, Timeout(1) in 100ms, Request(1) to 0");
     let retry = harness.fire_timer_at(100, Timer::Timeout(1));
     assert_eq!(retry, "retried 1, Timeout(1) in 100ms, Request(1) to 11");
+    // Another 100 ms attempt would end after the 250 ms deadline.
     let gave_up = harness.fire_timer_at(200, Timer::Timeout(1));
     assert_eq!(gave_up, "cancel Timeout(1), reply 7 Unknown, completed 1 Unknown");
     // Late responses and timers are ignored.

@@ -1,5 +1,8 @@
 //! Generates workload operations, using the last observed value of a key as the expected value of a
-//! compare-and-swap. Generated text values are unique.
+//! compare-and-swap. Generated text values are unique: `2.7` is the seventh write of client 2.
+//!
+//! *Filler* is a synthetic value that has a size but no stored contents. A workload
+//! `has_explicit_size` if the scenario sets the value size; otherwise text values are not padded.
 
 use super::workload::Workload;
 use super::{MAX_APPEND_BYTES, Op, OpKind, Outcome};
@@ -14,7 +17,8 @@ use shardlab_storage::{Key, Value};
 #[derive(Clone, Debug, Default)]
 pub struct ValueCache {
     values: LayeredMap<Value>,
-    /// Observations are applied lazily, because most clients never compare-and-swap.
+    /// Observed `(key hash, value)` pairs that are not yet in `values`. They are applied lazily,
+    /// because most clients never compare-and-swap.
     pending: CowLog<(u64, Value)>,
 }
 
@@ -70,7 +74,8 @@ impl ValueCache {
                 };
                 (Some(value), Some(cached.unwrap_or(Value::Tombstone)))
             }
-            // Anything above `MAX_APPEND_BYTES` is refused, so further padding would be wasted.
+            // An append above `MAX_APPEND_BYTES` is refused. Padding stops one byte above that
+            // limit, which is enough to cause the same refusal.
             OpKind::Append => {
                 let bytes =
                     if workload.has_explicit_size { workload.value_bytes as usize } else { 0 };
@@ -152,7 +157,8 @@ mod tests {
                 assert!(values[0] != values[1] && values[1] != values[2], "{values:?}");
             }
         }
-        // A put falls back to filler if the unique ID does not fit; an append keeps the unique ID.
+        // The ID does not fit in 2 bytes. A put falls back to filler; an append exceeds the size
+        // to keep its ID and the trailing space.
         let sizes = |kind| values(kind, Some(2)).map(|value| value.bytes());
         assert_eq!(sizes(OpKind::Put), [2; 3]);
         assert_eq!(sizes(OpKind::Append), [4, 5, 5]);

@@ -26,9 +26,9 @@ pub struct Workload {
     pub write_pattern: WritePattern,
     pub keys: KeyGenerator,
     pub value_bytes: u32,
-    /// The scenario sets `value_bytes`. Otherwise a store may write short, readable values.
+    /// Whether the scenario set `value_bytes`. If not, a store may write short, readable values.
     pub has_explicit_size: bool,
-    /// The interval starts when the previous operation completes.
+    /// If true, each interval starts only when the previous operation completes.
     pub closed_loop: bool,
     /// This client's index, and the number of clients that share the workload.
     pub client_slot: (u32, u32),
@@ -55,6 +55,7 @@ pub struct KeyGenerator {
     /// Size of the initial key space; inserted keys are numbered from here.
     pub count: u32,
     pub distribution: KeyDistribution,
+    /// Running sums of the Zipf weights: one per exact rank, then one per bucket of ranks.
     cumulative_weights: Rc<Vec<u64>>,
     parsed_pattern: Rc<KeyPattern>,
     /// Keys given as a list. Duplicates raise a key's frequency.
@@ -90,7 +91,7 @@ tagged!(KeyDistribution {
     4 Latest(payload),
 });
 
-/// Higher ranks are approximated by buckets of nearly equal weight.
+/// Higher ranks are grouped into buckets, within which all ranks get the same weight.
 const EXACT_ZIPF_RANKS: u32 = 100_000;
 
 /// Length of the bucket that begins after rank `start`: 1 % of `start`, up to the last rank.
@@ -171,7 +172,7 @@ impl KeyGenerator {
             + u64::from(client_index)
     }
 
-    /// Samples a key number.
+    /// Samples a key number for the client in `client_slot`, which has made `write_count` writes.
     pub fn sample(
         &self,
         kind: OpKind,
@@ -223,7 +224,7 @@ impl KeyGenerator {
 impl Hash for KeyGenerator {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&*self.pattern, self.count, self.distribution).hash(state);
-        // An empty list is skipped to keep existing trace hashes stable.
+        // Tests pin the hashes of whole traces. Skipping an empty list keeps those unchanged.
         if !self.explicit_keys.is_empty() {
             self.explicit_keys_hash.hash(state);
         }

@@ -2,6 +2,9 @@
 //!
 //! Lowercase words such as `when`, `expect`, `load` and `traffic` are scenario keywords. A nemesis
 //! injects random faults, as in Jepsen.
+//!
+//! A `KeywordDoc` pairs a keyword with a line of text. `ReadAttribution` tells which messages serve
+//! client reads, for the `messages-per-read` metric.
 
 use super::{
     CheckInput, ClusterSyntax, ClusterView, CommandHooks, EventMeta, InspectionHooks, MetricHooks,
@@ -124,7 +127,7 @@ pub struct LabInfo {
     pub negatable_options: &'static [KeywordDoc],
     /// Read modes that may follow `reads`.
     pub read_modes: &'static [KeywordDoc],
-    /// Per-operation modes that may follow `by`.
+    /// Modes that a scripted client operation can select with a `by` clause.
     pub operation_modes: &'static [KeywordDoc],
     /// Lab-specific commands. Each description ends with a colon and an example.
     pub commands: &'static [KeywordDoc],
@@ -148,7 +151,7 @@ pub struct LabInfo {
     pub named_nodes: &'static [&'static str],
     /// Plural noun for its clusters. Labs with the same noun share [`Self::max_clusters`].
     pub plural: &'static str,
-    /// Limit per scenario.
+    /// Maximum number of this lab's clusters in one scenario.
     pub max_clusters: usize,
     /// The alternative to suggest when a scenario uses `traffic` and the lab does not support it.
     pub traffic_hint: Option<&'static str>,
@@ -165,12 +168,12 @@ pub struct LabInfo {
     pub uses_placement: bool,
     /// The nodes form one consensus group that accepts membership commands.
     pub is_consensus_group: bool,
-    /// Writes are acknowledged without replicas that are down, so a nemesis counts such a replica
-    /// as a lost disk until it has caught up.
+    /// Writes are acknowledged without replicas that are down. Such a replica lacks data until it
+    /// has caught up, so a nemesis counts it against the number of disks that it may destroy.
     pub skips_down_replicas: bool,
     /// Nodes can join.
     pub supports_join: bool,
-    /// One event steps many Raft groups and costs several times the usual CPU time.
+    /// An event takes several times the usual real time to simulate, as with many Raft groups.
     pub has_heavy_events: bool,
 }
 

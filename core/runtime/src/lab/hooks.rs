@@ -3,7 +3,8 @@
 //!
 //! A lab is one simulated system, such as Raft, and a cluster statement is the scenario line that
 //! declares an instance of it. An operation mode is a per-operation choice, such as `by lease`.
-//! `Built` is the cluster's state outside its nodes.
+//! `Setup::Process` is the state machine of one node. `Setup::Built` is the cluster's state outside
+//! its nodes. `CommonConfig` holds the options that all labs share, such as the node count.
 
 use super::{
     AdminCommand, ClientOperation, ClusterView, CommandGoal, CommonConfig, ExplanationStep,
@@ -55,8 +56,8 @@ pub trait ClusterSyntax: Setup {
         None
     }
 
-    /// The keywords that must follow these words of the cluster statement; empty if an option is
-    /// next.
+    /// Editor completions for a cluster statement that begins with `words`. Empty if no specific
+    /// keyword is required next, so that any of the cluster's options may follow.
     fn completions(_words: &[&str]) -> Vec<KeywordDoc> {
         Vec::new()
     }
@@ -69,7 +70,7 @@ pub trait ClusterSyntax: Setup {
 
 /// Parses, analyzes and dispatches a lab's own scenario commands.
 pub trait CommandHooks: Setup {
-    /// Parses a command after its keyword. An empty list of target nodes means all.
+    /// Parses a command after its keyword. Also returns its target nodes; none means all nodes.
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
@@ -95,15 +96,15 @@ pub trait CommandHooks: Setup {
         None
     }
 
-    /// The client session that runs the command, such as `t1` in `t1: commit`. By default, a
-    /// command with a session runs one second after the previous such command.
+    /// The client session that runs the command, such as `t1` in `t1: commit`. Unless the scenario
+    /// gives a time, such a command runs one second after the previous one of any session.
     fn session(_command: &Self::Command) -> Option<&str> {
         None
     }
 
     fn set_session(_command: &mut Self::Command, _session: &str) {}
 
-    /// Names that the command introduces, other than nodes.
+    /// Names that the command introduces, other than nodes, such as that of an inserted row.
     fn declared_objects(_command: &Self::Command) -> Vec<&str> {
         Vec::new()
     }
@@ -113,9 +114,10 @@ pub trait CommandHooks: Setup {
         (Vec::new(), false)
     }
 
-    /// Whether the command restores (`true`) or changes (`false`) the initial state; `None` if
-    /// neither. Lets the scenario minimizer keep a change together with its reversal. The callback
-    /// expands a name to node names without the cluster prefix.
+    /// `Some(false)` if the command moves a setting, such as Raft's membership, away from its
+    /// initial value, `Some(true)` if it moves the setting back, and `None` otherwise. Lets the
+    /// scenario minimizer keep a change together with its reversal. `resolve_name` expands a name
+    /// to plain node names: `n1`, not the cluster-qualified `a.n1`.
     fn restores_initial_state(
         _command: &Self::Command,
         _common: &CommonConfig,
@@ -127,7 +129,8 @@ pub trait CommandHooks: Setup {
 
 /// Translates the runtime's generic operations into a lab's requests and messages.
 pub trait RequestHooks: Setup {
-    /// Returns `None` if the mutation does not apply to the message.
+    /// Alters the Raft term or the value of an in-flight message, as an injected fault. Returns
+    /// `None` if the mutation does not apply to the message.
     fn mutate_message(
         _message: &<Self::Process as Machine>::Message,
         _mutation: &MessageMutation,
@@ -135,8 +138,9 @@ pub trait RequestHooks: Setup {
         None
     }
 
-    /// Precomputes part of an expensive request within a work budget; returns true when done.
-    /// Simulated time does not advance.
+    /// Computes a slice of an expensive request, such as re-placing all keys, so that the UI stays
+    /// responsive. Deducts the work from `budget` and returns true when the request is fully
+    /// computed. Simulated time does not advance.
     fn precompute_request(
         _process: &mut Self::Process,
         _request: &<Self::Process as Machine>::Request,
@@ -145,7 +149,7 @@ pub trait RequestHooks: Setup {
         true
     }
 
-    /// Completed and total units of `precompute_request`.
+    /// The progress of `precompute_request`, as (work done, total work).
     fn precompute_progress(_process: &Self::Process) -> Option<(usize, usize)> {
         None
     }
@@ -188,8 +192,8 @@ pub trait InspectionHooks: Setup {
         None
     }
 
-    /// The term in which the node leads. A lab with several Raft groups returns the number of
-    /// groups that the node leads instead. The name `leader` selects the highest value.
+    /// Decides which node a scenario means by `leader`: the one with the highest rank. The rank is
+    /// the term in which the node leads or, with several Raft groups, how many of them it leads.
     fn leader_rank(_process: &Self::Process) -> Option<u32> {
         None
     }
@@ -208,7 +212,7 @@ pub trait InspectionHooks: Setup {
         Vec::new()
     }
 
-    /// The causal chain behind the client response with this sequence number; may be empty.
+    /// The causal chain behind the client response that is trace event `seq`; may be empty.
     fn explain_event(_trace: TraceView<'_>, _seq: u32) -> Vec<ExplanationStep> {
         Vec::new()
     }
@@ -217,7 +221,7 @@ pub trait InspectionHooks: Setup {
 /// Updates the metrics that trace events alone cannot determine.
 pub trait MetricHooks: Setup {
     /// Updates metrics after a fault. A crash can lose the trace event of a write that is
-    /// nonetheless durable. Network faults are reported for `NodeId::WORLD`.
+    /// nonetheless durable. Network faults are reported for the pseudo-node `NodeId::WORLD`.
     fn record_fault(
         _metrics: &mut <Self::Process as Lab>::Metrics,
         _cluster: &ClusterView<'_, Self::Process>,
@@ -226,7 +230,7 @@ pub trait MetricHooks: Setup {
     ) {
     }
 
-    /// Copies the invariant checker's findings into the metrics after a lab event or a fault.
+    /// Copies the findings of `monitor`, the invariant checker, after a lab event or a fault.
     fn sync_metrics(
         _metrics: &mut <Self::Process as Lab>::Metrics,
         _monitor: &<Self::Process as Lab>::Monitor,

@@ -2,6 +2,9 @@
 //!
 //! A lab is one kind of simulated system, such as Raft or SQL. A cluster's `ledger` records which
 //! nodes hold each acknowledged write, in order to count lost and unavailable keys.
+//!
+//! A `seq` is an event's index in the trace. A `ScriptEvent` comes from the scenario, such as
+//! the preloading of keys, rather than from a protocol.
 
 use super::read_cost::ReadCost;
 use super::{ClusterMonitor, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
@@ -64,7 +67,7 @@ pub trait MetricsCollector: Default {
         None
     }
 
-    /// A metric of something other than a node that the scenario refers to by name.
+    /// A metric of a named object other than a simulated node, such as a row or a SQL client.
     fn object_metric(&self, _metric: &str, _object: &str) -> Option<Number> {
         None
     }
@@ -148,7 +151,7 @@ impl RunMetrics {
         self.revision
     }
 
-    /// Passes an event to a cluster's monitor. Returns whether it violated an invariant.
+    /// Passes an event to a cluster's invariant checker. Returns whether it found a violation.
     pub fn run_monitor(
         &mut self,
         monitor: &mut ClusterMonitor,
@@ -258,7 +261,8 @@ impl ClusterMetrics {
             TraceEvent::Script(script_event) => self.record_script_event(node, at, script_event),
             lab_event => {
                 self.lab.record_event(node, at, seq, lab_event, &mut self.common);
-                // Some writes count as acknowledged although no client learns their version.
+                // A lab may report a write that counts as acknowledged although no client learns
+                // its version, such as the commit of a transaction's secondary key.
                 if let Some(item) = self.common.implicit_ack.take() {
                     let started_at = at;
                     self.client.acknowledge(&item, (started_at, at), &mut self.common);

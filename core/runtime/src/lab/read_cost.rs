@@ -2,8 +2,9 @@
 //!
 //! - A client request and its response count if the request is read-only.
 //! - A follower's ReadIndex request and its response always count.
-//! - A heartbeat counts unless a timer or an election started its round.
-//! - An append counts by the share of reads among its entries.
+//! - A Raft heartbeat counts if it confirms leadership for a read. Rounds that a timer or an
+//!   election started, both called *periodic* here, would be sent anyway and do not count.
+//! - A Raft append counts by the fraction of its log entries that are reads.
 //!
 //! Acknowledgements and commit notifications inherit the share of their cause. A message that
 //! serves several reads counts once. Effects of a duplicate delivery do not count.
@@ -11,6 +12,7 @@
 //! A message's *share* is the fraction of it that is charged to reads, in parts per million. A
 //! share *propagates* if messages sent in reaction can inherit it. `seq` is a trace event's
 //! sequence number, and `cause` is the `seq` of the event that led to it.
+//! A *step* is one node's handling of one message, timer or completed disk write.
 
 use super::{Message, Process};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -23,6 +25,7 @@ use shardlab_sim::{Event, SimEventKind};
 pub enum MessageRole {
     /// Unrelated to reads.
     Other,
+    /// A request for the client operation with the ID `op`. Counts fully if `is_read`.
     Request {
         op: u32,
         is_read: bool,
@@ -63,7 +66,7 @@ pub trait ReadAttribution<N>: Machine {
         TimerRole::Other
     }
 
-    /// Whether a round started in the same step as this event counts as periodic.
+    /// Whether heartbeats sent in the same step as this event, such as an election, are periodic.
     fn starts_periodic_round(_: &N) -> bool {
         false
     }
@@ -78,9 +81,9 @@ struct Attribution {
 }
 
 const FULL_SHARE: u32 = 1_000_000;
-/// Bounds tracking of messages to paused nodes; the oldest are dropped.
+/// Bounds `in_flight`, where messages to a paused node pile up; the oldest are dropped.
 const MAX_IN_FLIGHT: usize = 4_096;
-/// Deliveries are remembered because a response may wait for a disk write.
+/// Bounds `arrivals`; the oldest are dropped.
 const MAX_ARRIVALS: usize = 1_024;
 
 /// Calls remembered per client. Unanswered ones are kept up to `MAX_PENDING_CALLS`.
@@ -107,7 +110,10 @@ struct CurrentStep {
 #[derive(Clone, Debug, Default)]
 pub struct ReadCost {
     millionths: u64,
+    /// The propagating shares of messages that have been sent but not yet delivered.
     in_flight: VecDeque<Attribution>,
+    /// The shares of handled deliveries and write completions. If handling one started a disk
+    /// write, the messages sent when that write completes inherit its share.
     arrivals: VecDeque<Attribution>,
     step: CurrentStep,
     /// Each client's recent operations and highest operation ID.
@@ -142,7 +148,8 @@ impl ReadCost {
             }
             SimEventKind::WriteCompleted { .. } => {
                 let share = take_share(&mut self.arrivals, event.cause);
-                // Writes complete in order, so earlier arrivals caused no write.
+                // A node's writes complete in order, so a write started by an earlier arrival would
+                // already have claimed its share. Those that remain started none and can go.
                 let older = |attribution: &Attribution| {
                     attribution.node == event.node && attribution.seq < event.cause
                 };

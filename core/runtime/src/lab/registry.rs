@@ -2,6 +2,9 @@
 //!
 //! A lab is a plug-in that simulates one kind of system, such as Raft, and adds keywords to the
 //! scenario language. A `KeywordDoc` is a (keyword, description) pair.
+//!
+//! A *cluster statement* is a scenario line that declares a cluster, such as `raft 3 nodes`. A
+//! *planted bug* is a deliberate protocol error that a scenario can enable to test the checkers.
 
 use super::{
     ClusterSyntax, CommandHooks, CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo,
@@ -22,15 +25,18 @@ type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> ParseResult<T>;
 
 /// The entry points of one lab.
 ///
-/// Each lab crate exports one as a `static`, so its generic adapters are compiled in that crate.
+/// Each lab crate exports one as a `static`, so the closures in `Registration::of` are
+/// monomorphized in that crate.
 pub struct Registration {
     pub(crate) info: &'static LabInfo,
     pub(crate) parse_cluster: Parser<(Spec, CommonConfig)>,
     /// Editor completions after the given words of a cluster statement.
     pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
+    /// Whether a keyword starts one of this lab's cluster statements.
     declares_cluster: fn(&str) -> bool,
     /// Returns the names of the target nodes and the command.
     parse_command: Parser<(Vec<String>, LabCommand)>,
+    /// Parses the mode of a client operation, such as `lease` in `get x by lease`.
     parse_mode: fn(&mut Reader<'_, '_>) -> ParseResult<OperationMode>,
     /// The lab's sections of the scenario language reference.
     chapters: fn() -> Vec<ReferenceSection>,
@@ -160,7 +166,7 @@ impl Registry {
         self.iter().flat_map(|lab| (lab.chapters)())
     }
 
-    /// Parses a lab-specific command, if one is next: its keyword, target nodes and content.
+    /// Parses a lab-specific command, if one is next: its keyword, target nodes and the command.
     pub(crate) fn parse_command(
         self,
         reader: &mut Reader<'_, '_>,

@@ -1,4 +1,9 @@
 //! How a lab builds a cluster from its parsed statement. Its other hooks are in [`super::hooks`].
+//!
+//! A *lab* is one simulated system, such as Raft. Each node runs a state machine in the simulator's
+//! `World`. A node's *short name* (`n1`) is unique in its cluster; its *full name* (`a.n1`) adds
+//! the cluster's name if the scenario has several. A *planted bug* is a deliberate protocol fault.
+//! To *preload* is to store keys before the run starts.
 
 use super::{Bug, Config, Lab, OperationMode, Process, Request, Spec};
 use crate::client::Op;
@@ -33,6 +38,7 @@ pub struct ClusterSpec {
 /// Configuration shared by all kinds of cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommonConfig {
+    /// How keys are assigned to nodes.
     pub strategy: Strategy,
     /// Initial node count.
     pub nodes: u32,
@@ -88,13 +94,13 @@ impl CommonConfig {
     }
 }
 
-/// A cluster-level change. Nodes are identified by name, since not every lab simulates them.
+/// A cluster-level change. Nodes are given by name, since not every lab gives them a `NodeId`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TopologyChange {
     Join(JoiningNode),
-    /// Removes the named node. If it is simulated, it also receives an `AdminCommand`.
+    /// Removes the named node. If it runs a state machine, the runtime also tells it to leave.
     Leave(Rc<str>),
-    /// Sets a node's weight, in hundredths. A simulated node also receives an `AdminCommand`.
+    /// Sets a node's weight, in hundredths. As with `Leave`, a running node is also told.
     Weight {
         node: Rc<str>,
         weight: u32,
@@ -110,7 +116,8 @@ pub enum TopologyChange {
     },
 }
 
-/// Scenario features that can make wall clocks matter.
+/// Scenario features that can make a lab read its nodes' wall clocks: to expire tombstones, or to
+/// order versions that different owners of a key assigned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ScenarioActivity {
     /// Keys are deleted.
@@ -134,7 +141,7 @@ pub struct JoiningNode {
 #[derive(Clone, Debug)]
 pub enum ClientOperation {
     Get(Key),
-    /// Write a key, or delete it.
+    /// Writes a key; a tombstone value deletes it.
     Put(Key, Value),
     /// An atomic batch with an optional mode; not every store supports it.
     Batch(Rc<[Op]>, Option<OperationMode>),
@@ -153,16 +160,14 @@ pub trait BuildContext {
     fn cluster(&self) -> &ClusterSpec;
     /// The planted bugs that the scenario enables.
     fn bugs(&self) -> &[Bug];
-    /// Observer to notify of long work that cannot be split into steps.
+    /// The real-time limit for long work that cannot be split into steps; `None` if unlimited.
     fn budget(&self) -> BudgetRef;
     /// The node of the cluster with that short name.
     fn find(&self, short_name: &str) -> Option<NodeId>;
     fn nodes_with_role(&self, role: Role) -> Vec<NodeId>;
-    /// A node's rack and region.
+    /// A node's rack and region. The scenario may assign them by either of the node's names.
     fn location(&self, short_name: &str, name: &str) -> FailureDomain;
-    /// A node's name in its cluster.
     fn short_name(&self, node: NodeId) -> String;
-    /// A node's name in the run.
     fn full_name(&self, short_name: &str) -> String;
     /// A node's initial weight.
     fn weight(&self, short_name: &str) -> u32;
@@ -172,7 +177,7 @@ pub trait BuildContext {
     fn items(&mut self, limit: usize) -> Vec<Item>;
     /// Input for a placement analysis, which assigns keys to nodes without simulating a store.
     fn placement_input(&self) -> PlacementInput;
-    /// Allocates a node ID. Machines must be installed in the same order.
+    /// Allocates a node ID. Nodes must be passed to `install` in the order of their registration.
     fn register_node(&mut self, short_name: &str, role: Role) -> NodeId;
     /// Adds a node's machine to the world, without starting it.
     fn install(&mut self, node: NodeId, config: Config);
@@ -180,7 +185,8 @@ pub trait BuildContext {
     /// Turns a node on, if it is off.
     fn start(&mut self, node: NodeId);
     fn request(&mut self, node: NodeId, request: Request);
-    /// Sends an expensive request once the node has precomputed it, outside simulated time.
+    /// Sends a request that takes much real time to handle. The node first prepares it in slices,
+    /// while simulated time stands still, and then receives it before any other event.
     fn request_after_precompute(&mut self, node: NodeId, request: Request);
 }
 
@@ -237,10 +243,10 @@ impl<L> DerefMut for Builder<'_, L> {
 
 /// Builds, preloads and resizes a cluster. Implemented by a lab's parsed cluster statement.
 pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
-    /// Cluster state outside the nodes.
+    /// The handle that `build` returns for later calls, with data such as the nodes' IDs.
     type Built: Clone + Debug;
     type Process: Lab;
-    /// A per-operation mode, such as `by lease`.
+    /// A per-operation option, such as `by lease` on a Raft read.
     type Mode: Copy + Debug + PartialEq + Eq;
     /// A lab-specific command; see `LabInfo::commands`.
     type Command: Clone + Debug + PartialEq + Eq;
@@ -303,12 +309,13 @@ pub trait Capabilities {
         Vec::new()
     }
 
-    /// Replica groups can join and leave like nodes.
+    /// The initial replica groups, which `join` and `leave` commands can name like nodes.
     fn initial_group_names(&self) -> Vec<String> {
         Vec::new()
     }
 
-    /// Whether the cluster is active without commands, which makes it a nemesis target.
+    /// Whether the cluster generates its own load. It then receives random faults (the scenario's
+    /// `nemesis`) even without client traffic.
     fn has_builtin_workload(&self) -> bool {
         false
     }
@@ -323,12 +330,13 @@ pub trait Capabilities {
         false
     }
 
-    /// The reason why the configuration is unsafe, unless the matching planted bug is enabled.
+    /// The reason why the options are unsafe, such as an overlong lease. `None` if they are safe,
+    /// or if a planted bug in `bugs` shows that the scenario intends it.
     fn misconfiguration(&self, _bugs: &[Bug]) -> Option<&'static str> {
         None
     }
 
-    /// The keyword of the lab or of its placement strategy.
+    /// The scenario keyword for this kind of cluster, such as `raft` or the strategy `modulo`.
     fn keyword(&self, common: &CommonConfig) -> &'static str;
 
     /// Initial node count.

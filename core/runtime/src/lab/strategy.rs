@@ -96,6 +96,7 @@ pub fn from_keyword(keyword: &str) -> Option<Strategy> {
     })
 }
 
+/// Parses a strategy option that starts with a word. Returns whether it consumed one.
 fn parse_keyword_option(
     reader: &mut Reader<'_, '_>,
     config: &mut CommonConfig,
@@ -235,6 +236,7 @@ fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionL
             return reader.fail_not_one_of(other, &["by", "from", "hash"]);
         }
     };
+    // The reserved column name `key` partitions on the whole key instead of one component.
     let is_whole_key = &*column == "key";
     Ok(PartitionLevel { column, part: (!is_whole_key).then_some(part), method })
 }

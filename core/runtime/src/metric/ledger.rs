@@ -3,6 +3,9 @@
 //! A key is unavailable if no running node holds its acknowledged version or a newer one, and lost
 //! if no node or hint does. Version 0 means that no write is acknowledged. In a log-replicated
 //! store, a version is a log index. `Key::position` is the key's hash.
+//!
+//! A key is *live* if its newest acknowledged version is not a tombstone. Only live keys can be
+//! lost or unavailable. A *hint* is a write that a node holds for an unreachable replica.
 
 mod durable_logs;
 mod entry;
@@ -133,8 +136,9 @@ impl ReplicaLedger {
             let (old_version, was_tombstone) = before;
             adjust(&mut self.keys, old_version > Version(0) && !was_tombstone, entry.is_live());
             // Move the key from the count of its old version to that of its new one.
-            logs.adjust_key_count(before, false);
-            logs.adjust_key_count(after, true);
+            for (version_and_tombstone, is_added) in [(before, false), (after, true)] {
+                logs.adjust_key_count(version_and_tombstone, is_added);
+            }
             self.recount_from_logs(now);
             return;
         }
@@ -197,6 +201,7 @@ impl ReplicaLedger {
             .filter(|(node, _)| running(node))
             .map(|(_, last_index)| *last_index);
         let max_running_index = max_running_index.max();
+        // `keys_after` counts the keys whose acknowledged version lies beyond a log index.
         self.lost = logs.keys_after(max_durable_index);
         self.unavailable =
             max_running_index.map_or(self.keys, |last_index| logs.keys_after(last_index));

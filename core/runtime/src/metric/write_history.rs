@@ -1,7 +1,8 @@
 //! Acknowledged writes per key, used to detect stale reads and measure their staleness.
 //!
-//! In the queries below, `found` is the version that a read returned, `at` is the time at which the
-//! read began, and `newest` is the key's highest acknowledged version.
+//! In the queries below, `found` is the version that a read returned, and `at` is the time at which
+//! the read began. Of the key's writes acknowledged by then, `newest` has the highest version, and
+//! `last_write_start` is the latest time at which any of them started.
 
 use super::ledger::LatestAck;
 use alloc::rc::Rc;
@@ -60,7 +61,8 @@ impl WriteHistory {
         now: Time,
     ) {
         if self.0.get(&item.key).is_none() {
-            // A version acknowledged without a write was preloaded.
+            // This is the key's first write in the run, so any earlier version was preloaded.
+            // Record it as written at time zero.
             let write = |newest: LatestAck| AckedWrite {
                 version: newest.version,
                 first_acked_at: Time::ZERO,
@@ -105,6 +107,7 @@ impl WriteHistory {
         at: Time,
     ) -> Option<Time> {
         let is_older_version = found < newest.version;
+        // A key without history was only preloaded, at time zero.
         let Some(history) = self.0.get(key) else {
             return is_older_version.then_some(Time::ZERO);
         };
@@ -113,6 +116,8 @@ impl WriteHistory {
         else {
             return is_older_version.then(|| self.superseded_at(key, Some(found), newest.version));
         };
+        // Fast path: no write has a higher version or started after `observed` was acknowledged, so
+        // none follows it.
         if !is_older_version && observed.acked_at >= newest.last_write_start {
             return None;
         }
@@ -143,8 +148,9 @@ impl WriteHistory {
             .any(|delete| !history.writes.iter().any(|it| it.acked_at <= at && it.follows(delete)))
     }
 
-    /// The time at which a version newer than `found` was first acknowledged. `None` stands for the
-    /// latest tombstone before `newest`.
+    /// The time at which a version newer than `found` was first acknowledged. If the read found
+    /// nothing (`None`), it is taken to have seen the latest tombstone before `newest`, or else the
+    /// state before any write.
     #[must_use]
     pub fn superseded_at(&self, key: &Key, found: Option<Version>, newest: Version) -> Time {
         let Some(history) = self.0.get(key) else { return Time::ZERO };

@@ -2,6 +2,10 @@
 //!
 //! A *lab* is a kind of simulated system, such as Raft or the hash ring. A *session* here is a
 //! named database session, such as `t1`.
+//!
+//! On a cluster's `lab_spec`, `lab()` gives the fixed properties of its lab, and `capabilities()`
+//! those that depend on the cluster's options. A *sweep* reruns a scenario for each value of one
+//! parameter.
 
 use super::nemesis::NemesisSpec;
 use super::table::TableSpec;
@@ -41,7 +45,7 @@ pub struct Scenario {
     pub vary: Option<VarySpec>,
     /// Named node sets, as (group name, member names).
     pub groups: Vec<(String, Vec<String>)>,
-    /// Enabled planted bugs.
+    /// Deliberate protocol bugs that the scenario enables, for the checkers to catch.
     pub bugs: Vec<Bug>,
     pub loads: Vec<LoadSpec>,
     /// In source order.
@@ -76,7 +80,8 @@ impl Scenario {
         self.clusters.iter().filter(|cluster| cluster.lab_spec.lab().holds_keys)
     }
 
-    /// The clusters that hold keys, have a built-in workload or elect a leader.
+    /// The clusters that hold keys, generate their own workload without `traffic`, or elect a
+    /// leader.
     pub fn active_clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         self.clusters.iter().filter(|cluster| {
             let kind = &cluster.lab_spec;
@@ -105,7 +110,8 @@ impl Scenario {
     /// `vnodes` varies.
     #[must_use]
     pub fn is_placement_sweep(&self) -> bool {
-        // Precomputed labs only place keys before the run, so their traffic does not count.
+        // A precomputed lab only calculates where keys are placed and serves no requests, so
+        // traffic counts only if there is another kind of cluster.
         let has_traffic =
             self.statements.iter().any(|it| matches!(it.command, Command::Traffic(_)))
                 && !self.active_clusters().all(|it| it.lab_spec.lab().is_precomputed);
@@ -119,6 +125,7 @@ impl Scenario {
     pub fn sampling_notice(&self) -> Option<String> {
         self.loads.iter().find_map(LoadSpec::sampling_notice)
     }
+    /// Whether the cluster with this index checks the invariant.
 
     #[must_use]
     pub fn has_invariant(&self, cluster: usize, keyword: &str) -> bool {
@@ -414,7 +421,7 @@ pub enum Command {
     StopTraffic(String),
     /// Injects randomly generated faults.
     Nemesis(NemesisSpec),
-    /// Shows a caption.
+    /// Shows a line of narration during playback.
     Caption(String),
     /// Ends the run.
     Stop,

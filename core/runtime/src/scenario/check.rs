@@ -6,6 +6,9 @@
 //! - A *nemesis* is a statement that expands into a random schedule of faults.
 //! - The *subject* of an expectation is the name in parentheses, such as `a` in `moved(a)`.
 //! - A *qualifier* is the name before a dot, such as the cluster `a` in `a.n1`.
+//! - A *node set* is a named list of nodes, declared by `group`, `rack` or `region`. Racks and
+//!   regions are *locations*. A *replica group*, in contrast, is part of a sharded cluster.
+//! - A *session step* is one statement of a scripted transaction, such as `t1: commit`.
 
 use super::ast::{Assertion, Command, Expected, Scenario, Statement, When};
 use super::parse::MAX_DIAGNOSTICS;
@@ -19,7 +22,7 @@ use shardlab_base::text::reader::Reader;
 use shardlab_base::text::{Diagnostic, nearest};
 use shardlab_storage::Key;
 
-/// Limit on the names considered for completion and suggestions.
+/// Limit on generated client and object names, which bounds the cost of name resolution.
 pub(super) const MAX_NAMES: usize = 20_000;
 
 /// Limit on preloaded key replicas across all clusters.
@@ -105,6 +108,7 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
     for statement in &scenario.statements {
         let is_supported = match &statement.command {
             Command::Batch { ops, mode, .. } => supports(ops, mode.clone()),
+            // `Mutate` modifies a consensus message in flight.
             Command::AddLearner(_) | Command::Mutate { .. } => has_consensus,
             Command::Lab(targeted) => scenario
                 .clusters
@@ -203,6 +207,7 @@ fn statement_warning(statement: &Statement, message: String) -> Diagnostic {
 pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let is_join =
         |command: &Command| matches!(command, Command::Join { .. } | Command::AddLearner(_));
+    // A scenario that also adds nodes is not checked, since a new node may remain as a voter.
     if scenario.statements.iter().any(|statement| is_join(&statement.command)) {
         return;
     }
@@ -229,7 +234,8 @@ pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut V
     }
 }
 
-/// Reports unsafe configurations, unless the matching planted bug is enabled.
+/// Reports unsafe configurations, such as an overlong lease, unless the scenario asks for one by
+/// enabling the corresponding planted bug.
 pub(super) fn report_misconfigurations(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
@@ -367,6 +373,7 @@ pub(super) fn check_expectations(
     known: &BTreeSet<String>,
     diagnostics: &mut Vec<Diagnostic>,
 ) {
+    // A table that is declared for vertical partitioning analysis can be a subject too.
     let tables = scenario.tables.iter().map(|table| table.name.as_str());
     let clusters: Vec<&str> = scenario.cluster_names().chain(tables).collect();
     // A lone cluster may be unnamed.
@@ -494,7 +501,7 @@ fn warn_inapplicable_metric(
             .filter(|(_, name)| subject.is_none_or(|subject| subject == *name))
             .map(|(cluster, _)| cluster)
     };
-    // A placement analysis reports metrics of several labs.
+    // A placement analysis reports metrics that other labs define, so it is never warned about.
     let has_metric = |cluster: usize| {
         let is_analysis =
             scenario.cluster(cluster).is_some_and(|spec| !spec.lab_spec.lab().has_machines);
@@ -659,7 +666,7 @@ pub(super) fn node_sets(
             report_error((name.start, name.end()), message);
         }
         declared.push((name.raw, keyword));
-        // Node names are unknown if no cluster parsed.
+        // Skip the check if `nodes` is incomplete: no cluster parsed, or it reached `MAX_NAMES`.
         for member in members.iter().filter(|_| !nodes.is_empty() && nodes.len() < MAX_NAMES) {
             if member.raw != "," && !nodes.contains(member.raw) {
                 let message = format!("unknown node `{}`", member.raw);
@@ -725,9 +732,10 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
         | Command::Merge { .. }
         | Command::Explain(..)
         | Command::Stop => Box::new(core::iter::empty()),
-        Command::Lab(targeted) => Box::new(
-            targeted.names.iter().map(String::as_str).chain(targeted.command.referenced_nodes().0),
-        ),
+        Command::Lab(targeted) => {
+            let (argument_nodes, _) = targeted.command.referenced_nodes();
+            Box::new(targeted.names.iter().map(String::as_str).chain(argument_nodes))
+        }
         Command::Move { destination: node, .. } => Box::new([node.as_str()].into_iter()),
     }
 }

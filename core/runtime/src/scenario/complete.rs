@@ -52,6 +52,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
                 TokenKind::Word => "word-word",
             };
             highlights.push((token.start, token.end(), css_class));
+            // A raw keyword, such as `title`, takes the rest of its line as free text.
             if index == 0 && RAW_KEYWORDS.contains(&token.raw) {
                 let end = text[token.end() as usize..]
                     .find('\n')

@@ -18,9 +18,12 @@ use shardlab_placement::strategy::PlacementCost;
 pub const MAX_PLACEMENT_COST: u64 = 5_000_000_000;
 /// Steps to preload one key replica; dominated by random memory access.
 const PRELOAD_COST: u64 = 1_000;
-/// Steps to examine one key replica after a map change.
+/// Steps to examine one key replica after a change in the assignment of keys to nodes.
 const RESCAN_COST: u64 = 300;
+/// The most times that an `every` statement executes.
 pub const MAX_REPEATS: u64 = 10_000;
+/// Removes the key loads and statements that exceed `MAX_PLACEMENT_COST`, with a diagnostic for
+/// each.
 
 pub(super) fn check(
     scenario: &mut Scenario,
@@ -147,7 +150,7 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
             scenario.clusters.iter().any(|it| !it.name.is_empty() && it.name == cluster);
         for spec in scenario.clusters.iter().filter(|spec| !is_qualified || spec.name == cluster) {
             let recompute = match command {
-                // A restart leaves the map unchanged, but the node must catch up.
+                // A restart reassigns no keys, but they are rescanned so that the node catches up.
                 Command::Restart(_) => 0,
                 _ => placement_cost(spec)
                     .map_or(0, |cost| cost.after_change(key_count(scenario, spec))),
@@ -163,8 +166,8 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
 fn repeats(scenario: &Scenario, statement: &Statement) -> u64 {
     let When::Every { interval, from, until } = &statement.when else { return 1 };
     let end = scenario.end.unwrap_or(Time::NEVER);
-    // Without `until` or `end`, count one execution: such a run stops a few seconds after its last
-    // statement.
+    // Without `until` or `end`, the count is not known yet. Such a run stops a few seconds after
+    // its last statement first executes, so one execution serves as the estimate.
     let until = until.unwrap_or(if end == Time::NEVER { *from } else { end }).min(end);
     match until.0.checked_sub(from.0) {
         Some(span) => span / interval.0.max(1) + 1,

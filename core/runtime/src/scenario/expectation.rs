@@ -1,7 +1,8 @@
 //! Parses expectations, such as `expect staleness(a) p99 < 200ms`.
 //!
 //! The *subject*, `a` in this example, is the cluster or node to measure. The default is all
-//! clusters.
+//! clusters. An expectation either names an invariant or compares a metric. Each lab (a kind of
+//! simulated system) contributes its own invariants and metrics through the `Registry`.
 
 use super::aliases;
 use super::ast::{
@@ -39,6 +40,7 @@ pub(super) fn parse_expectation(
     let (word, subject) = split_name(first.raw);
     let word = aliases::resolve(aliases::INVARIANTS, word);
     let is_invariant = invariants(labs).any(|(keyword, _)| keyword == word);
+    // A keyword that names both an invariant and a metric means the metric if it is compared.
     let has_comparison = reader.peek().is_some_and(|token| token.raw != "within");
     let assertion = if is_invariant && !has_comparison {
         Assertion::Invariant(String::from(word), subject)
@@ -74,6 +76,7 @@ pub(super) fn parse_expectation(
                         "<>" | "=!" => "!=",
                         "=<" => "<=",
                         "=>" => ">=",
+                        // A word in place of the operator may be a misspelled suffix such as `p99`.
                         _ if other.starts_with(char::is_alphabetic)
                             && metric_suffixes(labs, word).next().is_some() =>
                         {
@@ -165,7 +168,7 @@ fn check_unit(
     })
 }
 
-/// Parses a metric name, whose parts may be separate words: `staleness(a) p99`.
+/// Parses a metric name, whose parts may be separate words: `staleness p99` is `staleness-p99`.
 fn parse_metric(
     labs: Registry,
     reader: &mut Reader<'_, '_>,

@@ -17,7 +17,7 @@ const MAX_SAMPLED_KEYS: u64 = 100_000_000_000;
 pub const MAX_VALUE_BYTES: u64 = 100_000_000;
 const MAX_RUN_DURATION: Duration = Duration::seconds(24 * 3_600);
 
-/// Returns false if the next statement is not a declaration.
+/// Parses the next statement if it is a declaration, and returns whether it was one.
 pub(super) fn parse_header(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
@@ -86,7 +86,8 @@ pub(super) fn parse_header(
         }
         "rack" | "region" => parse_location(reader, scenario)?,
         word if scenario.labs.declares_cluster(word) => parse_cluster(reader, scenario)?,
-        // These statements describe vertical partitioning; `groups` is unrelated to `group` above.
+        // These statements describe vertical partitioning. `groups` declares groups of columns,
+        // whereas `group` above names a set of nodes.
         "table" | "groups" | "query" | "scan" => super::table::parse_statement(reader, scenario)?,
         "load" => parse_load(reader, scenario)?,
         "expect" => parse_expectation(reader, scenario)?,

@@ -1,4 +1,8 @@
 //! Keywords and their descriptions, shared by the parser, completion and the reference.
+//!
+//! Each entry is a `(keyword, description)` pair; a description may end with a colon and an
+//! example. A *lab* is one kind of simulated system, such as Raft. Labs add their own keywords
+//! through the `Registry`. The *nemesis* injects random faults.
 
 pub use crate::lab::strategy::STRATEGIES;
 pub use shardlab_base::text::KeywordDoc;

@@ -62,7 +62,8 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
     );
     let compressed = lenient_decoder.decode(&body.as_bytes()[..decodable_len]).unwrap_or_default();
     let (bytes, complete) = inflate(&compressed);
-    // The checksum does not cover trailing bits, so require the canonical encoding.
+    // The last base64 character may have unused bits, which zlib's checksum never sees. Comparing
+    // with the canonical encoding detects damage to them.
     let is_canonical = all_valid && URL_SAFE_NO_PAD.encode(&compressed) == body;
     match String::from_utf8(bytes) {
         Ok(text) if complete && is_canonical => Ok(text),

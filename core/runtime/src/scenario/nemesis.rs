@@ -35,7 +35,7 @@ pub struct NemesisSpec {
     pub duration: (Duration, Duration),
     pub from: Time,
     pub until: Time,
-    /// Each eligible fault hits the current leader with probability 1/2.
+    /// If set, about half of the crashes, pauses and partitions hit the current leader.
     pub targets_leader: bool,
 }
 
@@ -139,6 +139,7 @@ pub(super) fn expand(scenario: &mut Scenario) {
         let Command::Nemesis(spec) = &statement.command else { continue };
         let text = generate_schedule(spec, scenario.seed, statement_index, &targets).join("\n");
         let (parsed, _) = parse(scenario.labs, &text);
+        // The generated statements take the nemesis's source location, for diagnostics.
         expanded.extend(parsed.statements.into_iter().map(|expanded| Statement {
             span: statement.span,
             line: statement.line,

@@ -2,6 +2,11 @@
 //!
 //! A command's `Subject` is the name of the cluster that it targets, or `None` for all clusters.
 //! A node name can be qualified by a cluster, as in `a.n1`.
+//!
+//! A cluster's *lab* is the kind of system that it simulates, and `Command::Lab` is a command that a
+//! lab defines. A lab `has_clients` if it serves key-value operations, and `uses_placement` if a
+//! `Strategy` assigns its keys to nodes. A cluster with `initial_group_names` instead assigns
+//! shards to replica groups.
 
 use super::ast::{Command, LoadSource, Scenario, Statement, Subject, TargetedCommand};
 use super::check::{report, span_of, statement_diagnostic};
@@ -19,6 +24,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
     }
     for statement in &scenario.statements {
         check_target_exists(scenario, statement, lines, diagnostics);
+        // Misuse means naming a replica group where a node is expected, or the reverse.
         let misuse = super::replica_groups::group_misuse_warning(scenario, statement);
         if let Some(message) = misuse.or_else(|| no_effect_reason(scenario, &statement.command)) {
             let is_warning = true;
@@ -195,7 +201,8 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
         .then(|| format!("statement has no effect: {advice}"))
 }
 
-/// Whether any name can refer to a node of `cluster`. Unqualified names match every cluster.
+/// Whether any name can refer to a node of `cluster`. A name matches every cluster if it is
+/// unqualified, or if its prefix is not a cluster name.
 fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> bool {
     let matches_cluster = |name: &String| {
         name.split_once('.').is_none_or(|(cluster_name, _)| {
@@ -241,7 +248,8 @@ fn no_store_hint(scenario: &Scenario) -> String {
     format!("`{keyword}` is not a key-value store; declare one, such as `ring 3 nodes`")
 }
 
-/// The tenant prefix shared by all key patterns, if a cluster uses directory placement.
+/// The tenant (the prefix before the first colon) shared by all key patterns, if a cluster uses
+/// directory placement, which assigns whole tenants to nodes.
 fn only_tenant(scenario: &Scenario) -> Option<&str> {
     let is_directory = |it: &ClusterSpec| {
         it.lab_spec.lab().uses_placement && it.common.strategy == Strategy::Directory

@@ -2,6 +2,7 @@
 //!
 //! A statement is an optional timing clause (`at 1s`), an optional subject (`c1:`) and a command.
 //! A *header* is an untimed declaration that applies to the whole scenario, such as `seed 7`.
+//! `labs` is the registry of simulated systems, each of which adds keywords and events.
 
 use super::aliases;
 use super::ast::{Scenario, Statement, When};
@@ -65,6 +66,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
                 timing_tokens = guess_timing_tokens(line.tokens[0].raw);
             }
         }
+        // Keep an auto-formatted copy of each line.
         scenario.canonical_lines.push(print_line(line, timing_tokens));
     }
     while scenario.canonical_lines.last().is_some_and(String::is_empty) {
@@ -75,8 +77,8 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
         line.tokens.first().is_some_and(|it| scenario.labs.declares_cluster(it.raw))
             && diagnostics.iter().any(|it| !it.is_warning && it.line == line.number)
     });
-    // Expand `nemesis` lines into randomly scheduled faults, then run the semantic checks. The two
-    // that take `&mut` also cut back work that exceeds a limit.
+    // Expand `nemesis` lines into randomly scheduled faults, then run the semantic checks.
+    // `limit_load_size` and `cost::check` also reduce a workload that is too large to simulate.
     super::nemesis::expand(&mut scenario);
     check::limit_load_size(&mut scenario, &lines, &mut diagnostics);
     super::cost::check(&mut scenario, &lines, &mut diagnostics);
@@ -151,6 +153,8 @@ fn parse_statement(
     Ok(())
 }
 
+/// Parses the timing clause. `after` is relative to `last`, the timing of the previous statement.
+/// `when [node] event` fires once, or on every occurrence if followed by `again`.
 fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> ParseResult<When> {
     match reader.peek_text() {
         "at" => {
@@ -251,7 +255,7 @@ pub(super) fn unknown_keyword<T>(
         return reader.fail(message);
     }
     match reader.next_token() {
-        // After `c1:` or `b:`, assume an operation unless the word resembles a statement keyword.
+        // After a subject, assume a client operation unless the word resembles a statement keyword.
         Some(token)
             if has_subject
                 && reader

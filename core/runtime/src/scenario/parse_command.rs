@@ -132,6 +132,7 @@ pub(super) fn parse(
             Ok(Command::Move { cluster: subject.map(String::from), key, destination: node })
         }
         "explain" => {
+            // `explain` shows which partitions a query with these conditions would read.
             reader.next_token();
             let mut text = String::new();
             while let Some(token) = reader.next_token() {
@@ -253,6 +254,8 @@ fn session_step(
     let cluster = cluster.map(String::from);
     Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword, command }))
 }
+/// Parses a client's operations, with an optional mode such as `by lease`. A lone get, put or
+/// delete without a mode has its own command; anything else becomes a batch.
 
 fn parse_operation(
     labs: Registry,
@@ -303,6 +306,7 @@ fn parse_clock(
     if kind == "drift" && reader.accept("none") {
         return Ok(Command::Drift { nodes: names, drift_ppm: 0 });
     }
+    // Millionths of a second are microseconds, and millionths of a fraction are ppm.
     let quantity = reader.quantity("a clock offset or drift rate, such as `-50ms` or `200ppm`")?;
     match (kind, quantity.unit) {
         ("skew", Unit::Time) => {
@@ -391,7 +395,8 @@ fn parse_unique_option<'t>(
     Ok(word)
 }
 
-/// `node n1 message 50us, entry 5us`, `node nic 10MB/s`, `node n1 slow 10x`, `node nic none`
+/// Parses a node's CPU time per message and per log entry, its network card's bandwidth and its
+/// slowdown: `node n1 message 50us, entry 5us`, `node nic 10MB/s`, `node n1 slow 10x`.
 fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, NodeCostChange)> {
     let (mut change, mut seen) = (NodeCostChange::default(), Vec::new());
     let options: Vec<&str> = NODE_OPTIONS.iter().map(|(word, _)| *word).collect();
@@ -495,6 +500,8 @@ fn parse_link(
             to = qualify(reader.names("node names")?);
             bidirectional = true;
         } else {
+            // `link n1 n2` means the link between the two. Otherwise `to` stays empty, which stands
+            // for all other nodes.
             bidirectional = true;
             if keyword == "link" && from.len() == 2 {
                 to.extend(from.pop());
@@ -659,6 +666,7 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
 /// `ycsb a`: the operation mix and key distribution of a YCSB core workload.
 fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
     let workload = reader.word("a YCSB workload from `a` to `f`")?;
+    // Shares are in parts per million. The remainder is scans, which only workload E has.
     (spec.gets, spec.puts, spec.write_pattern) = match workload.to_ascii_lowercase().as_str() {
         "a" => (500_000, 500_000, WritePattern::Blind),
         "b" | "d" => (950_000, 50_000, WritePattern::Blind),

@@ -1,4 +1,7 @@
 //! The language reference: every keyword with a description and an example.
+//!
+//! Most examples here are only scenario text; their descriptions come from `keywords` and from the
+//! labs. A `KeywordDoc` is a (keyword, description) pair, and a `ReferenceSection` is a chapter.
 
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NEMESIS_FAULTS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events,
@@ -12,8 +15,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{ReferenceEntry, ReferenceSection};
 
-/// Chapters of statement keywords, as (title, [(keyword, example)]).
-const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
+/// A statement keyword and a scenario line that uses it.
+type KeywordExample = (&'static str, &'static str);
+
+/// Titles and entries of the chapters that precede "Clusters", whose entries the labs supply.
+const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordExample])] = &[
     (
         "Scenario settings",
         &[
@@ -40,7 +46,7 @@ const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
     ),
 ];
 
-const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
+const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
     (
         "Vertical partitioning",
         &[
@@ -118,7 +124,8 @@ const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
     ),
 ];
 
-/// Examples for metrics that are not durations; the default is `= 0`.
+/// The comparison that follows each metric in its `expect` example. Durations use `< 200ms`, and
+/// other unlisted metrics use `= 0`.
 const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
     ("moved", "in 18%..22%"),
     ("moved-keys", "< 2000"),
@@ -256,9 +263,9 @@ pub fn search_reference(labs: Registry, query: &str) -> Vec<ReferenceSection> {
 fn statement_chapter(
     labs: Registry,
     title: &'static str,
-    lines: &[(&'static str, &'static str)],
+    lines: &[KeywordExample],
 ) -> ReferenceSection {
-    let to_entry = |(keyword, line): &(&'static str, &'static str)| {
+    let to_entry = |(keyword, line): &KeywordExample| {
         let (_, description) = statement_keywords(labs)
             .find(|(candidate, _)| candidate == keyword)
             .unwrap_or_default();

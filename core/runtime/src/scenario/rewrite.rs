@@ -37,8 +37,8 @@ pub enum Edit<'e> {
         option: &'e str,
         value: &'e str,
     },
-    /// Replaces all clusters declared with this keyword. Commands for the old clusters then apply
-    /// to all; expectations about removed ones are dropped.
+    /// Replaces all clusters declared with this keyword. Commands that named an old cluster lose
+    /// that name, so they apply to every cluster. Expectations about removed ones are dropped.
     Clusters {
         keyword: &'e str,
         /// The text after the keyword for each new cluster, such as `x: jump, 7 nodes`.
@@ -70,7 +70,7 @@ fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
         .collect()
 }
 
-/// The text after an edit, for a run that ends at `end`.
+/// The text after an edit. `end`, the run's end time, only sets the timing of a new `nemesis`.
 #[must_use]
 pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
     match edit {

@@ -1,4 +1,7 @@
 //! Parses the vertical partitioning statements: `table`, `groups`, `query` and `scan`.
+//!
+//! `groups` splits a table's columns into groups that are stored separately. `query` (a point
+//! lookup) and `scan` each name the columns that a percentage of the workload reads.
 
 use super::ast::Scenario;
 use alloc::format;
@@ -41,7 +44,8 @@ const MAX_PAGE_BYTES: u64 = 1_000_000;
 const ROW_HEADER_BYTES: u64 = 24;
 
 impl TableSpec {
-    /// The declared groups, plus one for the remaining columns.
+    /// The declared groups, plus one for the remaining columns. The key, column 0, is implicitly in
+    /// every group and is not listed.
     #[must_use]
     pub fn effective_groups(&self) -> Vec<Vec<usize>> {
         let mut groups = self.groups.clone();

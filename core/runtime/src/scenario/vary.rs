@@ -83,6 +83,7 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
         if tokens.first().is_none_or(|head| IGNORED_STATEMENTS.contains(&head.raw)) {
             continue;
         }
+        // `rate` is not a keyword; it stands for the `100/s` of a `traffic` statement.
         if parameter == "rate" {
             let rate = tokens.iter().find(|token| is_quantity(token) && token.raw.ends_with("/s"));
             let is_traffic = tokens.iter().any(|token| token.raw == "traffic");
@@ -96,9 +97,10 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
             let next = tokens.get(index + 1).filter(|next| next.kind != TokenKind::Punct);
             let before =
                 index.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_quantity(before));
-            // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). In
-            // `disk write 200us sync 2ms`, the quantity before `sync` belongs to `write`. Token 0
-            // is the statement's keyword, which cannot claim a quantity in this way.
+            // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). If
+            // there is a quantity on both sides, as for `sync` in `disk write 200us sync 2ms`, the
+            // first belongs to the option before it (`write`). `index > 2` ensures that this word is
+            // an option and not the statement's keyword, like `ring` in `ring 3 nodes`.
             let value_follows = index > 2
                 && tokens[index - 2].kind == TokenKind::Word
                 && next.is_some_and(is_quantity);

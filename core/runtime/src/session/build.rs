@@ -1,7 +1,9 @@
 //! Builds the simulated world for a scenario and implements `BuildContext` for its labs.
 //!
 //! A lab implements one kind of cluster, such as Raft. A node has a short name within its cluster
-//! (`n1`) and a full name within the run (`a.n1`). Untimed statements take effect at the start.
+//! (`n1`) and a full name within the run (`a.n1`). *Untimed* statements, which have no time or
+//! trigger, take effect at the start. A `Script` is a compiled scenario, and a `Run` is the state of
+//! one execution of it. `out` collects trace events.
 
 use super::execute::execute;
 use super::key_source;
@@ -25,7 +27,8 @@ use shardlab_storage::{Item, Value};
 
 pub(super) type EventBuffer<'o> = &'o mut Vec<Event<Process>>;
 
-/// Limit on loaded keys whose allocations clients share. A larger table would stall the UI.
+/// Clients reuse the strings of up to this many preloaded keys instead of allocating their own.
+/// Building a larger table would stall the UI.
 const MAX_INTERNED_KEYS: usize = 10_000;
 
 #[must_use]
@@ -74,8 +77,11 @@ pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &s
 }
 
 /// Adds a node, which must already be in the node table, to the world. Applies the untimed disk and
-/// node cost settings that name this node or name no node at all.
+/// CPU cost settings that name this node. A setting without names applies to every disk, or to the
+/// CPU of every data node.
 fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
+    // The hash selects the node's RNG stream, which is thus independent of the order of nodes.
+    // `ring_position` serves here as a plain 64-bit hash.
     let name_hash = run.nodes.get(node).map_or(0, |entry| {
         let cluster_name = scenario.cluster_names().nth(entry.cluster).unwrap_or("");
         ring_position(&format!("{cluster_name}/{}", entry.short_name))
@@ -145,6 +151,7 @@ impl BuildContext for ClusterBuilder<'_> {
     fn bugs(&self) -> &[Bug] {
         &self.script.scenario.bugs
     }
+    /// The real-time limit on processing one event, if any.
 
     fn budget(&self) -> BudgetRef {
         self.script.budget
@@ -179,6 +186,7 @@ impl BuildContext for ClusterBuilder<'_> {
     fn key_set(&self) -> KeySet {
         key_source::key_set(&self.script.scenario, &self.spec.name, &self.script.files)
     }
+    /// The items that `load` statements preload. A `Filler` value has a size but no contents.
 
     fn items(&mut self, limit: usize) -> Vec<Item> {
         let loads = key_source::loads_of(&self.script.scenario, &self.spec.name).into_iter();
@@ -220,6 +228,7 @@ impl BuildContext for ClusterBuilder<'_> {
     fn request(&mut self, node: NodeId, request: Request) {
         self.run.world.request(node, request, self.out);
     }
+    /// Queues an expensive request, which is prepared in slices and delivered before other events.
 
     fn request_after_precompute(&mut self, node: NodeId, request: Request) {
         self.run.defer_request(node, request);

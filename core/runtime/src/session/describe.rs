@@ -59,6 +59,7 @@ fn category(event: &Event<Process>) -> EventCategory {
         SimEventKind::WriteCompleted { .. } => EventCategory::WriteCompleted,
         SimEventKind::Requested { .. } => EventCategory::Requested,
         SimEventKind::Replied { .. } => EventCategory::Replied,
+        // The query plan printed by a scenario's `explain` statement.
         SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Explained { .. })) => {
             EventCategory::Explained
         }
@@ -67,7 +68,8 @@ fn category(event: &Event<Process>) -> EventCategory {
     }
 }
 
-/// Returns the event's timeline lane, a short identifier of its kind, and its display text.
+/// Returns the event's lane, a short identifier of its kind, and its display text. A lane is a
+/// category on the page's timeline; `Network` also holds timers, disk writes and replies.
 fn describe_event(
     event: &Event<Process>,
     nodes: &NodeTable,
@@ -154,7 +156,7 @@ pub fn format_link_rule(
     });
     let slow = change.slowdown_percent.map(|hundredths| match hundredths {
         100 => String::from("normal speed"),
-        // `Number::ratio` takes millionths.
+        // 100% is normal speed. `Number::ratio` takes millionths, and 1% is 10,000 of them.
         slow => format!("{}× slowdown", Number::ratio(i64::from(slow) * 10_000).format()),
     });
     let parts = [

@@ -1,8 +1,9 @@
 //! Queries over the trace: events, causal chains and timeline markers.
 //!
 //! A session holds two simulation instances: `self.view` is at the playback position, and the
-//! timeline's *frontier* is the furthest state computed. A *lane* is a row of the displayed
-//! timeline, and a *verdict* is the result of an `expect` line.
+//! timeline's *frontier* is the furthest state computed. `EventView` and `MarkerView` are unrelated
+//! to `self.view`; they are formatted for display. A *lane* is a row of the displayed timeline, and
+//! a *verdict* is the result of a scenario's `expect` line. A *lab* is a kind of simulated system.
 
 use super::{EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes, describe};
 use crate::lab::{ExplanationStep, MessageMutation, TraceView};
@@ -74,7 +75,8 @@ impl Session {
             .filter_map(|seq| self.timeline.trace().get(seq));
         let matching = events.filter(|event| event.node == client);
         let views = matching.map(|event| describe::event_view(event, nodes));
-        // A request that the scenario injected would duplicate the client's own invocation event.
+        // A scripted request is traced twice: when the scenario hands it to the client
+        // (`Requested`), and when the client invokes it. Keep only the latter.
         let matching = views.filter(|view| {
             view.lane == TimelineLane::Operation && view.category != EventCategory::Requested
         });
@@ -97,7 +99,8 @@ impl Session {
         chain
     }
 
-    /// Runs a lab's `explainer` over the trace and returns its steps as events.
+    /// Runs `explainer`, which picks events from the trace and writes a sentence for each. Returns
+    /// those events with the sentences as their text.
     #[must_use]
     pub fn explain(
         &self,
@@ -131,7 +134,7 @@ impl Session {
     #[must_use]
     pub fn lanes(&self) -> TimelineLanes {
         let mut lanes = self.timeline.lanes();
-        // An untested expectation has no decision time.
+        // Mark only expectations that the run exercised and decided (`holds` is set).
         for verdict in self.verdicts().into_iter().filter(|verdict| !verdict.is_untested()) {
             if let (Some(_), Some(at)) = (verdict.holds, verdict.at) {
                 let outcome = verdict.outcome();
@@ -145,14 +148,16 @@ impl Session {
         lanes
     }
 
-    /// Whether `mutation` applies to the in-flight message sent by event `send_seq`.
+    /// Whether the in-flight message sent by event `send_seq` has the field (Raft term or value)
+    /// that `mutation` would overwrite.
     #[must_use]
     pub fn can_mutate(&self, send_seq: u32, mutation: &MessageMutation) -> bool {
         let flight = self.view.world.in_flight().find(|(flight, _)| flight.send_seq == send_seq);
         flight.is_some_and(|(_, message)| message.mutated(mutation).is_some())
     }
 
-    /// The latest caption, trace event or fault up to the playback position, for screen readers.
+    /// The latest timeline marker up to the playback position, for screen readers. A marker shows a
+    /// caption from the scenario, a protocol event or a fault.
     #[must_use]
     pub fn last_marker(&self) -> Option<MarkerView> {
         self.timeline.last_marker(self.now()).cloned()

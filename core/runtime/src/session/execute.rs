@@ -44,7 +44,8 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             // Restarting a running node power-cycles it.
             run.world.crash(node, out);
             run.world.start(node, out);
-            // Recovery also restarts the deadlines of `eventually` expectations.
+            // `eventually` expectations measure their deadline from the last fault, and a restart
+            // counts as one.
             run.checker.record_fault(run.world.now());
         }),
         Command::Pause(names)
@@ -144,6 +145,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
 /// Resolves the names in a command to nodes.
 struct NameResolver<'s> {
     scenario: &'s Scenario,
+    /// The node that `leader` stands for in each cluster.
     leaders: Vec<NodeId>,
 }
 
@@ -240,7 +242,8 @@ fn execute_placement_command(
     }
 }
 
-/// Traces the partitions of a multi-level table that remain after pruning by `predicates`.
+/// Records a trace event with the partitions that a query with `predicates` must read. Applies only
+/// to clusters that partition in several levels (`Strategy::Layered`), such as range and then hash.
 fn explain(
     run: &mut Run,
     scenario: &Scenario,
@@ -264,7 +267,8 @@ fn explain(
 }
 
 /// Resolves `leader` to the highest-term leader of each cluster. `restart` and `resume` reuse the
-/// previous resolution, because another node has been elected since the fault.
+/// previous resolution: after `crash leader`, `restart leader` means the crashed node rather than
+/// its successor.
 fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
     let is_recovery = matches!(command, Command::Restart(_) | Command::Resume(_));
     for name in
@@ -403,6 +407,7 @@ pub(super) fn start_traffic(
     out: EventBuffer<'_>,
 ) {
     let scenario = &script.scenario;
+    // Clients use the keys that `load` statements preloaded, from a file or a pattern, if any.
     let first_load = scenario.loads.first();
     let loaded: u32 = scenario.loads.iter().map(|load| load.count).sum();
     let pattern = match first_load.map(|load| &load.source) {
@@ -421,7 +426,8 @@ pub(super) fn start_traffic(
         }
     };
     // Mean interval per client in microseconds. The rate is in millionths of an operation per
-    // second.
+    // second, hence the factor of 10^6 * 10^6.
+    const MAX_INTERVAL_MICROS: u128 = 1 << 50;
     let interval = match spec.think_time {
         Some(think_time) => u128::from(think_time.0),
         None => u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate.max(1)),
@@ -438,7 +444,7 @@ pub(super) fn start_traffic(
                 continue;
             };
             let workload = Workload {
-                mean_interval: Duration(interval.min(1 << 50) as u64),
+                mean_interval: Duration(interval.min(MAX_INTERVAL_MICROS) as u64),
                 get_ppm: spec.gets,
                 put_ppm: spec.puts,
                 append_ppm: spec.appends,

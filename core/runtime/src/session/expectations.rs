@@ -3,6 +3,10 @@
 //! An assertion's *subject* is the name in parentheses, such as the cluster `a` in `moved(a)`. A
 //! lab may have one combined invariant, whose *conjuncts* are all its other invariants. An
 //! assertion is *vacuous* if nothing in the run exercised it.
+//!
+//! An *expectation* is an `expect` line: an assertion (an invariant or a metric comparison) with a
+//! temporal operator and an optional negation. A *decision* is the result before negation. A run is
+//! *truncated* if a resource limit stopped it early. `MetricSource` is a view of the run's state.
 
 use super::metric_source::{MetricSource, Number};
 use super::run::Truncation;
@@ -119,8 +123,8 @@ impl ExpectationChecker {
         }
     }
 
-    /// Observes the initial state, so that a condition that is true throughout counts from time
-    /// zero.
+    /// Lets `eventually` expectations with a deadline observe the initial state. Otherwise one that
+    /// is true from the start would count as satisfied only from the first event.
     pub fn observe_initial(&mut self, source: MetricSource<'_>) {
         let assertions = self.resolved.iter().zip(&source.scenario.expectations);
         for (monitor, (resolved, expectation)) in self.monitors.iter_mut().zip(assertions) {
@@ -151,7 +155,7 @@ impl ExpectationChecker {
                 };
                 let is_first_violation = !is_satisfied
                     && monitor.operator() == TemporalOperator::Always
-                    && monitor.decision(None).is_none();
+                    && monitor.decision(/* ended */ None).is_none();
                 if is_first_violation {
                     let measured =
                         format_measurement(&source, &expectation.assertion, resolved.as_ref());
@@ -207,7 +211,7 @@ impl ExpectationChecker {
         found
     }
 
-    /// Evaluates an expectation on the current state alone. `None` if its subject does not exist.
+    /// Evaluates an expectation's assertion on the current state alone. `None` if it is undefined.
     #[must_use]
     pub fn holds_now(&self, source: &MetricSource<'_>, expectation_index: usize) -> Option<bool> {
         let expectation = source.scenario.expectations.get(expectation_index)?;
@@ -249,16 +253,17 @@ impl ExpectationChecker {
                 let end = ended.then_some((source.now, last_seq));
                 let mut decision = monitor.decision(end);
                 if holds_now.is_none() && ended {
-                    // An expectation about a missing subject fails, negated or not.
+                    // An undefined assertion fails, negated or not. Setting `holds` to `negated`
+                    // makes the comparison below false in both cases.
                     decision = decision.map(|decision| shardlab_check::Decision {
                         holds: expectation.negated,
                         ..decision
                     });
                 }
                 let mut holds = decision.map(|decision| decision.holds != expectation.negated);
-                // A vacuous invariant satisfies neither the expectation nor its negation. One
-                // vacuous cluster suffices, because the assertion covers all of them, unless
-                // another has a violation.
+                // If the invariant held but any targeted cluster never exercised it, the
+                // expectation fails as vacuous, negated or not. A violation in any cluster takes
+                // precedence.
                 let assertion_holds = decision.is_some_and(|decision| decision.holds);
                 let vacuous_cluster = resolved
                     .filter(|_| ended && assertion_holds)
@@ -284,12 +289,14 @@ impl ExpectationChecker {
                     self.first_violations.iter().find(|(index, _)| *index == expectation_index);
                 let first_violation =
                     first_violation.map(|(_, measured)| &**measured).filter(|it| *it != measured);
-                // If the invariant is still violated, the current measurement is more informative.
+                // Report the first violation's measurement for a metric, or for an invariant that
+                // holds again. An invariant that is still violated is described as it is now.
                 let first_violation =
                     first_violation.filter(|_| resolved.is_none() || holds_now == Some(true));
                 let mut evidence = evidence(source, &expectation.assertion, resolved);
                 if evidence.is_empty() {
-                    // The end of the run is not an event that can be inspected.
+                    // Fall back to the deciding event, unless it was the end of the run that
+                    // decided.
                     let at_event = decision.filter(|it| end != Some((it.at, it.seq)));
                     evidence.extend(at_event.map(|decision| decision.seq));
                 }
@@ -370,7 +377,7 @@ fn temporal_operator(
     resolved: Option<&ResolvedInvariant>,
 ) -> TemporalOperator {
     match expectation.quantifier {
-        // Invariants default to `always`.
+        // `AtEnd` is the parser's default, but most invariants must hold throughout the run.
         scenario::TemporalQuantifier::AtEnd
             if resolved.is_some_and(|resolved| !resolved.invariant.is_checked_at_end()) =>
         {
@@ -391,7 +398,7 @@ fn is_inclusive(comparison: Comparison) -> bool {
     }
 }
 
-/// Evaluates an assertion on the current state. `None` if its subject does not exist.
+/// Evaluates an assertion on the current state. `None` if its subject or metric is undefined.
 fn evaluate(
     source: &MetricSource<'_>,
     assertion: &Assertion,
@@ -448,8 +455,8 @@ fn format_measurement(
     match assertion {
         Assertion::Metric { metric, comparison, expected } => {
             let value = source.evaluate(metric);
-            // Rounding can make a value look equal to the bound. Avoid that where equality would
-            // change the result.
+            // Rounding can make a value look equal to the bound. If an equal value would give the
+            // opposite result, print enough digits to tell them apart.
             let format_against_bound = |number: Option<Number>, bound: Option<i64>| {
                 let bound = bound.filter(|_| {
                     evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison))
@@ -511,7 +518,7 @@ pub fn requires_operations(labs: Registry, assertion: &Assertion) -> bool {
             || labs.keywords(|lab| lab.operation_metrics).any(|metric| metric == keyword)
     };
     match assertion {
-        // `durable` also covers preloaded keys, so it needs no operations.
+        // Not every invariant needs operations: `durable`, for example, also checks preloaded keys.
         Assertion::Invariant(keyword, _) => {
             labs.invariant(keyword).is_some_and(|invariant| invariant.requires_operations())
         }
@@ -553,6 +560,7 @@ fn reason(
 ) -> String {
     if is_undefined {
         return match assertion_keyword(assertion) {
+            // These metrics measure a node's processing queue and utilization.
             keyword @ ("queue" | "busy") => format!(
                 "`{keyword}` is undefined because processing takes no time. Set a cost, such as \
                  `node message 50us`."

@@ -6,6 +6,7 @@
 //!
 //! Generating and placing a million keys takes longer than a UI frame, so the cache is built
 //! incrementally, and entries unaffected by an edit are reused.
+//! Progress is counted in *work units*, each about one visit to a node, ring point or table slot.
 
 use super::build::initial_weight;
 use super::key_source::{Files, KeyCollector, loads_of};
@@ -27,6 +28,7 @@ pub type WeightedNodes = Vec<(Rc<str>, u32)>;
 
 #[derive(Clone, Debug, Default)]
 pub struct KeyCache {
+    /// The input files from which the cached keys were loaded.
     files: Rc<Files>,
     complete: bool,
     key_sets: Vec<(Vec<LoadSpec>, Rc<KeySet>)>,
@@ -67,7 +69,8 @@ impl KeyCache {
         Some(initial.clone())
     }
 
-    /// The initial input of a cluster's placement analysis. The key set is empty if not cached yet.
+    /// The input of a cluster's placement analysis. If its keys are not cached yet, the key set is
+    /// empty. A placement that is not cached is computed here.
     #[must_use]
     pub fn placement_input(&self, scenario: &Scenario, cluster: usize) -> PlacementInput {
         let spec = &scenario.clusters[cluster];
@@ -95,7 +98,7 @@ fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {
     match &load.source {
         LoadSource::Pattern(_) => u64::from(load.count),
         LoadSource::List(keys) => keys.len() as u64,
-        // Assume at least 12 bytes per row.
+        // Assume 12 bytes per row.
         LoadSource::File { name, .. } => files.get(name).map_or(0, |file| file.len() as u64 / 12),
     }
 }
@@ -142,6 +145,7 @@ impl KeyCacheBuilder {
             done: 0,
             total: 0,
         };
+        // Estimate the work that `previous` does not save. Clusters with equal loads share keys.
         let mut seen: Vec<Vec<&LoadSpec>> = Vec::new();
         for cluster in precomputed_clusters(scenario) {
             let loads = loads_of(scenario, &scenario.clusters[cluster].name);

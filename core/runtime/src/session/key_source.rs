@@ -1,4 +1,5 @@
 //! Key sources for `load` statements, which preload keys: patterns, inline lists and CSV files.
+//! Also looks up a node's region and rack, another input to key placement.
 
 use crate::client::pattern::KeyPattern;
 use crate::scenario::{LoadSource, LoadSpec, Scenario};
@@ -42,8 +43,8 @@ pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Co
 /// Approximate number of evenly spaced rows sampled from a large file.
 const TARGET_SAMPLE_ROWS: usize = 20_000;
 
-/// Samples file keys for traffic. Keeps duplicates, so that key frequency follows the file. Empty
-/// without files.
+/// Samples the keys that simulated clients will request. Keeps duplicates, so that key frequency
+/// follows the file. Empty without files.
 pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
     let mut rows = Vec::new();
     for load in &scenario.loads {
@@ -177,7 +178,8 @@ impl LoadReader {
                     offset: 0,
                     column: Box::new(ColumnReader::new(bytes, column)),
                 },
-                // A missing file yields no keys, because `List` reads only from a list source.
+                // `LoadCursor::next` finds no keys for a `List` reader paired with a file source, so
+                // a missing file reads as empty.
                 None => Self::List,
             },
         }

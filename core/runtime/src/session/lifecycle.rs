@@ -3,6 +3,9 @@
 //! A session holds two simulation instances: the timeline's *frontier* computes ahead, and the
 //! *view* is at the playback position. Before the run starts, the initial keys and their placements
 //! are computed into the *key cache*. A `Script` is a scenario with its schedule and input files.
+//!
+//! Startup has two phases: `cache_builder` fills the key cache, then the timeline preloads disks
+//! and boots nodes (`is_starting`). The `budget` limits the wall-clock time of a single event.
 
 use super::Session;
 use super::key_cache::{KeyCache, KeyCacheBuilder, Progress};
@@ -18,7 +21,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, ExecutionBudget, Time};
 
-/// Startup work units that take about as long as one event.
+/// Startup measures its CPU cost in work units; this many take about as long as one event.
 const WORK_PER_EVENT: u64 = 64;
 
 /// Creates the timeline, deferring an expensive startup in incremental mode.
@@ -116,6 +119,8 @@ impl Session {
         let cache_builder = self.cache_builder.as_ref().map(KeyCacheBuilder::progress);
         cache_builder.or_else(|| {
             let done = self.timeline.startup_work_done()?;
+            // The total is an estimate, so keep it above `done`. The key cache phase is over, so
+            // all clusters have had their keys placed.
             let total = startup::estimated_work(&self.script.scenario).max(done + 1);
             Some(Progress {
                 done,
@@ -130,8 +135,9 @@ impl Session {
     #[must_use]
     pub fn seek_progress(&self) -> Option<Progress> {
         let target = self.pending_seek?;
-        // A seek may be waiting for an expensive request to be precomputed: by the frontier or, if
-        // that is already past the target, by the view. Otherwise progress is simulated time.
+        // An expensive request, such as re-placing all keys, is computed in slices while simulated
+        // time stands still. If the frontier or the view is doing that, report its progress.
+        // Otherwise progress is simulated time.
         let preparation =
             self.timeline.frontier().prepare_progress().or_else(|| self.view.prepare_progress());
         let (done, total) = preparation
@@ -196,7 +202,10 @@ impl Session {
         };
         let script =
             Script { budget: self.script.budget, ..Script::new(scenario, files, key_cache) };
+        // Return to where the user wanted to be, even if a halt kept the old run from getting
+        // there.
         let now = self.seek_beyond_halt.unwrap_or(self.seek_target());
+        // The old run is reusable only if it had started and the new keys are ready.
         match self
             .script
             .divergence_time(&script)
@@ -216,7 +225,7 @@ impl Session {
     }
 
     /// Advances startup or the frontier by about `max_events` events. Returns true once the run has
-    /// ended or halted and any pending seek or history check is done.
+    /// ended or halted and any pending seek or linearizability check of the history is done.
     pub fn compute(&mut self, max_events: u32) -> bool {
         if let Some(cache_builder) = &mut self.cache_builder {
             let work = u64::from(max_events).saturating_mul(WORK_PER_EVENT);

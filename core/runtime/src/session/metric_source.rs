@@ -97,7 +97,8 @@ impl MetricSource<'_> {
             let mut has_no_keys = || !has_keys.any(|has| has);
             (is_key_metric && has_no_keys()).then_some("no key was loaded or written")
         };
-        // Lab-specific clients do not appear in the shared client metrics.
+        // A lab with a built-in workload measures this client metric itself, so the shared client
+        // metrics being empty proves nothing.
         let has_lab_clients = |index: &usize| {
             self.scenario
                 .cluster(*index)
@@ -128,6 +129,7 @@ impl MetricSource<'_> {
         };
         // Hot path: called on every metric change, so avoid allocating.
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
+        // A metric of reads is undefined without reads; `total` is the histogram's sample count.
         if client::metrics::is_read_metric(keyword)
             && per_cluster.iter().all(|m| m.client.read_latency.total() == 0)
         {
@@ -181,7 +183,8 @@ impl MetricSource<'_> {
         let spec_and_metrics =
             self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
         spec_and_metrics.map_or(0, |(spec, metrics)| {
-            metrics.client.overdue(self.now, spec.common.timeout.0, &queued)
+            let (attempt_timeout, _deadline) = spec.common.timeout;
+            metrics.client.overdue(self.now, attempt_timeout, &queued)
         })
     }
 
@@ -243,7 +246,7 @@ impl MetricSource<'_> {
         })
     }
 
-    /// A metric of a named lab object other than a node.
+    /// A metric of a named object other than a node, such as a row or a database session.
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let (clusters, short_name) = super::name::resolve_prefix(self.scenario, name);
         let metric_in_cluster = |index: usize| {
@@ -263,6 +266,7 @@ impl MetricSource<'_> {
         let sum = |f: &dyn Fn(&TableSpec) -> u64| {
             tables.iter().map(|table| f(table)).fold(0, u64::saturating_add)
         };
+        // `effective_groups` are the column groups into which the table is partitioned.
         let before = || sum(&|t| t.table.mean_bytes_read(&t.table.unpartitioned(), &t.queries));
         let after = || sum(&|t| t.table.mean_bytes_read(&t.effective_groups(), &t.queries));
         let bytes = match keyword {
@@ -361,8 +365,8 @@ impl MetricSource<'_> {
         (usage.keys, usage.bytes)
     }
 
-    /// Max-to-mean ratio and coefficient of variation of key counts, over nodes that hold keys or
-    /// are placement members.
+    /// Max-to-mean ratio and coefficient of variation of key counts, in millionths. A node without
+    /// keys counts only if it is a current member, to which keys could be assigned.
     fn balance(&self, cluster: usize) -> (i64, i64) {
         let Some(spec) = self.scenario.cluster(cluster) else { return (0, 0) };
         let is_member = |node: NodeId| {

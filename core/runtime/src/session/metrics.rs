@@ -47,8 +47,8 @@ impl Session {
         let is_multi_cluster = scenario.cluster_names().count() > 1;
         let mut views = Vec::new();
         for (keyword, description) in scenario::keywords::metrics(scenario.labs) {
-            // These are not listed, but a scenario can still refer to them. A whole cluster's
-            // `share` is always 100%, and the queue metrics would appear in every scenario.
+            // These are hidden from the list, but a scenario can still refer to them. A whole
+            // cluster's `share` is always 100%, and the queue metrics would clutter every scenario.
             if matches!(keyword, "share" | "disk-queue" | "nic-queue") {
                 continue;
             }
@@ -95,8 +95,9 @@ impl Session {
         views
     }
 
-    /// The series `throughput`, `failed`, `unavailable`, `moved-bytes`, `latency`, `committed`,
-    /// `log` or `elections`, optionally for one cluster: `latency(b)`.
+    /// The time series `throughput`, `failed`, `unavailable`, `moved-bytes`, `latency`, `committed`
+    /// (commit index), `log` (longest Raft log) or `elections`, optionally for one cluster:
+    /// `latency(b)`.
     #[must_use]
     pub fn series(&self, name: &str) -> Option<SeriesView> {
         let (keyword, subject) = match name.strip_suffix(')').and_then(|name| name.split_once('('))
@@ -147,7 +148,7 @@ impl Session {
                     cumulative
                 }
                 "latency" => {
-                    // Unanswered operations have no latency.
+                    // Average over all answered operations, even those with a wrong result.
                     let count: u32 =
                         counters().map(|bucket| bucket.succeeded + bucket.wrong_results).sum();
                     let sum: u64 = counters().map(|bucket| bucket.latency_sum).sum();

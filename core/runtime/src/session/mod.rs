@@ -5,8 +5,9 @@
 //! playback position. Both are runs of the same script, so seeking backward restores a checkpoint
 //! and replays from it. Every user action is an edit of the source.
 //!
-//! A *lab* implements one kind of cluster, such as Raft or SQL. A run *halts* before an event that
-//! exceeds the execution budget, the time for which it may block the UI.
+//! A *lab* implements one kind of cluster, such as Raft or SQL. The *execution budget* is the
+//! wall-clock time for which one event may block the UI; a run *halts* before an event that exceeds
+//! it. Types named `...View` are read-only data for the UI, unrelated to the field `view`.
 //!
 //! Invariant: a session has no UI dependency and no callback except the execution budget's clock.
 //! `Session::revision` increases whenever a view model may have changed.
@@ -112,7 +113,7 @@ pub struct Session {
     seek_beyond_halt: Option<Time>,
 }
 
-/// Decodes a share link. Errors are `(recovered source, message)`.
+/// Decodes a share link. An error holds the source that could still be decoded, and a message.
 pub fn decode_link(link: &str) -> Result<String, (String, String)> {
     scenario::decode_link(link).map_err(|error| (error.recovered, error.message))
 }
@@ -205,14 +206,14 @@ impl Session {
         column::tables(&self.script)
     }
 
-    /// Number of clusters whose keys are placed before the run starts.
+    /// Number of clusters that only analyze key placement, which is computed before the run starts.
     #[must_use]
     pub fn precomputed_cluster_count(&self) -> usize {
         key_cache::precomputed_clusters(&self.script.scenario).count()
     }
 
-    /// Locates `key` in each cluster at the playback position, and under real systems' hash
-    /// functions.
+    /// Locates `key` in each cluster at the playback position. For comparison, also reports where
+    /// the hash functions of real databases would put it.
     #[must_use]
     pub fn locate_key(&self, key: &str) -> Vec<KeyLookupView> {
         key_lookup::locate_key(&self.view, &self.script, key)
@@ -267,7 +268,7 @@ impl Session {
         .collect()
     }
 
-    /// One cluster at the playback position, typed as lab `L`.
+    /// The nodes of the cluster with this index at the playback position, as processes of lab `L`.
     #[must_use]
     pub fn cluster_nodes<L: Lab>(&self, cluster: usize) -> ClusterView<'_, L> {
         ClusterView::new(&self.view.world, &self.view.nodes, cluster)
@@ -278,7 +279,7 @@ impl Session {
         self.views_of(&self.view)
     }
 
-    /// Like `views`, but at the frontier.
+    /// Like `views`, but at the frontier, which is the final state once the run has finished.
     pub fn final_views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
         self.views_of(self.timeline.frontier())
     }
@@ -298,7 +299,7 @@ impl Session {
         })
     }
 
-    /// The clusters of lab `L` at the playback position.
+    /// Like `cluster_nodes`, for every cluster of lab `L`.
     pub fn lab_clusters<L: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, L>> {
         let (world, nodes) = (&self.view.world, &self.view.nodes);
         self.clusters_of::<L>()
@@ -316,8 +317,10 @@ impl Session {
     #[must_use]
     pub fn density(&self, cluster: u32, buckets: usize) -> Vec<u32> {
         let metrics = self.view.metrics.clusters().get(cluster as usize);
+        // The ledger tracks all of the cluster's keys.
         metrics.map(|metrics| metrics.common.ledger.density(buckets)).unwrap_or_default()
     }
+    /// The node's name in the scenario, such as `n1`.
 
     #[must_use]
     pub fn name(&self, node: NodeId) -> String {
@@ -336,7 +339,8 @@ impl Session {
         scenario::complete(self.labs(), text, cursor)
     }
 
-    /// One-based line of the last scheduled statement up to the playback position.
+    /// One-based line of the last scheduled statement up to the playback position. `None` if that
+    /// statement has no time of its own and ran at the start.
     #[must_use]
     pub fn current_line(&self) -> Option<u32> {
         let executed_count =

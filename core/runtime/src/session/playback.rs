@@ -4,8 +4,14 @@
 //! the trace and checkpoints; `view` replays from those checkpoints to the playback position.
 //!
 //! In *incremental* mode, long computations are split up so that the UI can render in between.
-//! *Work* measures the computation within events, such as ring points examined. A run *halts*
-//! before an event that exceeds its execution budget, and playback cannot pass that time.
+//! *Work* measures the computation within events, such as ring points examined. A `StepBudget`
+//! bounds one call, and the next call continues from there.
+//!
+//! Separately, each event has a time limit. A run *halts* before an event that exceeds it, and
+//! playback cannot pass that point until the user lifts the limit.
+//!
+//! `world.seq()` is the number of events so far. `advance_history_check` continues the
+//! linearizability check of a finished run.
 
 use super::timeline::StepBudget;
 use super::{Session, Truncation};
@@ -87,8 +93,9 @@ impl Session {
             self.pending_seek = Some(target);
             return;
         }
-        // Remember a target that lies beyond the halt. Continuing a pending seek to a time before
-        // the halt must not clear it.
+        // Remember a target beyond the halt, so that lifting the time limit resumes the seek. Such a
+        // seek is clamped below and may stay pending; the call that continues it passes the clamped
+        // target, which must not erase the remembered one.
         if self.pending_seek != Some(target) || self.halted().is_some_and(|halt| halt <= target) {
             self.seek_beyond_halt = self.halted().filter(|halt| *halt <= target).and(Some(target));
         }
@@ -99,13 +106,14 @@ impl Session {
         };
         let budget = self.seek_budget();
         let is_computed = self.timeline.extend_to(&self.script, target, budget);
-        // An over-budget event is interrupted midway, so its partial effects must be undone.
+        // An event over the time limit is interrupted, so its partial effects must be undone.
         if self.roll_back_interrupted(target) {
             return;
         }
         self.advance_history_check();
         let seq_before = self.view.world.seq();
         let checkpoint = self.timeline.checkpoint_at(target);
+        // `progress` counts events, plus work converted to an equivalent number of events.
         if checkpoint.world.seq() > seq_before
             && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD
         {

@@ -4,7 +4,7 @@
 //! `on` statement, which runs when a matching event occurs.
 //!
 //! A placement analysis computes the owners of many keys without simulating messages. That can take
-//! longer than a browser frame, so its machine *prepares* such a request in slices before the
+//! longer than a browser frame, so its node *prepares* each join or leave in slices before the
 //! request is delivered. The effort is counted in work units (see `Run::work`).
 //!
 //! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
@@ -29,8 +29,8 @@ use shardlab_sim::trace::EVENTS_MAX;
 use shardlab_sim::{Event, Fault, PowerState, SimEventKind, World};
 use shardlab_storage::Key;
 
-/// Identifies an execution of a statement. Avoids statement indexes, because a run survives edits
-/// that shift them.
+/// Identifies an execution of a statement. Indexes into the scenario's statements would not do: a
+/// run is kept across some edits of the scenario text, which can shift them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExecutionId {
     /// Index into `Script::initial_statements`.
@@ -62,7 +62,7 @@ impl NextStatement {
 /// Limit on statements that one step can trigger without time advancing.
 const MAX_CASCADE: u32 = 64;
 
-/// Limit on placement work per run. See `Run::work`.
+/// Limit on the work units that placement analyses may spend in one run. See `Run::work`.
 pub const MAX_PLACEMENT_COST: u64 = crate::scenario::MAX_PLACEMENT_COST;
 /// Work units per step, chosen to take less than a frame.
 const WORK_PER_STEP: u64 = 250_000;
@@ -122,9 +122,9 @@ pub struct Run {
     pub caption: Option<(Time, Rc<str>)>,
     /// Set once the run has ended.
     pub ended: Option<Time>,
-    /// Set if a limit ended the run. Open expectations then remain undecided.
+    /// Set if a limit ended the run. Expectations without a verdict then remain undecided.
     pub truncated: Option<Truncation>,
-    /// The most recently loaded keys, whose allocations clients share.
+    /// The keys of the latest `load` statement. Clients share them instead of allocating copies.
     pub(super) loaded_keys: Rc<[Key]>,
     /// The nodes that the scenario's node alias `leader` last resolved to.
     pub(super) resolved_leaders: Vec<NodeId>,
@@ -134,15 +134,18 @@ pub struct Run {
     no_ops: Vec<ExecutionId>,
     /// Execution count per trigger.
     trigger_counts: Vec<u32>,
+    /// Index into `Script::schedule` of the next statement to execute.
     next_scheduled: usize,
+    /// Triggers that have fired and are waiting out their delay, earliest first.
     delayed_triggers: Vec<PendingTrigger>,
-    /// Indexes into `Script::triggers`.
+    /// The triggers that have fired at least once, as indexes into `Script::triggers`.
     fired_triggers: Vec<u32>,
     /// Requests awaiting incremental preparation. The first is in progress.
     deferred_requests: VecDeque<(NodeId, Request)>,
     placement_work: u64,
-    /// Work spent on SQL rows, as counted by `Script::budget`. Affects only how the computation is
-    /// sliced into frames, never its results.
+    /// Work spent on SQL rows. They are counted by `Script::budget`, the real-time limit per event
+    /// that only interactive sessions have. Affects only how the computation is sliced into frames,
+    /// never its results.
     row_work: u64,
 }
 
@@ -304,7 +307,7 @@ impl Run {
                 out[first_new_event..].iter().any(was_received) || self.is_preparing()
             }
             Command::Heal => !was_connected,
-            // Already expanded into individual statements.
+            // A nemesis (random faults) acts through the statements that it was expanded into.
             Command::Nemesis(_) => true,
             _ => out.len() > first_new_event || self.is_preparing(),
         };
@@ -326,10 +329,11 @@ impl Run {
         let at_start: Vec<u32> =
             script.initial_statements().map(|(statement_index, _)| statement_index).collect();
         let mut add_counts = |statement_index: Option<u32>, executions: u32, no_ops: u32| {
-            if let Some(count) =
+            if let Some((total_executions, total_no_ops)) =
                 statement_index.and_then(|statement_index| counts.get_mut(statement_index as usize))
             {
-                *count = (count.0 + executions, count.1 + no_ops);
+                *total_executions += executions;
+                *total_no_ops += no_ops;
             }
         };
         for statement_index in &at_start {
@@ -363,12 +367,13 @@ impl Run {
     ) {
         let known = self.clock_overrides.iter().position(|clock| *clock.names == *names);
         let mut clock = match known {
-            // The latest drift wins, so an entry that sets one moves to the end.
             Some(index) => self.clock_overrides.remove(index),
             None => ClockOverride { names: names.into(), skew: 0, drift: None },
         };
         clock.skew = clock.skew.saturating_add(skew);
         clock.drift = drift.or(clock.drift);
+        // Overrides are applied in order and the latest drift must win, so an entry whose drift was
+        // just set moves to the end.
         match known.filter(|_| drift.is_none()) {
             Some(index) => self.clock_overrides.insert(index, clock),
             None => self.clock_overrides.push(clock),
@@ -388,14 +393,14 @@ impl Run {
         self.world.seq() >= EVENTS_MAX || self.placement_work >= MAX_PLACEMENT_COST
     }
 
-    /// Work units spent so far: one per node, ring point or slot examined for a key. Includes row
-    /// work if there is an execution budget.
+    /// Work units spent so far. A placement analysis spends one per node, ring point or slot that
+    /// it examines for a key. Interactive sessions add `WORK_PER_ROW` per SQL row.
     #[must_use]
     pub fn work(&self) -> u64 {
         self.placement_work + self.row_work
     }
 
-    /// Computation so far, measured in events, with work units converted by cost.
+    /// Computation so far: the number of events, plus one per `WORK_PER_EVENT` work units.
     #[must_use]
     pub fn progress(&self) -> u64 {
         u64::from(self.world.seq()) + self.work() / WORK_PER_EVENT
@@ -482,7 +487,7 @@ impl Run {
                 (&event.kind, role)
             {
                 self.metrics.record_delivery(cluster, *from);
-                // Count the delivered message, which was queued until now.
+                // The delivered message has just left the CPU queue, so add it back for the peak.
                 if let Some(load) = self.world.cpu_load(node) {
                     self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
                 }

@@ -1,4 +1,7 @@
 //! A scenario compiled into a time-ordered schedule and a list of triggers.
+//!
+//! A statement is *timed* (`at`, `every`), *triggered* by an event (`when`), or *untimed*, in which
+//! case it runs at the start.
 
 use super::key_cache::KeyCache;
 use super::key_source::Files;
@@ -16,8 +19,8 @@ pub struct ScheduledStatement {
 
 /// A triggered statement whose delay has not elapsed.
 ///
-/// Stores a trigger index because edits shift statement indexes, whereas a run survives an edit
-/// only if its triggers are unchanged.
+/// A run continues after a scenario edit only if the list of triggers is unchanged. A trigger index
+/// therefore stays valid, whereas a statement index shifts when a line is added or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PendingTrigger {
     pub at: Time,
@@ -123,7 +126,8 @@ impl Script {
             let items = scenario.expectations.iter();
             items.map(|e| (e.negated, e.quantifier, e.assertion.clone())).collect::<Vec<_>>()
         };
-        // The end time matters because it determines the bucket width of metric series.
+        // Anything but a timed statement can affect the run from its start. That includes the end
+        // time, which sets the metrics' bucket width, and expectations, which are checked as it runs.
         let same = a.seed == b.seed
             && self.end == other.end
             && a.clusters == b.clusters
@@ -152,7 +156,8 @@ impl Script {
     }
 }
 
-/// Whether the command, if untimed, is applied before any node starts.
+/// Whether the command configures the network, a disk, a node's speed or a clock. If untimed, it is
+/// applied before any node starts.
 #[must_use]
 pub fn is_environment_setting(command: &Command) -> bool {
     matches!(

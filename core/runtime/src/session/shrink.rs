@@ -40,6 +40,7 @@ pub struct Shrinker {
     failure: Option<FailureSignature>,
     /// The last fault-free variant run, and whether the expectation held in it.
     baseline: Option<(String, bool)>,
+    /// Contents of the files from which the scenario loads keys.
     files: Rc<Files>,
 }
 
@@ -47,17 +48,18 @@ pub struct Shrinker {
 enum Stage {
     /// Confirm that the original scenario fails.
     Reproduce,
-    /// Remove `size` removable lines, starting at `from`.
+    /// Remove `size` lines, starting at index `from` in the list of removable lines.
     Remove {
         size: usize,
         from: usize,
         removed_any: bool,
     },
-    /// Shorten the run, keeping this many eighths of the time after the earliest possible end.
+    /// Shorten the run. Of the time that follows both the failure and the last `at` statement, keep
+    /// this many eighths: 0, then 1, 2 and 4.
     End {
         eighths: u64,
     },
-    /// Reduce the count at this position.
+    /// Reduce the count, if any, at this line and word index of `best`.
     Numbers {
         line: usize,
         word: usize,
@@ -227,7 +229,7 @@ impl Shrinker {
         }
     }
 
-    /// Tries smaller values for counts such as `5 nodes`, `5 clients` or `of 100`.
+    /// Tries smaller values for counts such as `5 nodes`, `5 clients` or `keys uniform of 100`.
     fn shrink_number(&mut self, line: usize, word: usize) {
         let Some(text) = self.best.get(line).cloned() else {
             self.stage = Stage::Done;
@@ -268,7 +270,9 @@ impl Shrinker {
         }
     }
 
-    /// Whether the candidate fails like the original. The first call records the signature.
+    /// Whether the candidate fails like the original. The first call records the signature. If the
+    /// original passes without its faults, the candidate must too: otherwise the reduction itself
+    /// would have caused the failure.
     fn reproduces_failure(&mut self, lines: &[String]) -> bool {
         self.attempts += 1;
         let text = join_lines(lines);
@@ -283,6 +287,7 @@ impl Shrinker {
             return false;
         }
         let mut session = session;
+        // This runs the session to its end.
         let outage = OutageSeverity::worst_in_run(&mut session);
         let verdicts = session.verdicts();
         let is_target = |index: &usize| verdicts[*index].text == self.expectation;
@@ -335,7 +340,7 @@ fn run(mut session: Session) -> Session {
     session
 }
 
-/// The source without planted bugs and timed faults.
+/// The scenario without timed faults and `bug` statements, which enable deliberate bugs.
 fn without_faults(labs: Registry, lines: &[String]) -> String {
     let (scenario, _) = parse(labs, &join_lines(lines));
     let is_non_fault = |command: &Command| {

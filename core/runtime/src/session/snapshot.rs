@@ -1,6 +1,9 @@
 //! Builds view models from the current state of a run.
 //!
 //! `run.world` is the simulator, and a cluster's `ledger` records which nodes hold each key.
+//! A `PlacementView` describes how a cluster assigns keys to its member nodes; not every kind of
+//! cluster has one. Its `activity` describes a change in progress, such as `joining n5`, its
+//! `streams` are data transfers between nodes, and `slot_runs` run-length encodes the slot owners.
 
 use super::run::Run;
 use super::script::Script;
@@ -21,8 +24,10 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::Strategy;
 use shardlab_sim::{InFlightMessage, NodeSelector, PowerState};
 
-/// Weights and slowdown factors are in hundredths.
+/// A node's placement weight, in hundredths.
 const DEFAULT_WEIGHT: u32 = 100;
+/// The slowdown factor, in hundredths, of a node or link that runs at normal speed.
+const NO_SLOWDOWN: u64 = 100;
 
 #[must_use]
 pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
@@ -146,8 +151,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now())),
                 fault_labels: fault_labels(run, id, message_cpu_micros(id), peer_cost),
-                // A factor of 100 is normal speed.
-                slowed: run.world.network().slowdown(id) != 100,
+                slowed: u64::from(run.world.network().slowdown(id)) != NO_SLOWDOWN,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: node_state_fields(run, id),
             }
@@ -158,7 +162,8 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
 /// Labels for a node's hardware faults. `cost` is its CPU time per message in microseconds, and
 /// `peer_cost` the lowest in its cluster.
 fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<String> {
-    // Slowdown factors are in hundredths: 100 is normal speed.
+    // A higher cost than the fastest peer's is shown as a slowdown factor, in hundredths. If that
+    // peer's cost is zero, there is no ratio, so the cost itself is shown.
     let relative_cost = cost.saturating_mul(100).checked_div(peer_cost).unwrap_or(0).max(100);
     let cost_label =
         (cost > 0 && peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
@@ -169,13 +174,14 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<Strin
         WriteError::Failed => String::from("disk failed"),
     });
     let format_factor = |slowdown: u64, label: &str| {
-        (slowdown != 100).then(|| match slowdown % 100 {
+        (slowdown != NO_SLOWDOWN).then(|| match slowdown % 100 {
             0 => format!("{label} {}×", slowdown / 100),
             rest => format!("{label} {}.{rest:02}×", slowdown / 100),
         })
     };
     let links = format_factor(run.world.network().slowdown(node).into(), "links slow");
     let slowdown = format_factor(slowdown, "slow");
+    // A disk with a durability lag acknowledges writes before they are durable.
     let fsync_label = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
     let error_label =
         (disk.failure_ppm > 0 && write_error.is_none()).then(|| String::from("disk errors"));

@@ -1,5 +1,6 @@
 //! Incremental startup of a run: preloads disks, starts nodes and records the loaded keys in the
-//! metrics. A million replicated keys take seconds, so the UI must be able to render in between.
+//! metrics. Loading a million replicated keys takes seconds, so the work is split into steps,
+//! between which the UI can render.
 //!
 //! Work units estimate real CPU cost; they bound how much one call of `step` does.
 
@@ -31,7 +32,7 @@ const MAX_BLOCKING_NODES: u32 = 150;
 #[derive(Clone, Debug, Default)]
 pub struct Startup {
     stage: Stage,
-    /// Preloaded batches, in the order in which they are traced.
+    /// Batches to preload, each with its node, in the order in which they are traced.
     loaded: Vec<(NodeId, Rc<Batch>)>,
     work_done: u64,
 }
@@ -42,8 +43,8 @@ enum Stage {
     Assign { cluster: usize, cursor: LoadCursor, items: BTreeMap<NodeId, Vec<Item>> },
     /// Writing batches to disk, from this index on.
     Preload(usize),
-    /// Passing the startup events to the metrics and triggers, from index `next_event` on.
-    /// `cascade_len` counts the statements that they have triggered so far.
+    /// Passing the startup events to the metrics and to the scenario's `when` statements, from
+    /// index `next_event` on. `cascade_len` counts the statements triggered so far.
     Observe { next_event: usize, cascade_len: u32 },
 }
 
@@ -101,8 +102,8 @@ impl Startup {
         self.work_done
     }
 
-    /// Spends about `work` units. Returns true once the run has started; until then the caller must
-    /// not modify `out`.
+    /// Spends about `work` units and deducts them. Returns true once the run has started. Until
+    /// then the caller must not modify `out`, because `Stage::Observe` holds an index into it.
     pub(super) fn step(
         &mut self,
         run: &mut Run,

@@ -24,6 +24,7 @@ pub(super) struct TimeSeries {
     /// Sequence number of the next event to read.
     next: u32,
     bucket_micros: u64,
+    /// Number of buckets that end before the first unread event.
     complete_buckets: usize,
     pub(super) clusters: Vec<ClusterLatency>,
     /// Indexed by node, then bucket.
@@ -83,6 +84,7 @@ impl TimeSeries {
                         TraceEvent::Client(traced) => {
                             cluster.record_event(event.node, event.at, bucket, traced)
                         }
+                        // Labs that do not use the shared client trace their own outcomes.
                         traced => traced
                             .attempt_outcome()
                             .and_then(|attempt| cluster.record_outcome(event.at, bucket, attempt)),
@@ -191,8 +193,9 @@ impl Session {
     ///
     /// - It has a parameter sweep (`vary`).
     /// - One of its labs asks for metrics to be shown first.
-    /// - It has several key-holding clusters (`stores`), more than it has captions, and they either
-    ///   receive traffic or only compute key placement before the run (`is_precomputed`).
+    /// - It has several key-holding clusters (`stores`), and more of them than captions. They must
+    ///   also yield something to compare: either they receive traffic, or they all only compute key
+    ///   placement before the run (`is_precomputed`).
     #[must_use]
     pub fn is_comparison(&self) -> bool {
         let scenario = &self.script.scenario;
@@ -247,6 +250,7 @@ impl Session {
                 complete_buckets,
             ),
             failed: padded(latency.failures_per_bucket.clone(), complete_buckets),
+            // Operations pending past the timeout, plus those queued behind them.
             overdue: source.overdue(cluster),
             cdf: latency.overall.cumulative_counts().collect(),
             client_timeout: timeout(cluster).and_then(|timeout| latency.dominant_timeout(timeout)),

@@ -4,8 +4,10 @@
 //! is the one at the user's playback position, and checkpoints are copies from which seeks replay.
 //!
 //! *Work* (`Run::work`) counts computation within events, such as hash ring probes. *Progress* is
-//! the event count plus the work converted to events. The *execution budget* is a separate time
-//! limit on a single event, which keeps the page from freezing.
+//! the event count plus the work converted to events. The *execution budget* is a wall-clock limit
+//! on a single event, which keeps the page from freezing; exceeding it *halts* the run.
+//!
+//! A `Script` is the scenario being run, and a *lane* is one row of the page's timeline.
 
 use super::describe::{event_view, format_link_rule, format_partition};
 use super::run::Run;
@@ -246,6 +248,7 @@ impl Timeline {
         true
     }
 
+    /// Runs one simulation step. Returns false if the run has ended or the step was interrupted.
     fn extend_by_one(&mut self, script: &Script) -> bool {
         let budget = self.active_budget(script).inspect(|budget| budget.begin());
         let running = self.frontier.step(script, &mut self.events);
@@ -256,7 +259,7 @@ impl Timeline {
             return false;
         }
         self.record();
-        // A node "prepares" an expensive request over several steps; no checkpoint is taken midway.
+        // Take no checkpoint while a node is preparing (precomputing) an expensive request.
         if !self.skip_checkpoints && !self.frontier.is_preparing() && self.should_checkpoint(script)
         {
             self.checkpoint(script);
@@ -288,9 +291,10 @@ impl Timeline {
         let events = u64::from(frontier.world.seq().saturating_sub(last.world.seq()));
         let (elapsed, remaining) =
             (frontier.now().since(last.now()), script.end.since(frontier.now()));
-        // `headroom` is the further progress that the checkpoint limit covers at this spacing. A
-        // checkpoint is due if the run should end within it, by the event cap or at the current
-        // event rate. This runs on every event, so it avoids division.
+        // Checkpoints `gap` apart can span `gap * (limit - 1)` units of progress, of which
+        // `headroom` is still ahead. The gap is wide enough if the rest of the run fits in the
+        // headroom: either the event cap guarantees that, or `events / elapsed * remaining`
+        // predicts it. This runs on every event, so the comparison is multiplied out.
         let Some(headroom) =
             (gap * (checkpoint_limit(script) as u64 - 1)).checked_sub(frontier.progress())
         else {
@@ -345,8 +349,8 @@ impl Timeline {
     /// Discards everything computed from `time` on, rolling the frontier back to an earlier
     /// checkpoint if necessary.
     ///
-    /// If `view` precedes `time` it becomes a checkpoint, because replaying even one event can take
-    /// seconds.
+    /// If `view` precedes `time`, it becomes a checkpoint, so that the events before it need no
+    /// replay. Even one event can take seconds.
     pub fn invalidate_from(&mut self, time: Time, view: &Run) {
         if self.halted().is_none_or(|halt| halt >= time) {
             self.halt = Halt::None;

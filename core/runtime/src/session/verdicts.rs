@@ -3,6 +3,9 @@
 //! A verdict is the result of one expectation, an `expect` statement of the scenario. Verdicts are
 //! evaluated at the frontier, the furthest simulation state computed. A run is truncated if a
 //! resource limit ended it early. In incremental mode, work is split to keep the page responsive.
+//!
+//! A run's `checker` evaluates expectations on metrics and invariants. Linearizability is checked
+//! separately, by a `HistoryChecker`, on the clients' operations after the run has ended.
 
 use super::history::{CheckedHistory, HistoryChecker};
 use super::metric_source::MetricSource;
@@ -33,8 +36,8 @@ impl Verdict {
         self.basis == VerdictBasis::Vacuous && self.holds != Some(true)
     }
 
-    /// Whether the run is unfinished or truncated, or the checker exhausted its budget. Neither a
-    /// pass nor a failure.
+    /// Whether the run is unfinished or truncated, or the linearizability search gave up at its
+    /// work or memory limit. Neither a pass nor a failure.
     #[must_use]
     pub fn is_undecided(&self) -> bool {
         self.holds.is_none() || self.basis == VerdictBasis::BudgetExhausted

@@ -4,6 +4,8 @@
 //! sizes.
 //!
 //! The *frontier* is the latest time simulated so far, which may be ahead of the time displayed.
+//! A *lab* is one kind of simulated system, and a *machine* is the state machine that runs on a node.
+//! An *expectation* is a scenario's `expect` line. `seq` is an event's position in the trace.
 
 pub use crate::lab::{MemberStatus, StreamView};
 use alloc::string::String;
@@ -47,7 +49,7 @@ pub struct ClusterSnapshot {
     pub epoch: u32,
     /// Current activity, such as `joining n5`; `None` in steady state.
     pub activity: Option<String>,
-    /// Distinct acknowledged keys.
+    /// Distinct keys with an acknowledged write.
     pub keys: u64,
     /// Keys that no running node can serve.
     pub unavailable: u64,
@@ -126,7 +128,8 @@ pub struct InFlightMessageView {
     pub class: MessageClass,
     /// One-line summary of the payload.
     pub text: String,
-    /// One-based arrival order on the link, as used by `drop n1 -> n2 2`.
+    /// One-based position among the link's in-flight messages, by arrival time. The scenario command
+    /// `drop n1 -> n2 2` drops the message at position 2.
     pub number: u32,
 }
 
@@ -171,6 +174,7 @@ pub enum EventCategory {
     WriteCompleted,
     /// An external request arrived.
     Requested,
+    /// A node answered an external request.
     Replied,
     /// A machine emitted a trace event.
     Traced,
@@ -190,6 +194,7 @@ pub struct EventView {
     pub node_name: String,
     /// Sequence number of the causing event.
     pub cause: Option<u32>,
+    /// The row of the timeline to which the event belongs.
     pub lane: TimelineLane,
     pub category: EventCategory,
     /// A keyword such as `sent`, `crashed` or `joined`.
@@ -274,6 +279,7 @@ pub struct Verdict {
     pub negated: bool,
 }
 
+/// A verdict's result, which takes negation and vacuous checks into account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Outcome {
     Held,
@@ -285,7 +291,8 @@ pub enum Outcome {
     Undecided,
 }
 
-/// The basis of a verdict. The shrinker treats failures with different bases as distinct.
+/// The grounds for a verdict. When a failing scenario is minimized, a smaller one reproduces the
+/// failure only if its verdict has the same basis.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub enum VerdictBasis {
     /// A metric value or a checker result.
@@ -307,7 +314,7 @@ pub struct MetricView {
     pub name: String,
     /// The metric's keyword, such as `moved`.
     pub keyword: &'static str,
-    /// The cluster or table argument, if any.
+    /// The cluster or table that is measured, if named: `b` in `moved(b)`.
     pub subject: Option<String>,
     /// Formatted value with unit, such as `18.9 %`.
     pub formatted: String,
@@ -347,7 +354,7 @@ pub struct LatencyView {
     pub failed: Vec<u32>,
     /// Operations pending past the timeout, plus those queued behind them.
     pub overdue: u64,
-    /// Cumulative distribution as `(latency, count)`.
+    /// Cumulative distribution: each latency, with the number of operations at or below it.
     pub cdf: Vec<(Duration, u64)>,
     /// The client timeout, if it determines p99.
     pub client_timeout: Option<Duration>,

@@ -6,6 +6,9 @@
 //!
 //! A *nemesis* statement generates random faults, which share its source line. The *frontier* is
 //! the simulation instance that has run furthest, here to the end.
+//!
+//! A *no-op* is an execution of a statement that changed nothing. A *trigger* is a statement that
+//! runs `when` an event occurs.
 
 use super::Session;
 use super::metric_source::DisplayUnit;
@@ -50,14 +53,15 @@ impl Session {
         before.filter(|byte| *byte == b'\n').count() as u32 + 1
     }
 
-    /// Warns when percentages and plain numbers are confused: `failed < 100%` means fewer than one
-    /// operation.
+    /// Warns when percentages and plain numbers are confused. For example, `failed` is a count, so
+    /// `failed < 100%` means `failed < 1`.
     fn warn_unit_mismatches(&self, warnings: &mut Vec<Diagnostic>) {
         let source = self.metric_source(self.timeline.frontier());
         for expectation in &self.script.scenario.expectations {
             let Assertion::Metric { metric, expected, .. } = &expectation.assertion else {
                 continue;
             };
+            // Splitting at `.` separates the ends of a range such as `1%..5%`.
             let mut parts = expectation.text.split([' ', '.']).rev();
             let is_share = |token: &str| token.ends_with('%') || token.ends_with("ppm");
             let bound = match expected {
@@ -120,6 +124,7 @@ impl Session {
             }
         }
         for (line, keyword, executions, no_ops, statement) in kinds {
+            // A static check already warns if a replica group is used as a node, or the reverse.
             let already_reported = group_misuse_warning(&self.script.scenario, statement).is_some();
             if executions == 0 || no_ops < executions || already_reported {
                 continue;
@@ -139,9 +144,9 @@ impl Session {
         all.filter(|it| matches!(it.command, Command::Nemesis(_))).map(|it| it.line).collect()
     }
 
-    /// Warns about rejected commands. A rejection carries no source line, so it is attributed to the
-    /// statement, executed within the preceding second, that shares the most node and group names
-    /// with the rejected command, or else to the latest statement.
+    /// Warns about rejected commands. A rejection carries no source line, so the line is guessed.
+    /// Of the statements executed in the preceding second, the one that shares the most node and
+    /// group names with the rejected command is blamed. If none shares any, the latest one is.
     fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
         let rejections = self.timeline.rejections();
         if rejections.is_empty() {
@@ -198,7 +203,7 @@ impl Session {
             };
             let Some(goal) = &issued.goal else { continue };
             let affected_node = membership_node(goal);
-            // Skip commands that were superseded, rejected or never received.
+            // Skip commands that were superseded, or already reported as rejected or as no-ops.
             let already_reported = reported_lines.contains(&issued.statement.line);
             let superseded = commands.iter().enumerate().any(|(other, later)| {
                 let time = self.last_executed_at(later.statement, run.now());
@@ -336,7 +341,7 @@ fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
         (CommandGoal::Weight { node: later, .. }, CommandGoal::Weight { node: earlier, .. }) => {
             later == earlier
         }
-        // Only the latest change to a range is checked.
+        // Only the latest change at the same key is checked.
         (
             CommandGoal::Split(later)
             | CommandGoal::Merge(later)
@@ -419,6 +424,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
 
 fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     let targets_message = matches!(command, Command::Intercept { .. } | Command::Mutate { .. });
+    // `leader_qualifier` recognizes the names `leader` and `<qualifier>.leader`.
     if !targets_message && referenced_names(command).any(|name| leader_qualifier(name).is_some()) {
         return String::from("there was no leader at that time");
     }

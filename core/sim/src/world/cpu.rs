@@ -54,7 +54,8 @@ pub(super) struct CpuQueue<M: Machine> {
     in_service: Option<(Time, Time)>,
     /// Service time left when the node was paused.
     remaining: Duration,
-    /// Invalidates the completion event of an interrupted interval.
+    /// Incremented when a service interval ends. A `CpuDone` event of an older generation belongs
+    /// to an interrupted interval and is ignored.
     generation: u32,
     busy_time: Duration,
     peak_queue_len: u32,
@@ -138,13 +139,15 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Degradation score (higher is worse) based on the cost of a one-entry message. The extra
-    /// 100 µs makes a slowdown count even if the node has no CPU cost.
-    /// `Unhashed` keeps the score out of the trace hash.
+    /// Scores how slow the node is (higher is worse), so that the timeline can show a cost change
+    /// as a fault or a recovery. The score uses the cost of a one-entry message plus 100 µs, so
+    /// that a slowdown counts even if the node has no CPU cost. `Unhashed` keeps it out of the
+    /// trace hash that verifies determinism.
     fn severity(&self, node: NodeId) -> Unhashed {
         let slot = &self.nodes[node.index()];
         let cost =
             slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.per_message + cpu.per_entry);
+        // Cost changes do not affect the rate of message faults, the score's third input.
         let message_fault_ppm = 0;
         Unhashed::severity(
             (cost + Duration(100)).scaled(slot.slowdown_percent).0,

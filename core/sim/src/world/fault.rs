@@ -39,7 +39,8 @@ impl<M: Machine> World<M> {
         slot.incarnation += 1;
         slot.timers.clear();
         slot.disk.power_off(now);
-        // A paused node's backlog is dropped; only its messages are traced as lost.
+        // The backlog holds the events that became due while the node was paused. All are dropped,
+        // and the messages among them are traced as lost.
         let backlog = core::mem::take(&mut slot.backlog);
         // The disk has acknowledged these writes, but they are not yet durable.
         let unsynced = core::mem::take(&mut slot.unsynced);
@@ -57,6 +58,8 @@ impl<M: Machine> World<M> {
         }
         if tear_on_crash {
             let acknowledged = unsynced.into_iter().map(|(_, write)| write);
+            // Writes destined to fail leave nothing on disk. An entry without a `write` is a fence,
+            // which only waits for earlier writes.
             let in_flight = pending_io.into_iter().filter(|pending_io| pending_io.error.is_none());
             let writes = acknowledged.chain(in_flight.filter_map(|pending_io| pending_io.write));
             self.tear_writes(node, cause, writes, out);
@@ -155,7 +158,7 @@ impl<M: Machine> World<M> {
         self.record_fault(node, Fault::TornWritesEnabled, out);
     }
 
-    /// Steps the wall clock, in microseconds.
+    /// Makes the node's wall clock jump by `offset_micros`.
     pub fn skew(&mut self, node: NodeId, offset_micros: i64, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.clock.jump(offset_micros);
@@ -181,8 +184,8 @@ impl<M: Machine> World<M> {
 
     pub fn set_disk(&mut self, node: NodeId, profile: DiskProfile, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
-        // The scores let observers tell whether the disk got worse. They are not part of the trace
-        // hash.
+        // `before` and `after` are severity scores (higher is worse), which tell readers of the
+        // trace whether the disk degraded. `Unhashed` keeps them out of the trace hash.
         let [before, after] = [slot.disk.profile, profile].map(|profile| {
             let delay =
                 profile.access_latency.median().0.saturating_add(profile.sync_latency.median().0);

@@ -1,4 +1,6 @@
 //! Per-node simulator state and scheduled events.
+//!
+//! A *lying fsync* is a disk fault: a write is acknowledged some time before it is durable.
 
 use super::PowerState;
 use super::cpu::CpuQueue;
@@ -98,8 +100,9 @@ pub(super) struct NodeSlot<M: Machine> {
     /// Acknowledged writes that are not yet durable, with their sequence numbers.
     pub(super) unsynced: VecDeque<(u32, M::Write)>,
     pub(super) write_seq: u32,
-    /// Since the last boot.
+    /// Number of writes completed since the last boot.
     pub(super) completed_writes: u32,
+    /// A crash leaves an in-flight write partly applied.
     pub(super) tear_on_crash: bool,
     /// Active timers with their sequence numbers. A queued timer that is not listed is stale.
     pub(super) timers: Vec<(M::Timer, u32)>,

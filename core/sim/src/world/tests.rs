@@ -42,7 +42,7 @@ fn runs_and_clones_are_deterministic() {
     let (mut rerun, mut out) = two_nodes(Duration::ZERO);
     run(&mut rerun, Time(90_000), &mut out);
     assert_eq!(world.hash(), rerun.hash());
-    assert!(world.seq() > 100);
+    assert!(world.seq() > 100, "the run should produce over 100 events");
 }
 
 #[test]
@@ -71,6 +71,7 @@ fn persist_defers_later_effects() {
     let completed =
         out.iter().find(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }));
     let replied = out.iter().find(|event| matches!(event.kind, SimEventKind::Replied { .. }));
+    // An event's `cause` is the sequence number of the event that triggered it.
     assert_eq!(completed.map(|event| event.seq), replied.map(|event| event.cause));
     assert_eq!(world.durable(NodeId(0)), Some(&42));
 }
@@ -89,7 +90,7 @@ fn fence_waits_for_earlier_writes() {
     world.request(NodeId(0), FENCE_REQUEST, &mut out);
     assert_eq!(replies(&out), []);
     run(&mut world, Time(100_000), &mut out);
-    // The reply was computed before the write completed but released after it.
+    // The fenced reply is 0 because it was computed before the write completed, then held back.
     assert_eq!(replies(&out), [42, 0]);
     // With no writes in flight, a fence is a no-op.
     world.request(NodeId(0), FENCE_REQUEST, &mut out);
@@ -163,6 +164,7 @@ fn resume_delivers_backlog() {
     };
     assert_eq!(delivered(&out), 0);
     world.resume(NodeId(1), &mut out);
+    // Time does not advance, so only the pings that queued up during the pause are delivered.
     run(&mut world, Time(100_000), &mut out);
     assert!(delivered(&out) >= 9, "{}", delivered(&out));
 }
@@ -212,6 +214,8 @@ fn messages_can_be_dropped_delayed_and_duplicated() {
     let late = arrivals(Some(MessageFault::Delay(Duration::millis(500))));
     assert!(late.iter().any(|&at| at > 500_000), "{late:?}");
 }
+
+/// Only node 1 has a CPU cost.
 
 fn two_nodes_with_cpu_cost(per_message: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
     let (mut world, out) = two_nodes(Duration::ZERO);

@@ -133,7 +133,8 @@ impl Binder<'_> {
             }
             ExprKind::Negate(operand) => {
                 let negated = Expr::Negate(self.bind_boxed(operand, scope, ctes, calls)?);
-                // A negated literal may take a wider type, so it gets no range check.
+                // A negated literal is folded to a constant whose type follows from its value, so
+                // it cannot be out of range and gets no check.
                 let is_literal = matches!(operand.kind, ExprKind::Literal(_));
                 Ok(if is_literal { negated } else { self.range_checked(negated) })
             }
@@ -196,6 +197,7 @@ impl Binder<'_> {
                 if !self.dialect.is_sqlite() {
                     let mut column = Expr::Column(plan.columns[0]);
                     self.coerce_comparison(&mut value, &mut column, span)?;
+                    // If the comparison casts the column, the subquery must apply that cast.
                     if let Expr::Cast(_, data_type) = column {
                         *plan = self.coerce_columns(*plan, &[Some(data_type)], span)?;
                     }
@@ -249,7 +251,8 @@ impl Binder<'_> {
         Ok(push_down_filters(plan, Vec::new()).into())
     }
 
-    /// Binds an expanded row comparison. Expansion duplicates operands, hence the limit.
+    /// Binds a row comparison, such as `(a, b) < (1, 2)`, after its expansion into scalar ones.
+    /// Expansion duplicates operands, so nesting could grow exponentially without the limit.
     fn bind_row_comparison(
         &mut self,
         expanded: &ast::Expr,
@@ -331,7 +334,8 @@ impl Binder<'_> {
         Ok(self.range_checked_chain(left, chain))
     }
 
-    /// Rejects non-numeric arithmetic operands, except in SQLite.
+    /// Converts a string literal operand to `data_type`, and rejects other non-numeric arithmetic
+    /// operands. Does nothing in SQLite.
     fn require_numeric(
         &self,
         op: BinaryOp,
@@ -378,8 +382,8 @@ impl Binder<'_> {
         }
         let mut else_result =
             else_result.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
-        if let Some(span) = arms.first().map(|it| it.1.span) {
-            let results = pairs.iter_mut().map(|it| &mut it.1);
+        if let Some(span) = arms.first().map(|(_, result)| result.span) {
+            let results = pairs.iter_mut().map(|(_, result)| result);
             let mut results: Vec<_> = results.chain(else_result.as_deref_mut()).collect();
             self.unify_types(&mut results, span)?;
         }
@@ -440,6 +444,7 @@ impl Binder<'_> {
                 }
                 _ => {}
             }
+            // `abs` overflows on the most negative value of an integer type.
             let is_abs = function == Function::Abs;
             let call = Expr::Call(function, args);
             return Ok(if is_abs { self.range_checked(call) } else { call });
@@ -500,6 +505,7 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::FeatureNotSupported, span, message)
                 .hint("compute the aggregate in the outer query and refer to it by an alias"));
         }
+        // `args` is [argument, separator of `string_agg`, FILTER condition], each one optional.
         let filter = if call.filter.is_some() { args.pop() } else { None };
         let separator = if args.len() == 2 { args.pop() } else { None };
         let argument = args.pop();

@@ -245,7 +245,8 @@ impl Binder<'_> {
                     };
                     let is_repeated = self.columns.iter().any(is_same_table);
                     let plan = self.bind_scan(&table)?;
-                    // Use the alias so that EXPLAIN distinguishes scans of the same table.
+                    // Display names are `table.column`. Replacing the table with its alias lets
+                    // EXPLAIN distinguish scans of the same table.
                     for (id, alias) in
                         plan.columns.iter().zip(alias.iter().cycle()).filter(|_| is_repeated)
                     {
@@ -391,6 +392,7 @@ impl Binder<'_> {
         Ok(Some(bound))
     }
 
+    /// Runs `bind` on the body of a view or CTE, enforcing the limits on references and nesting.
     fn bind_nested(
         &mut self,
         span: Span,

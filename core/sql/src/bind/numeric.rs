@@ -43,6 +43,7 @@ impl Binder<'_> {
     pub(super) fn range_checked(&self, expr: PlanExpr) -> PlanExpr {
         match self.infer_type(&expr) {
             Some(data_type @ (Type::SmallInt | Type::Integer)) if !self.dialect.is_sqlite() => {
+                // In the PostgreSQL dialect, `Coerce` converts nothing; it only checks the range.
                 Expr::Coerce(expr.into(), data_type)
             }
             _ => expr,
@@ -76,7 +77,7 @@ impl Binder<'_> {
     }
 
     /// The result type of `abs`, `mod`, `sign` and the rounding functions. PostgreSQL defines `sign`
-    /// and rounding only for NUMERIC and DOUBLE PRECISION.
+    /// and rounding only for NUMERIC and DOUBLE PRECISION (`Type::Decimal` and `Type::Real`).
     pub(super) fn numeric_function_type(
         &self,
         function: Function,

@@ -48,7 +48,7 @@ impl Binder<'_> {
             let operation = LogicalOp::Limit { input: bound.plan.into(), offset, count: limit };
             bound.plan = LogicalPlan { operation, columns };
         }
-        // Project away columns that only ORDER BY needed.
+        // Project away the trailing columns that only ORDER BY needed; they have no name.
         if bound.plan.columns.len() > bound.names.len() {
             let columns = bound.plan.columns[..bound.names.len()].to_vec();
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
@@ -139,8 +139,9 @@ impl Binder<'_> {
         }
         for row in &mut values {
             for (expr, data_type) in row.iter_mut().zip(&types) {
-                // String literals have no type yet. In an INSERT they are left alone, so that they
-                // take the type of the target column.
+                // Numbers are widened to the column's common type. String literals have no type
+                // yet (`None`) and adopt it too, except in an INSERT, where they must stay untyped
+                // to take the type of the target column later.
                 let should_coerce = match self.infer_type(expr) {
                     Some(actual) => actual.is_number(),
                     None => !self.is_insert_source && *data_type != Some(Type::Text),

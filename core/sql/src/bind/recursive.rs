@@ -21,7 +21,7 @@ type Column = (String, Option<Type>);
 #[derive(Debug)]
 pub(super) struct RecursiveReference {
     pub(super) name: String,
-    /// ID and columns; `None` outside the recursive term.
+    /// The CTE's ID and columns; `None` outside the recursive term, where references are errors.
     working_table: Option<(u32, Vec<Column>)>,
     reference_count: Cell<u32>,
 }
@@ -57,7 +57,7 @@ impl Binder<'_> {
             data_type: *data_type,
             source: None,
         };
-        let names = columns.iter().map(|it| it.0.clone()).collect();
+        let names = columns.iter().map(|(name, _)| name.clone()).collect();
         let columns = columns.iter().map(|it| self.add_column(info(it))).collect();
         Ok(BoundQuery {
             plan: LogicalPlan { operation: LogicalOp::WorkTable(*cte_id), columns },
@@ -115,6 +115,7 @@ impl Binder<'_> {
             ));
         }
         let is_sqlite = self.dialect.is_sqlite();
+        // SQLite allows LIMIT and OFFSET here; they are applied below.
         let limit_expr = query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !is_sqlite);
         if let Some(expr) = query.order_by.first().map(|it| &it.expr).or(limit_expr) {
             let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
@@ -129,13 +130,13 @@ impl Binder<'_> {
             );
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
-        let types: Vec<_> = columns.iter().map(|it| it.1).collect();
+        let types: Vec<_> = columns.iter().map(|(_, data_type)| *data_type).collect();
         let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
         let mut ids = Vec::with_capacity(columns.len());
         for ((name, data_type), id) in columns.into_iter().zip(&recursive_plan.columns) {
             let recursive_column_type = self.columns[*id as usize].data_type;
-            if let (Some(base_type), Some(recursive_type), false) =
-                (data_type, recursive_column_type, is_sqlite)
+            if !is_sqlite
+                && let (Some(base_type), Some(recursive_type)) = (data_type, recursive_column_type)
                 && (!base_type.is_comparable_with(recursive_type)
                     || base_type.is_integer() && !recursive_type.is_integer())
             {
@@ -175,8 +176,8 @@ impl Binder<'_> {
     }
 }
 
-/// Describes a self-reference in a position where evaluating one iteration at a time would be
-/// wrong.
+/// Describes the position of a self-reference that is forbidden because the operator there needs
+/// the CTE's complete result, whereas the working table holds only one iteration's rows.
 fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static str> {
     let is_recursive = |plan: &LogicalPlan| scans_working_table(plan, cte_id);
     let violation = match &plan.operation {

@@ -71,6 +71,8 @@ impl Binder<'_> {
                 &mut calls,
             )?);
         }
+        // Unless ORDER BY consists only of DISTINCT ON expressions, all of those must precede its
+        // first other key.
         let prefix_len = sort_positions
             .iter()
             .position(|position| !distinct_positions.contains(position))
@@ -196,8 +198,9 @@ impl Binder<'_> {
         }
     }
 
-    /// Input columns keep their IDs; other expressions get new ones. So do outer references, whose
-    /// copies may be NULL-extended independently.
+    /// Gives each output a column ID. An input column keeps its ID; any other expression gets a new
+    /// one. That includes a column of an enclosing query: an outer join may set this query's copy
+    /// to NULL, which must not affect the original.
     fn assign_output_columns(
         &mut self,
         outputs: Vec<(PlanExpr, Span)>,
@@ -234,6 +237,7 @@ impl Binder<'_> {
                         let matches_table = table
                             .as_ref()
                             .is_none_or(|it| relation.name.as_ref() == Some(&it.text));
+                        // A column that USING merged appears in `t.*`, but not again in `*`.
                         let is_expanded = |visibility| {
                             visibility == ColumnVisibility::Normal
                                 || table.is_some() && visibility == ColumnVisibility::QualifiedOnly

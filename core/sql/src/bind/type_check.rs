@@ -29,6 +29,7 @@ impl Binder<'_> {
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
             // A chain is `first op operand op operand ...`; `rest` holds the (op, operand) pairs.
             Expr::Chain { first, rest } => match rest.last()?.0 {
+                // A chain's operators have equal precedence, so any one tells the kind of chain.
                 BinaryOp::Compare(_) => Some(boolean_type),
                 BinaryOp::Concat => {
                     let mut operands =
@@ -136,6 +137,7 @@ impl Binder<'_> {
                     _ => Type::Decimal(None),
                 })
             }
+            // `total` is SQLite's floating-point sum.
             Aggregate::Avg | Aggregate::Total => Some(Type::Real),
             Aggregate::BigIntSum => Some(Type::Decimal(None)),
             Aggregate::StringAgg => Some(Type::Text),
@@ -217,8 +219,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// SQLite's comparison rule: numeric affinity applies to a non-numeric operand, and text
-    /// affinity to an operand without any.
+    /// As in SQLite: if only the other operand has numeric affinity, `expr` is converted
+    /// to a number. If the other has text affinity and `expr` has none, it is converted to text.
     fn apply_affinity(
         &self,
         expr: &mut PlanExpr,

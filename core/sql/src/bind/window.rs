@@ -24,7 +24,8 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         let name = &call.name.text;
-        // `windows` is `None` where window calls are forbidden. Taking it rejects nested calls.
+        // `calls.windows` collects the query's window calls, and is `None` where they are
+        // forbidden. It stays `None` while this call is bound, which rejects nested calls.
         let Some(windows) = calls.windows.take() else {
             let message =
                 "window functions are only allowed in SELECT and ORDER BY, and cannot be nested";

@@ -1,5 +1,6 @@
-//! Distributed aggregation: shard-local if the keys cover the shard key, otherwise partial on
-//! shards and final at the gateway.
+//! Distributed aggregation: shard-local if the GROUP BY keys cover the shard key, otherwise partial
+//! on shards and final at the gateway. Aggregates that are not *decomposable* into those two phases
+//! run entirely at the gateway.
 //!
 //! The gateway is the coordinator, to which `gather` sends rows. A `Fragment` is a physical subplan
 //! together with the location of its output.
@@ -40,7 +41,8 @@ impl Planner<'_> {
     ) -> SqlResult<Fragment> {
         let exprs = || aggregation.keys.iter().chain(aggregation.calls.iter().flat_map(call_exprs));
         let mut required = Self::required_columns(&ColumnSet::default(), exprs());
-        // `string_agg` concatenates in insertion order.
+        // `string_agg` must concatenate in insertion order. Gathering from several shards loses
+        // that order, so keep the row ID to sort by.
         let has_string_agg = aggregation.calls.iter().any(|it| it.function == Aggregate::StringAgg);
         let row_id = if has_string_agg { row_id_column(&aggregation.input) } else { None };
         row_id.into_iter().for_each(|id| required.insert(id));
@@ -48,6 +50,8 @@ impl Planner<'_> {
             aggregation.keys.iter().map(|it| format_expr(it, self.column_info)).collect();
         let group_by_label =
             if keys.is_empty() { String::new() } else { format!(" by {}", keys.join(", ")) };
+        // Eager aggregation pushes a partial aggregate below a join. It is not tried within a
+        // correlated subquery, which is when `outer_scopes` is non-empty.
         if self.rewrites.eager_aggregate
             && self.outer_scopes.is_empty()
             && let Some(partial) = self.plan_eager_aggregate(aggregation, &required)?
@@ -63,7 +67,8 @@ impl Planner<'_> {
         }
         let is_decomposable =
             aggregation.calls.iter().all(|it| it.function.is_decomposable() && !it.distinct);
-        // With partial aggregation, a join on shards sends at most one row per group and shard.
+        // The join planner weighs the cost of sending its result to the gateway. If shards first
+        // aggregate that result, they each send at most one row per group. `u64::MAX` is no bound.
         let mut max_output_rows = if is_decomposable { self.shard_count as u64 } else { u64::MAX };
         for key in &aggregation.keys {
             let distinct_values = if let Expr::Column(id) = key {
@@ -120,12 +125,13 @@ impl Planner<'_> {
                 AggregateMode::Single,
                 label,
             )?;
+            // The output remains partitioned only by columns that are grouping keys.
             if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
                 partitioning.retain_columns(&is_key);
             }
             return Ok(Fragment { columns: plan.columns.clone(), estimated_rows, ..fragment });
         }
-        // `PartialBlock` sends each shard's partial states to the final aggregate as one row block.
+        // `PartialBlock` computes partial aggregate states, which each shard sends in one batch.
         let mut partial = self.add_aggregate(
             input,
             &aggregation.keys,

@@ -1,8 +1,9 @@
 //! Compiles logical expressions: resolves column IDs to row offsets and plans subqueries.
 //!
-//! A `Fragment` is a physical subplan with the location of its output; `Location::Anywhere` is not
-//! yet tied to the gateway or the shards. A `Stage` is a plan step whose output later steps read,
-//! and an `Exchange` sends that output to shards.
+//! A `Fragment` is a physical subplan with the location of its output: the gateway (the
+//! coordinating node), some shards, every shard (`Replicated`), or `Anywhere` if not yet decided. A
+//! `Stage` is a plan step whose output later steps read, and an `Exchange` sends that output to
+//! shards. A subquery is *local* if the outer row's shard holds all the rows that it reads.
 
 use super::prune::prune_shards;
 use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
@@ -17,7 +18,9 @@ use alloc::vec::Vec;
 
 struct ExprCompiler<'a, 'p> {
     planner: &'a mut Planner<'p>,
+    /// The layout of the input row.
     columns: &'a [ColumnId],
+    /// Whether the expression is evaluated on the shards rather than at the gateway.
     on_shards: bool,
     exchanges: &'a mut Vec<Exchange>,
     /// Whether the next subquery is the operand of IN, so that its result should be hashed.
@@ -146,7 +149,7 @@ impl Planner<'_> {
         crate::optimizer::has_subquery(expr) || !self.outer_scopes.is_empty() && has_outer_ref()
     }
 
-    /// Adds a gateway stage for `query` and returns its index.
+    /// Adds a stage that runs `query` at the gateway (`StageKind::Local`), and returns its index.
     fn plan_uncorrelated(
         &mut self,
         query: &LogicalPlan,
@@ -166,13 +169,14 @@ impl Planner<'_> {
         Ok(self.stages.len() - 1)
     }
 
+    /// Whether `expr` can be evaluated at the fragment's location, without moving its rows.
     pub(super) fn can_evaluate_at(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
         if self.in_shard_subquery
             || matches!(fragment.location, Location::Gateway | Location::Anywhere)
         {
             return true;
         }
-        // The outer rows are at the gateway.
+        // The enclosing query's rows are at the gateway, so shards cannot read their columns.
         let referenced = ColumnSet::from_expr(expr);
         if self.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns)) {
             return false;
@@ -193,7 +197,8 @@ impl Planner<'_> {
         is_local
     }
 
-    /// Whether the outer row's shard has all rows that `query` reads.
+    /// Whether the outer row's shard has all rows that `query` reads. `fragment` produces the outer
+    /// rows, and `conditions` are those of the filter directly above `query`.
     fn is_subquery_local(
         &self,
         query: &LogicalPlan,

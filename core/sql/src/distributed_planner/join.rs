@@ -4,6 +4,10 @@
 //! A `Fragment` is a physical subplan with the `Location` of its output. `Replicated` output is
 //! complete on every shard; an `Anywhere` fragment, such as `VALUES`, can run on any node. `needed`
 //! holds the columns that the parent operator reads, and `required` adds the join conditions'.
+//!
+//! The *gateway* is the node that coordinates the query. `Location::Shards` holds the shards that
+//! remain after pruning and, if known, how rows are partitioned among them. A *stage* is a subplan
+//! whose result is materialized at the gateway.
 
 use super::cost::{Cost, INEQUALITY_REDUCTION};
 use super::join_order::equi_key;
@@ -104,7 +108,8 @@ impl Planner<'_> {
         )
     }
 
-    /// `max_output_rows` caps the rows that would reach the gateway if the join ran on shards.
+    /// `max_output_rows` caps the cost model's estimate of the rows that would reach the gateway if
+    /// the join ran on shards. It does not limit the result.
     pub(super) fn plan_join(
         &mut self,
         mut left: Fragment,
@@ -307,7 +312,8 @@ impl Planner<'_> {
                 Location::Replicated | Location::Anywhere,
             ) => Some(Location::Replicated),
             (Location::Shards(shards, partitioning), Location::Replicated | Location::Anywhere) => {
-                // Only a single shard can tell which replicated rows are unmatched.
+                // With several shards, a replicated row that has no match on one may have one on
+                // another. A join that preserves the replicated side therefore needs a single shard.
                 let partitioning =
                     if join_type == JoinType::Full { None } else { partitioning.clone() };
                 (join_type != JoinType::Full || shards.len() < 2)
@@ -357,6 +363,7 @@ impl Planner<'_> {
         }
     }
 
+    /// Whether the join conditions can be evaluated at `location`.
     fn can_join_at(
         &self,
         left: &Fragment,
@@ -377,8 +384,8 @@ impl Planner<'_> {
             exchanges: Vec::new(),
             explain: super::ExplainNode::default(),
         };
-        // A fragment located `Anywhere` may still move to shards; subqueries and outer references
-        // may not.
+        // An `Anywhere` fragment may later be placed on a shard without another check, so it must
+        // not contain a subquery or outer reference, which a shard might be unable to evaluate.
         !(needs_context && *location == Location::Anywhere)
             && on.iter().all(|it| self.can_evaluate_at(it, &joined_fragment))
     }
@@ -403,11 +410,12 @@ impl Planner<'_> {
         let (gather_left, gather_right) =
             (gather_cost(left, left_transfer), gather_cost(right, right_transfer));
         let mut candidates = vec![(JoinMovement::Gather, gather_left.in_parallel(gather_right))];
-        // Exchanged rows travel with the join request.
+        // Gather the moving input, then send `copies` of it within the join requests. The responses
+        // carry the output, so sending and output share one round trip.
         let cost_on_shards = |gather: Cost, sent: Cost, copies: usize, shards: usize| {
             gather.then(sent.times(copies).in_parallel(output_transfer.gathered_from(shards)))
         };
-        // In a correlated subquery, gateway rows may depend on the outer row.
+        // In a correlated subquery, gateway rows may differ per outer row, so they stay there.
         let is_movable = |side: &Fragment| {
             self.outer_scopes.is_empty()
                 || matches!(side.location, Location::Replicated | Location::Shards(..))
@@ -427,7 +435,8 @@ impl Planner<'_> {
                     cost_on_shards(gather_right, right_transfer, shards.len(), shards.len()),
                 ));
             }
-            // Preserved rows would be lost if routed to a pruned shard.
+            // The join does not run on pruned shards, so right rows routed there are dropped. A full
+            // join must return them as unmatched rows.
             let keeps_preserved_rows =
                 shards.len() == self.shard_count || join_type != JoinType::Full;
             if keeps_preserved_rows && can_repartition(partitioning) {

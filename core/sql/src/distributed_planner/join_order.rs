@@ -3,6 +3,7 @@
 //! A `Fragment` is a physical subplan with the location of its output. `needed` holds the columns
 //! that the parent operator reads; `required` adds those of the join conditions. `sources` pairs
 //! each planned input with a one-bit mask that identifies it.
+//! `max_output_rows` caps the estimated size of the final join's output in the cost model.
 
 use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
 use super::{Fragment, Planner};
@@ -16,6 +17,7 @@ struct JoinPredicate<'e> {
     condition: &'e PlanExpr,
     /// Bit `i` is set if the condition references join input `i`.
     input_mask: u128,
+    /// Whether the condition is an equality that references at least two inputs.
     is_equality: bool,
 }
 
@@ -81,6 +83,7 @@ impl Planner<'_> {
                 max_output_rows,
             )?;
         }
+        // Predicates that no join applied, such as those that reference no input, become a filter.
         if predicates.is_empty() {
             return Ok(result);
         }

@@ -25,12 +25,16 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
         | PhysicalPlan::Sort { input, .. }
         | PhysicalPlan::Limit { input, .. }
         | PhysicalPlan::Distinct(input) => is_empty_without_keys(input, key_stage),
-        // A scalar aggregate yields a row even for empty input.
+        // Without GROUP BY, an aggregate yields a row even for empty input. That row can be omitted
+        // if it is only a partial result, since it adds nothing to the final one.
         PhysicalPlan::Aggregate(aggregate) => {
             (aggregate.mode.is_partial() || !aggregate.keys.is_empty())
                 && is_empty_without_keys(&aggregate.input, key_stage)
         }
         PhysicalPlan::Join(join) if join.join_type != JoinType::Full => {
+            // A join is empty if its left input is. An inner join is also empty if its right one
+            // is. If the left input is the key stage itself, it is empty here whatever the join
+            // type.
             let needs_right = join.join_type == JoinType::Inner
                 || join.left == PhysicalPlan::StageOutput(key_stage);
             is_empty_without_keys(&join.left, key_stage)
@@ -40,8 +44,9 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
     }
 }
 
-/// Whether an index-only scan suffices. Writes and locking reads need row IDs, which the index
-/// lacks. An asynchronously maintained index may be stale, so it never qualifies.
+/// Whether an index-only scan suffices. Only synchronous global indexes with INCLUDE columns
+/// qualify; an asynchronous one may be stale. For writes and locking reads, `needed` includes the
+/// row ID column, which no index covers.
 fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &ColumnSet) -> bool {
     let is_in_index =
         |pos: usize| index.references_column(pos) || table.sharding.columns.contains(&pos);
@@ -93,7 +98,7 @@ impl Planner<'_> {
                 continue;
             }
             let mut index_scan = self.plan_scan(index_table, &scan.columns, conditions, needed)?;
-            // `Anywhere` means that the planned scan reads no shard.
+            // `Anywhere` means that the index scan reads no shard, so there are no keys to gather.
             if index_scan.location == Location::Anywhere {
                 continue;
             }
@@ -107,7 +112,8 @@ impl Planner<'_> {
                 *scan = index_scan;
                 break;
             }
-            // Gather the lookup key at position 0, then the shard key that routes it.
+            // Collect the index entries at the gateway. Column 0 is the indexed value to look up;
+            // the rest is the table's shard key, which selects the shard that receives it.
             let mut required = table.sharding.key(&scan.columns);
             required.insert(0, key);
             let index_scan = self.gather(

@@ -72,6 +72,7 @@ pub enum StageKind {
         /// Stages that run only once.
         loop_invariant: Vec<usize>,
         union_all: bool,
+        /// A pushed-down LIMIT: iteration stops once this many rows are produced.
         limit: Option<u64>,
     },
 }
@@ -80,13 +81,14 @@ pub enum StageKind {
 #[derive(Clone, Debug)]
 pub struct Exchange {
     pub stage: usize,
-    /// Sharding and shard count; `None` broadcasts.
+    /// The sharding and shard count that route each row; `None` sends all rows to every shard.
     pub repartition: Option<(Sharding, usize)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 enum Location {
-    /// Reads no table, or only tables local to the enclosing operator.
+    /// Computable on whichever node consumes it: reads no table, or is part of a subquery that runs
+    /// on a shard and reads that shard's tables.
     Anywhere,
     Gateway,
     /// Every shard has all rows.
@@ -117,6 +119,7 @@ struct OuterScope {
 pub struct Rewrites {
     /// Turns EXISTS into a join if shards cannot evaluate it locally.
     pub semi_join: bool,
+    /// Aggregates a join's input before the join.
     pub eager_aggregate: bool,
 }
 
@@ -286,6 +289,9 @@ impl<'p> Planner<'p> {
             for condition in &conditions {
                 compiled.push(self.compile_for_fragment(condition, &mut fragment)?);
             }
+            // In a correlated subquery, equalities with the outer row become a hash table lookup
+            // instead of a scan per outer row. The lookup may return extra rows, so the filter
+            // stays.
             if let Some(probe) = SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
             {
                 fragment.physical_plan = PhysicalPlan::Probe(probe.into());

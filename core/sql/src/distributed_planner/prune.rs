@@ -1,7 +1,8 @@
-//! Shard pruning.
+//! Shard pruning: finds the shards that may hold rows satisfying a query's predicates.
 //!
-//! Composite keys are matched left to right: each value that the predicates allow extends a prefix,
-//! under which the next column is examined.
+//! A composite shard key is matched left to right. A *prefix* holds values for its leading columns.
+//! For the key `(a, b)`, `a IN (1, 2)` yields the prefixes `[1]` and `[2]`, and the predicates on
+//! `b` are then examined once for each.
 
 use crate::operator::Comparison;
 use crate::plan::{ColumnId, Expr, PlanExpr};
@@ -16,6 +17,10 @@ type ShardSet = Option<Vec<usize>>;
 /// The number of key prefixes to expand. Further prefixes are not narrowed by later key columns.
 const MAX_PREFIXES: u32 = 256;
 
+/// Values of the `high_exclusive` argument of `shards_in_range`.
+const EXCLUDE_HIGH: bool = true;
+const INCLUDE_HIGH: bool = false;
+
 pub(super) fn prune_shards(
     rule: &ShardingRule,
     key: &[ColumnId],
@@ -26,6 +31,8 @@ pub(super) fn prune_shards(
         return Pruner { rule, key, shard_count, prefix_budget: Cell::new(MAX_PREFIXES) }
             .prune_conjunction(&[], conditions);
     };
+    // The leading (outer) key columns select a partition, which is a run of shards. The remaining
+    // (inner) columns select a shard within it.
     let prune_level = |rule, key, shard_count| {
         prune_shards(rule, key, shard_count, conditions)
             .unwrap_or_else(|| (0..shard_count).collect())
@@ -68,7 +75,7 @@ impl Pruner<'_> {
             if prefix_budget > 0 { self.prune_conjunction(prefix, conditions) } else { None };
         intersect(
             narrowed,
-            Some(self.rule.shards_in_range(prefix, prefix, false, self.shard_count)),
+            Some(self.rule.shards_in_range(prefix, prefix, INCLUDE_HIGH, self.shard_count)),
         )
     }
 
@@ -85,6 +92,7 @@ impl Pruner<'_> {
             values.push(value.clone());
             values
         };
+        // Bounds are key prefixes, so `prefix` itself leaves this column unbounded on that side.
         let between = |low: &[Value], high: &[Value], high_exclusive| {
             Some(self.rule.shards_in_range(low, high, high_exclusive, self.shard_count))
         };
@@ -117,9 +125,10 @@ impl Pruner<'_> {
                 match op {
                     Comparison::Equal => equal_to(value),
                     Comparison::NotEqual => None,
-                    Comparison::Less => between(prefix, &extend_prefix(value), true),
-                    Comparison::LessEqual => between(prefix, &extend_prefix(value), false),
-                    _ => between(&extend_prefix(value), prefix, false),
+                    Comparison::Less => between(prefix, &extend_prefix(value), EXCLUDE_HIGH),
+                    Comparison::LessEqual => between(prefix, &extend_prefix(value), INCLUDE_HIGH),
+                    // `>` is treated as `>=`, which at worst keeps a shard too many.
+                    _ => between(&extend_prefix(value), prefix, INCLUDE_HIGH),
                 }
             }
             Expr::Between { operands, negated: false } if is_key(&operands.0) => {
@@ -131,7 +140,7 @@ impl Pruner<'_> {
                         Some(Vec::new())
                     }
                     (Expr::Literal(low), Expr::Literal(high)) => {
-                        between(&extend_prefix(low), &extend_prefix(high), false)
+                        between(&extend_prefix(low), &extend_prefix(high), INCLUDE_HIGH)
                     }
                     _ => None,
                 }

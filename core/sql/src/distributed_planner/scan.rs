@@ -25,7 +25,7 @@ pub const SEQ_SCAN_MAX_ROWS: u64 = 12;
 const MAX_CONTRADICTION_CONJUNCTS: usize = 64;
 /// A longer IN list can use an index only if all its items are literals.
 const MAX_NON_LITERAL_IN_LIST: usize = 64;
-/// Index score of a key column restricted to one value. Each range bound scores 1.
+/// The highest-scoring index is used. A key column fixed to one value scores this; a bound, 1.
 const EQUALITY_SCORE: u32 = 4;
 /// Index score of a key column restricted to a list of values.
 const IN_LIST_SCORE: u32 = 3;
@@ -36,6 +36,7 @@ enum Bounds {
     /// Each bound holds one expression, or none if that end is unbounded.
     Between { low: Vec<PlanExpr>, high: Vec<PlanExpr> },
 }
+/// Whether the index has all rows that satisfy `conditions`. Always true unless it is partial.
 
 pub(super) fn implies_index_predicate(
     index: &Index,
@@ -108,7 +109,8 @@ impl Planner<'_> {
                 explain,
             });
         }
-        // A table without row counts stores a global index; always consider index access for it.
+        // Row counts are not kept for the hidden table that stores a global index, so such a table
+        // must not be mistaken for a small one.
         let access = if total_rows > SEQ_SCAN_MAX_ROWS || row_counts.is_none() {
             self.choose_access_path(table, columns, conditions)?
         } else {
@@ -228,7 +230,8 @@ impl Planner<'_> {
         )
     }
 
-    /// Bounds on `column` that can be evaluated before the scan starts.
+    /// Bounds on `column` that can be evaluated before the scan starts, and so refer to none of the
+    /// scanned `columns`. Strict comparisons count as inclusive; the caller's filter corrects that.
     fn bounds(
         &self,
         column: ColumnId,
@@ -300,6 +303,7 @@ impl Planner<'_> {
 
     pub(super) fn estimate_filtered_rows(&self, rows: u64, condition: &PlanExpr) -> u64 {
         // Without statistics, the divisors follow System R (Selinger et al., 1979).
+        // `DEFAULT_ROWS_PER_VALUE` is 10, and doubles here as its selectivity of 1/10 for equality.
         let remaining = match condition {
             Expr::Literal(_) => rows,
             Expr::Compare(Comparison::Equal, operands) => {

@@ -1,8 +1,8 @@
 //! ORDER BY, LIMIT, DISTINCT and set operations, pushed down to shards where possible.
 //!
 //! A `Fragment` is a physical subplan with the location of its output; `gather` moves that output to
-//! the gateway. `needed` holds the columns that the parent operator reads, and `required` adds the
-//! sort keys.
+//! the gateway, the node that coordinates the query. `needed` holds the columns that the parent
+//! operator reads.
 
 use super::recursive::push_limit_into_cte;
 use super::{Fragment, Location, Planner};
@@ -164,7 +164,8 @@ impl Planner<'_> {
         }
         let location = match common_single_node(&fragments) {
             Some(location) => location,
-            // UNION distributes over shards.
+            // Each shard can compute the UNION of its own rows. EXCEPT and INTERSECT must compare
+            // rows across shards, so they run at the gateway.
             None if operator.kind == SetKind::Union => match common_shards(&fragments) {
                 Some(shards) => Location::Shards(shards, None),
                 None => Location::Gateway,
@@ -202,6 +203,7 @@ impl Planner<'_> {
         if fragment.is_single_node() || operator.all {
             return Ok(fragment);
         }
+        // Each shard removed its own duplicates, but different shards may still return equal rows.
         let needed = ColumnSet::from_columns(&fragment.columns);
         let fragment = self.gather(fragment, &needed);
         Ok(self.add_distinct(fragment))
@@ -232,6 +234,7 @@ fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
             _ => return None,
         };
     }
+    // The partitioning refers to one input's columns, not to those of the combined output.
     if let Location::Shards(_, partitioning) = &mut location {
         *partitioning = None;
     }

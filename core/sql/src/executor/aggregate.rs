@@ -1,4 +1,8 @@
 //! Hash aggregation, in one phase or as partial and final phases.
+//!
+//! In two phases, each shard emits a *partial state* per group and aggregate call, and the final
+//! phase merges them. A state has `state_width` columns: (count, value) for `Avg`, `Total` and
+//! `First`, three for a variance, and otherwise only the value. Memory is charged in values.
 
 use super::sketch::{self, Sketch};
 use super::variance::Moments;
@@ -32,7 +36,7 @@ pub enum AggregateMode {
     Single,
     /// Emits partial states.
     Partial,
-    /// `Partial` at the root of a shard's plan, feeding the merge directly; sent as a `RowBlock`.
+    /// Like `Partial`, but as a shard's whole result, which is sent as one flat `RowBlock`.
     PartialBlock,
     /// Merges rows of keys followed by partial states.
     Final,
@@ -75,8 +79,11 @@ pub(super) enum Accumulator {
     },
     /// The minimum, maximum or first value so far.
     Selected(Option<Value>),
+    /// The output of `string_agg` so far. It is never computed in two phases.
     Text(Option<String>),
+    /// For the approximate distinct count.
     Sketch(Box<Sketch>),
+    /// For the variance and standard deviation.
     Moments(Box<Moments>),
 }
 
@@ -169,6 +176,7 @@ impl Executor<'_> {
         {
             return Ok(groups);
         }
+        // Vectorized execution is unavailable or has failed, so start over, row by row.
         self.aggregate_rows(aggregate)
     }
 
@@ -286,7 +294,7 @@ impl Executor<'_> {
         state.add(call.function, value, self.dialect)
     }
 
-    /// Undoes `accumulate`; returns false if there is no exact inverse.
+    /// Undoes `accumulate` when a row leaves a window frame. False if there is no exact inverse.
     pub(super) fn retract(
         &self,
         call: &PhysicalAggregate,
@@ -338,6 +346,7 @@ impl Accumulator {
         value: Value,
         dialect: Dialect,
     ) -> SqlResult<()> {
+        // Every sum starts as `Sum`, and switches when it sees an interval or a decimal.
         if let Self::Sum { count, int_sum, float_sum: None } = self {
             match &value {
                 Value::Interval(_) if *count == 0 => {
@@ -396,13 +405,14 @@ impl Accumulator {
                     *current = Some(value);
                 }
             }
+            // `accumulate` handles this, since it needs the separator.
             Self::Text(_) => {}
         }
         Ok(())
     }
 
-    /// Appends the partial state. A two-column state is (count, value); for `Selected`, the count
-    /// is 1 if there is a value and 0 otherwise.
+    /// Appends the partial state. For `First`, the count (1 or 0) distinguishes a NULL first value
+    /// from no rows.
     fn write_partial(&self, function: Aggregate, row: &mut Vec<Value>) {
         match self {
             Self::Count(count) => row.push(Value::Integer(*count)),
@@ -463,7 +473,7 @@ impl Accumulator {
             return Ok(());
         }
         match self {
-            // A shard without rows sends NULL.
+            // Non-NULL states were handled above; NULL comes from a shard without values.
             Self::IntervalSum { .. } | Self::DecimalSum { .. } => {}
             Self::Sketch(sketch) => sketch.merge(last),
             Self::Moments(moments) => moments.merge(partial)?,
@@ -476,6 +486,7 @@ impl Accumulator {
                 if let (Value::Integer(partial_count), 2) = (first, partial.len()) {
                     *count += partial_count;
                 } else {
+                    // A plain sum sends no count, and needs to know only whether it is zero.
                     *count += i64::from(!last.is_null());
                 }
                 match last {

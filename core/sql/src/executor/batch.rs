@@ -2,6 +2,9 @@
 //!
 //! Invariant: the vectorized path returns the same rows as the row-at-a-time path, or fails. After
 //! a failure the operator reruns row by row, so errors raised here never reach the user.
+//!
+//! A `Chunk` is a block of rows, stored as whole rows, as column vectors or both. The *required*
+//! columns of a plan are those that its consumer reads; a batch may omit the others.
 
 use super::column_vector::{ColumnVector, PrimitiveVector, gather};
 use super::vectorized_expr::TRUE;
@@ -28,7 +31,8 @@ pub(super) struct ChunkSelection<'b> {
     pub(super) width: usize,
 }
 
-/// Rows formed by concatenating one selection per joined input.
+/// A set of rows. Row `i` consists of the `i`th selected row of each input, side by side. Only the
+/// output of a join has several inputs.
 #[derive(Clone, Debug)]
 pub(super) struct Batch<'b> {
     pub(super) inputs: Vec<ChunkSelection<'b>>,
@@ -114,6 +118,7 @@ impl<'b> Batch<'b> {
             }
         }
     }
+    /// The column as a vector of primitive values; `None` if it has another representation.
 
     pub(super) fn primitives(&self, pos: usize) -> Option<PrimitiveVector<'_>> {
         let (input, column) = self.locate_column(pos)?;
@@ -131,7 +136,8 @@ impl<'b> Batch<'b> {
     pub(super) fn select(&self, selection: &[u32]) -> Self {
         let inputs = self.inputs.iter().map(|input| {
             let existing = input.selection.as_deref();
-            // Compose the two selections. Without an existing one, `gather` returns `selection`.
+            // `gather(items, positions)` picks `items` at `positions`, or all of them for `None`.
+            // The result is thus `existing[selection[i]]`, or `selection` if there is no `existing`.
             let selection = gather(existing.unwrap_or(selection), existing.and(Some(selection)));
             ChunkSelection { selection: Some(selection.into_owned()), ..*input }
         });
@@ -176,7 +182,8 @@ pub(super) fn aggregate_columns(aggregate: &HashAggregate) -> Vec<usize> {
     required
 }
 
-/// Columns needed to build whole rows. Table chunks already store their rows.
+/// The columns to require of `plan` in order to turn its batches into whole rows: all for a join,
+/// and none for a table scan, whose chunks already store whole rows.
 pub(super) fn materialized_columns(plan: &PhysicalPlan) -> Vec<usize> {
     match plan {
         PhysicalPlan::Filter(input, _) => materialized_columns(input),
@@ -241,6 +248,7 @@ pub fn visit_scanned_columns(
             probe.keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
             visit_scanned_columns(&probe.input, Some(&required), visit);
         }
+        // A top-N sort reads only its first sort key as a vector.
         PhysicalPlan::Sort { input, keys, limit: Some(_) } => {
             visit_scanned_columns(
                 input,
@@ -267,6 +275,7 @@ fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
 impl Executor<'_> {
     /// Runs `operation`. On failure, restores the meter (the query's resource accounting), disables
     /// vectorization from then on and returns false.
+    /// The meter also holds the lookup tables built for correlated subqueries (`probe_tables`).
     pub(super) fn try_vectorized(&self, operation: &mut dyn FnMut() -> SqlResult<()>) -> bool {
         let meter = self.meter;
         let (remaining_rows, buffered, probe_table_count) = (

@@ -3,6 +3,10 @@
 //! Each column value is first encoded as an `i64` code: the value itself for a primitive type,
 //! otherwise its ID in a dictionary. An untyped interner uses dictionaries for all columns, which
 //! is slower but lets equal values of different types match.
+//!
+//! A key's *prefix* is its columns so far. Each `Level` turns a prefix's ID and the next column's
+//! code into the ID of the longer prefix. The empty prefix has ID 0, and the last level's ID is the
+//! key's. Parameters named `prefix` also carry a NULL flag; see `Bucket::prefix`.
 
 use super::KeyInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
@@ -27,7 +31,7 @@ struct Level {
     /// If `None`, values are encoded as their ID in `values`.
     primitive_type: Option<PrimitiveType>,
     values: KeyInterner,
-    /// Direct-address table for small codes with prefix 0, the common case.
+    /// IDs indexed by code, for small non-NULL codes with prefix 0, as in the first column.
     direct: Vec<u32>,
     /// Linear-probing table for all other keys.
     buckets: Vec<Bucket>,
@@ -61,7 +65,7 @@ impl Level {
         }
     }
 
-    /// Assigns the next ID. `rows` bounds the size of the direct table.
+    /// Assigns the next ID. The batch size `rows` estimates the key count, to size `direct`.
     fn insert(&mut self, code: i64, prefix: u32, rows: usize) -> u32 {
         let id = self.id_count;
         self.id_count += 1;
@@ -106,7 +110,8 @@ impl Level {
         resolved_count
     }
 
-    /// Like `lookup_direct`, but inserts new codes until one needs hashing.
+    /// Like `lookup_direct`, but inserts new codes while `buckets` is empty. After that, a code
+    /// that is missing from `direct` may be in `buckets`, so the caller must check both.
     fn intern_direct(&mut self, ids: &mut [u32], codes: &[i64], insert_missing: bool) -> usize {
         let mut resolved_count = 0;
         loop {
@@ -160,6 +165,7 @@ impl Level {
         id.map_or(-1, |it| it as i64)
     }
 }
+/// The column's type, if its raw values can serve as codes. Equal floats may differ in their bits.
 
 fn primitive_type(vector: &ColumnVector<'_>) -> Option<PrimitiveType> {
     match vector {
@@ -190,7 +196,7 @@ impl BatchInterner {
         self.0.last().map_or(0, |level| level.id_count as usize)
     }
 
-    /// Inserts concatenated keys. Requires an untyped interner.
+    /// Inserts keys that are laid out one after another in `values`. Requires an untyped interner.
     pub(super) fn insert(&mut self, values: &[Value]) {
         for key in values.chunks(self.0.len().max(1)) {
             let mut id = [0];
@@ -225,7 +231,7 @@ impl BatchInterner {
                 );
                 continue;
             }
-            // For a dictionary-encoded column, encode each entry once instead of once per row.
+            // The column may have its own dictionary; then encode each entry, not each row.
             let dictionary = vector.small_dictionary();
             let value = |pos: usize| {
                 dictionary.map_or_else(|| vector.value(pos), |(_, entries)| entries[pos].clone())

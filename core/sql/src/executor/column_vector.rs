@@ -27,7 +27,8 @@ pub(super) enum PrimitiveType {
 #[derive(Clone, Debug, Default)]
 pub struct PrimitiveVector<'b> {
     pub(super) data_type: PrimitiveType,
-    /// Upper bound on magnitudes; rules out overflow once per vector.
+    /// Upper bound on the absolute raw values, so that arithmetic can check for overflow once per
+    /// vector instead of once per row.
     pub(super) max_abs: u64,
     pub(super) values: Cow<'b, [i64]>,
     /// Empty if no value is NULL.
@@ -37,7 +38,7 @@ pub struct PrimitiveVector<'b> {
 #[derive(Clone, Debug)]
 pub enum ColumnVector<'b> {
     Primitive(PrimitiveVector<'b>),
-    /// Codes and a dictionary, which may contain duplicates.
+    /// Each row's index into the dictionary (its code), and the dictionary, which may repeat values.
     Dictionary(Cow<'b, [u32]>, Cow<'b, [Value]>),
 }
 
@@ -73,7 +74,8 @@ pub(super) fn is_null(nulls: &[bool], pos: usize) -> bool {
     pos < nulls.len() && nulls[pos]
 }
 
-/// Applies a selection vector. `None` selects everything; an empty input stays empty.
+/// Picks the values at the positions in `selection`, or all of them if it is `None`. Empty `values`
+/// stay empty, because an empty null mask stands for any number of non-NULL rows.
 pub(super) fn gather<'b, T: Copy + Default>(
     values: &'b [T],
     selection: Option<&[u32]>,
@@ -125,6 +127,7 @@ impl ColumnVector<'static> {
         PrimitiveVector::from_values(&values)
             .map_or_else(|| Self::identity_dictionary(values), Self::Primitive)
     }
+    /// Gives each row its own dictionary entry, without deduplication.
 
     fn identity_dictionary(values: Vec<Value>) -> Self {
         Self::Dictionary((0..values.len() as u32).collect(), values.into())
@@ -141,6 +144,7 @@ impl ColumnVector<'static> {
             {
                 return Self::from_values(values);
             }
+            // The interner numbers distinct multi-column keys; here each key is a single value.
             let (code, _) = keys.intern(core::slice::from_ref(value));
             codes.push(code as u32);
         }
@@ -212,7 +216,8 @@ impl ColumnVector<'_> {
         }
     }
 
-    /// Codes and dictionary, if evaluating per entry is cheaper than per row.
+    /// The codes and the dictionary, if it has fewer entries than the vector has rows. Processing
+    /// each entry once is then cheaper than processing each row.
     pub(super) fn small_dictionary(&self) -> Option<(&[u32], &[Value])> {
         match self {
             Self::Dictionary(codes, dictionary) if dictionary.len() < codes.len() => {

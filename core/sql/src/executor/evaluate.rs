@@ -1,4 +1,9 @@
 //! Row-at-a-time expression evaluation.
+//!
+//! A `Materialized` subquery was computed once by an earlier stage of the plan, whereas a
+//! `Correlated` one runs for each outer row. A `Chain` is a run of left-associative operators, such
+//! as `a + b - c`. Work is measured in rows and memory in values, so long strings are converted to
+//! those units.
 
 use super::{ColumnSlot, Executor, OuterRow, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
 use crate::SqlState;
@@ -94,16 +99,17 @@ impl Executor<'_> {
                 Some((left != self.evaluate_ref(&operands.1, row, &mut scratch2)?) != *negated)
             }
             Expr::Between { operands, negated } => {
-                let value = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
+                let (tested, lower_bound, upper_bound) = &**operands;
+                let value = self.evaluate_ref(tested, row, &mut scratch1)?;
                 let meets_lower_bound = compare(
                     Comparison::GreaterEqual,
                     value,
-                    self.evaluate_ref(&operands.1, row, &mut scratch2)?,
+                    self.evaluate_ref(lower_bound, row, &mut scratch2)?,
                 );
                 let meets_upper_bound = compare(
                     Comparison::LessEqual,
                     value,
-                    self.evaluate_ref(&operands.2, row, &mut scratch3)?,
+                    self.evaluate_ref(upper_bound, row, &mut scratch3)?,
                 );
                 let within = match (meets_lower_bound, meets_upper_bound) {
                     (Some(false), _) | (_, Some(false)) => Some(false),
@@ -367,7 +373,7 @@ impl Executor<'_> {
         Ok(value)
     }
 
-    /// The only value of a query; NULL if it has no row.
+    /// The only value of a query, or NULL if it has no row. SQLite ignores any further rows.
     fn scalar_subquery(&self, query: &SubPlan, row: &[Value]) -> SqlResult<Value> {
         let mut value = None;
         let is_sqlite = self.dialect.is_sqlite();

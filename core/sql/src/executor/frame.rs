@@ -19,13 +19,13 @@ pub(super) struct WindowPartition<'p> {
     rows: &'p [KeyedRow],
     /// Number of PARTITION BY keys, which precede the ORDER BY keys.
     partition_key_count: usize,
-    /// Peer group of each row.
+    /// Peer group of each row. Peers are rows with equal ORDER BY keys.
     peer_groups: Vec<usize>,
     /// Start of each peer group, followed by the partition length.
     group_starts: Vec<usize>,
     /// Direction of the first ORDER BY key.
     descending: bool,
-    /// The rows whose first key is not NULL.
+    /// The rows whose first ORDER BY key is not NULL.
     non_null: Range<usize>,
 }
 
@@ -63,8 +63,8 @@ impl<'p> WindowPartition<'p> {
     }
 
     pub(super) fn frame(&self, pos: usize, frame: &WindowFrame) -> FrameRanges {
-        let start = self.bound_position(pos, frame, &frame.start, false);
-        let end = self.bound_position(pos, frame, &frame.end, true).max(start);
+        let start = self.bound_position(pos, frame, &frame.start, /* is_end */ false);
+        let end = self.bound_position(pos, frame, &frame.end, /* is_end */ true).max(start);
         let excluded = match frame.exclusion {
             FrameExclusion::NoOthers => return [start..end, 0..0, 0..0],
             FrameExclusion::CurrentRow => pos..pos + 1,
@@ -183,11 +183,13 @@ impl RangeBound {
     }
 }
 
-/// Updates incrementally if departing rows can be retracted; otherwise recomputes.
+/// An aggregate over a moving frame. It updates incrementally if the rows that leave the frame can
+/// be retracted (subtracted from the state), and recomputes otherwise.
 pub(super) struct SlidingAggregate<'c> {
     call: &'c PhysicalAggregate,
     state: Accumulator,
     distinct_values: KeyInterner,
+    /// The frame that `state` and `cached_result` currently cover.
     ranges: FrameRanges,
     cached_result: Option<Value>,
 }
@@ -237,6 +239,7 @@ impl<'c> SlidingAggregate<'c> {
         // The whole frame is one aggregation group.
         let group_id = 0;
         for pos in ranges_to_add.into_iter().flatten() {
+            // Count the row against the statement's work limit.
             executor.charge_rows(1)?;
             executor.accumulate(
                 self.call,

@@ -32,7 +32,8 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     let first = args.first().unwrap_or(&Value::Null);
     let second = args.get(1);
     let is_random = matches!(function, Function::Uniform | Function::Zipf);
-    // In the PostgreSQL dialect, `length` is the only other function here that accepts `bytea`.
+    // In the PostgreSQL dialect, the NULL-accepting and random functions take `bytea` arguments.
+    // Of all the others, only `length` does.
     if let (Value::Bytes(bytes), false) = (first, dialect.is_sqlite() || accepts_null || is_random)
     {
         let message = format!("function {}(bytea) does not exist", function.name());
@@ -210,6 +211,7 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
         if start < 0 {
             start = start.saturating_add(length + 1);
         } else if start == 0 {
+            // Position 0 lies before the first character, but still uses up one of `count`.
             count = count.map(|it| if it > 0 { it - 1 } else { it });
             start = 1;
         }

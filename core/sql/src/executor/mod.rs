@@ -107,6 +107,7 @@ pub enum PhysicalPlan {
         input: Box<Self>,
         subquery: SubPlan,
         subquery_width: usize,
+        /// Pads input rows without a match with `subquery_width` NULLs, as in a LEFT JOIN.
         preserve_unmatched: bool,
     },
     Set(SetOperator, Vec<Self>),
@@ -158,7 +159,7 @@ pub struct Executor<'r> {
 /// Progress is reported, and cancellation checked, once every 2^12 rows.
 const PROGRESS_INTERVAL_LOG2: u32 = 12;
 
-/// Charges `rows` to the caller's work budget. Fails if the statement has been canceled.
+/// Reports `rows` more processed rows to `budget`. Fails if it cancels the statement.
 pub fn report_progress(budget: BudgetRef, rows: u64) -> SqlResult<()> {
     match budget.is_none_or(|budget| budget.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
         true => Ok(()),
@@ -172,11 +173,14 @@ pub fn report_progress(budget: BudgetRef, rows: u64) -> SqlResult<()> {
 #[derive(Clone, Debug)]
 pub struct ResourceMeter {
     remaining_rows: Cell<u64>,
+    /// The work limit: a statement that processes more rows fails.
     max_rows: u64,
     buffered_values: Cell<u64>,
+    /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
     /// Set once vectorized execution has failed.
     force_row_mode: Cell<bool>,
+    /// Cancels a statement that takes too much real time, independently of `max_rows`.
     budget: BudgetRef,
 }
 
@@ -288,6 +292,7 @@ impl Executor<'_> {
         {
             return Ok(rows);
         }
+        // Run row by row instead, discarding any output of a failed vectorized attempt.
         rows.clear();
         self.execute(plan, &mut |row| {
             self.charge_memory(row.values.len())?;
@@ -333,6 +338,7 @@ impl Executor<'_> {
                 Ok(RowFlow::Continue)
             }
             PhysicalPlan::Filter(input, conditions) => {
+                // Use the table's columnar chunks if the filter can be vectorized.
                 if let Some(chunks) = self.filterable_chunks(input, conditions) {
                     return self.filter_chunks(chunks, conditions, sink);
                 }
@@ -476,6 +482,7 @@ impl Executor<'_> {
             let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
                 exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
             };
+            // Each bound has one value, or none if that end is unbounded.
             let (equal, low, high) = (
                 evaluate_all(&range.prefix)?,
                 evaluate_all(&range.low)?,

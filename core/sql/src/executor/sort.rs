@@ -1,4 +1,6 @@
 //! Stable sort, top-k and k-way merge.
+//!
+//! The `charge_*` methods count rows and buffered values against the query's resource limits.
 
 use super::batch::has_join;
 use super::{Executor, PhysicalPlan, RowFlow, RowRef, RowSink};
@@ -162,6 +164,7 @@ impl Executor<'_> {
         if !is_vectorized
             || !self.try_vectorized(&mut || self.top_k_batches(input, keys.first(), &mut top_k))
         {
+            // Run row by row, discarding anything that a failed vectorized attempt buffered.
             top_k = TopK::new(keys, limit);
             self.execute(input, &mut |row| top_k.push(self, row).map(|()| RowFlow::Continue))?;
         }

@@ -1,4 +1,8 @@
 //! Vectorized expression evaluation, with a row-at-a-time fallback.
+//!
+//! A `PrimitiveVector` stores values as `i64`s, and its `max_abs` bounds their absolute values.
+//! Checking that bound once proves that the wrapping arithmetic on each row cannot overflow. A
+//! constant is a vector of length one. Fast paths return `None` to request the fallback.
 
 use super::batch::{Batch, collect_columns, has_correlated_subquery};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
@@ -24,7 +28,7 @@ fn encode_truth(truth: Option<bool>) -> u8 {
 }
 
 impl PrimitiveVector<'_> {
-    /// The values and an index mask, which broadcasts a single value to all rows.
+    /// The values and a mask for `values[row & mask]`, which maps every row to 0 for a constant.
     fn values_and_index_mask(&self) -> (&[i64], usize) {
         (&self.values, if self.values.len() == 1 { 0 } else { usize::MAX })
     }
@@ -37,7 +41,7 @@ impl PrimitiveVector<'_> {
         }
     }
 
-    /// Raises the scale to that of `other`. `None` on overflow or unsupported types.
+    /// Raises the decimal scale to `other`'s if lower. `None` on overflow or unsupported types.
     fn align_scale(&mut self, other: &PrimitiveVector<'_>) -> Option<()> {
         if self.data_type == other.data_type {
             return (self.data_type != PrimitiveType::Real).then_some(());
@@ -106,6 +110,7 @@ impl PrimitiveVector<'_> {
         other.align_scale(&self)?;
         self.align_scale(&other)?;
         let holds = |order| encode_truth(Some(op.holds(order)));
+        // Indexed without branching by `(left >= right) + (left > right)`.
         let truth_by_ordering =
             [holds(Ordering::Less), holds(Ordering::Equal), holds(Ordering::Greater)];
         let ((lhs, lhs_mask), (rhs, rhs_mask)) =
@@ -133,6 +138,7 @@ impl PrimitiveVector<'_> {
         Some(truths)
     }
 }
+/// Replaces each truth value by its minimum with `other`'s for AND, or the maximum for OR.
 
 fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
     for (truth, other) in truths.iter_mut().zip(other) {
@@ -161,6 +167,7 @@ impl Executor<'_> {
         })?;
         let (vector, mut owned) = (ColumnVector::from_values(values), ColumnVector::default());
         let Some(codes) = codes else { return Ok(vector) };
+        // Expand the results from one per dictionary entry to one per row. `append` copies them.
         owned.append(&vector.select(Some(&codes)));
         Ok(owned)
     }
@@ -221,6 +228,7 @@ impl Executor<'_> {
     ) -> Option<PrimitiveVector<'b>> {
         let (first, rest, max_abs) = match expr {
             Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
+            // Any other column belongs to an enclosing query and is constant within the batch.
             Expr::Literal(_) | Expr::Column(_) => {
                 let value = self.evaluate(expr, &[]).ok().filter(|it| !it.is_null())?;
                 return PrimitiveVector::from_values(&[value]);
@@ -263,7 +271,8 @@ impl Executor<'_> {
     ) -> SqlResult<Vec<u8>> {
         let not = |truths: Vec<u8>| truths.into_iter().map(|it| TRUE - it).collect();
         let vectorized = match expr {
-            // Correlated subqueries require short-circuit evaluation.
+            // This evaluates every term for every row, so it excludes correlated subqueries, which
+            // must run only for the rows that earlier terms leave undecided.
             Expr::And(terms) | Expr::Or(terms) if !has_correlated_subquery(expr) => {
                 let is_and = matches!(expr, Expr::And(_));
                 let mut truths = vec![encode_truth(Some(is_and)); batch.len];

@@ -1,5 +1,9 @@
 //! Vectorized hash join. The right input is the build side, of which only required columns are
 //! materialized; the left input probes it. Each join key is a (left, right) pair of expressions.
+//!
+//! A `Chunk` stores column vectors. A `Batch` places selections of rows from several chunks side by
+//! side, so the output refers to its inputs without copying. `charge_rows` and `charge_memory`
+//! count work against the statement's limits.
 
 use super::batch::{
     Batch, ChunkSelection, collect_columns, has_correlated_subquery, positions_except,
@@ -25,7 +29,7 @@ pub(super) struct JoinIndex {
     /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
     chain_heads: Vec<u32>,
     pub(super) next: Vec<u32>,
-    /// Whether key IDs equal row indexes.
+    /// Whether all keys are distinct and non-NULL, in which case a key's ID is its row index.
     is_unique: bool,
 }
 
@@ -66,7 +70,8 @@ impl JoinIndex {
 }
 
 impl HashJoin {
-    /// Splits the consumer's and the residual predicates' columns by side.
+    /// The columns that the output or the residual (non-key) predicates need, as [left, right]
+    /// positions within each input.
     pub(super) fn required_columns_by_side(&self, output_columns: &[usize]) -> [Vec<usize>; 2] {
         let mut required = output_columns.to_vec();
         self.residual.iter().for_each(|it| collect_columns(it, &mut required));
@@ -110,7 +115,8 @@ impl Executor<'_> {
                 .for_each(|(column, vector)| column.append(vector));
             Ok(())
         })?;
-        let index = JoinIndex::new(build_columns.split_off(columns.len()), len, false);
+        let untyped = false;
+        let index = JoinIndex::new(build_columns.split_off(columns.len()), len, untyped);
         Ok((build_columns, index))
     }
 
@@ -171,7 +177,7 @@ impl Executor<'_> {
             }
             let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
             for row in if is_outer { (0..batch.len as u32).collect() } else { matched } {
-                // `min` maps `NO_ENTRY` to the all-NULL row.
+                // `NO_ENTRY` exceeds every row index, so `min` maps it to the all-NULL row.
                 let mut pos = first_matches[row as usize].min(null_row);
                 loop {
                     left_rows.push(row);

@@ -1,8 +1,10 @@
 //! Vectorized aggregation, filtering and top-k.
 //!
-//! Aggregate states form one flat array, with one state per group and call. A group's *state
-//! offset* is the index of its first state. *Raw* values are primitives encoded as `i64`.
-//! *Charging* rows counts them against the statement's work limit.
+//! A *call* is one aggregate function of the query, such as `sum(x)`. Aggregate states form one
+//! flat array, with one state per group and call. A group's *state offset* is the index of its
+//! first state. *Raw* values are primitives encoded as `i64`. A *chunk* holds consecutive rows with
+//! their column vectors, and a *batch* selects rows from chunks. *Charging* rows counts them
+//! against the statement's work limit.
 
 use super::aggregate::{Accumulator, GroupStates};
 use super::batch::{Batch, aggregate_columns, has_correlated_subquery, materialized_columns};
@@ -39,7 +41,8 @@ fn shared_sum(calls: &[PhysicalAggregate], pos: usize) -> Option<usize> {
 
 const MAX_INSERTION_TOP_K: usize = 32;
 
-/// Inclusive range of the top `count` values, by insertion sort; `None` if there are fewer.
+/// The inclusive range in which a value must lie to be among the first `count` in sort order, or
+/// `None` if there are fewer values. Uses insertion sort, so `count` must be small.
 fn top_k_range(values: &[i64], count: usize, descending: bool) -> Option<(i64, i64)> {
     // Bitwise complement reverses the order.
     let order_mask = -i64::from(descending);
@@ -80,7 +83,9 @@ impl Executor<'_> {
         self.for_each_batch(&aggregate.input, &aggregate_columns(aggregate), &mut |batch| {
             let vectors = self.evaluate_vectors(&mut aggregate.keys.iter(), batch)?;
             if !interner.accepts(&vectors) {
-                // Keys of different types may be equal, so switch to comparing values.
+                // The interner maps grouping keys to group IDs. The first batch specializes it to
+                // raw values of its key types. If a later batch has other types, equal keys such as
+                // 1 and 1.0 have different raw values, so the interner must compare `Value`s.
                 let untyped = !state_offsets.is_empty();
                 interner = BatchInterner::new(&vectors, untyped);
                 interner.insert(&groups.keys);
@@ -125,6 +130,7 @@ impl Executor<'_> {
         state_offsets: &[u32],
         groups: &mut GroupStates,
     ) -> SqlResult<()> {
+        // Shift the array, so that a group's state offset indexes the state of this call.
         let states = &mut groups.states[pos..];
         if call.distinct || matches!(call.function, Aggregate::First | Aggregate::StringAgg) {
             let mut scratch = Vec::new();
@@ -160,6 +166,8 @@ impl Executor<'_> {
             return Ok(());
         };
         let vector = self.evaluate_vector(argument, batch)?;
+        // A dictionary has no raw values. Zeros let the loop below index them anyway; they go
+        // unused, because only its last match arm applies.
         let placeholder_values =
             vec![0; if let ColumnVector::Dictionary(..) = vector { batch.len } else { 0 }];
         let (primitive_type, raw_values) = match &vector {
@@ -202,8 +210,9 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// The chunks of `input`, if it can be filtered in batches. Correlated subqueries are
-    /// excluded, because they often stop at the first row.
+    /// The chunks of `input`, if it can be filtered in batches. Inside a correlated subquery
+    /// (`self.outer` is set) it is not, because those often need only the first matching row. The
+    /// conditions must not contain a correlated subquery either.
     pub(super) fn filterable_chunks(
         &self,
         input: &PhysicalPlan,
@@ -236,6 +245,7 @@ impl Executor<'_> {
             // Charge only for rows up to where the consumer stops.
             let mut charged = 0;
             for pos in 0..batch.len {
+                // Map the position among the matching rows to the position in the chunk.
                 let pos = batch.inputs[0].row_index(pos);
                 self.charge_rows(pos + 1 - charged)?;
                 charged = pos + 1;
@@ -248,7 +258,8 @@ impl Executor<'_> {
         Ok(RowFlow::Continue)
     }
 
-    /// Skips rows whose first sort key is past the current bound, without materializing them.
+    /// Feeds `input` to `top_k`. A row whose first sort column, `key`, sorts after that of the
+    /// cutoff row (the last that still qualifies) is skipped without being materialized.
     pub(super) fn top_k_batches(
         &self,
         input: &PhysicalPlan,

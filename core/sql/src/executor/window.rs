@@ -1,4 +1,7 @@
 //! Sort-based evaluation of window functions.
+//!
+//! *Peers* are rows of a partition with equal ORDER BY keys. A frame is a list of position ranges,
+//! since an EXCLUDE clause can cut a hole in it.
 
 use super::frame::{SlidingAggregate, WindowPartition};
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink};
@@ -47,6 +50,7 @@ impl Executor<'_> {
             output.clear();
             output.extend_from_slice(row);
             output.extend(columns.iter().map(|column| column[pos].clone()));
+            // The row is transient because `output` is reused; the sink must copy it to keep it.
             if sink(RowRef::transient(&output))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }

@@ -5,6 +5,8 @@
 //!
 //! A scanned row ends with its row ID. A `Reference` table has a copy on every shard. A *round* is
 //! a batch of shard requests that completes before the next is sent.
+//! A *global* index is stored in a separately sharded *backing table*; a *local* one is stored with
+//! the rows. `rowid_alias` is the column, if any, whose value is the row ID.
 
 use super::Gateway;
 use super::dml::{Continuation, as_row_id, column_position};
@@ -201,11 +203,13 @@ impl Gateway {
     ) -> SqlResult<JobState> {
         let PendingAlter { old, new, catalog } = alter_table;
         let rewrites_table = old.columns.len() != new.columns.len();
+        // For each new column: its position in the old table, and its default in case it has none.
         let sources: Vec<_> =
             new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
         let mut shard_writes = vec![ShardWrite::default(); self.settings.shards];
         let mut rows_per_shard = vec![0; self.settings.shards];
         for row in &mut rows {
+            // A rewrite drops the old table, so no shard keeps the row.
             let old_shards = if rewrites_table { 0..0 } else { self.shards_holding(&old, row) };
             if rewrites_table {
                 let values = sources.iter().map(|(position, default)| {
@@ -243,7 +247,8 @@ impl Gateway {
         ]);
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
         if new.rowid_alias.is_none() {
-            // An UPDATE of the dropped SERIAL key may have set a row ID ahead of the sequence.
+            // The alias column may just have been dropped. An earlier UPDATE of it may have set a
+            // row ID ahead of the sequence, which must skip that ID to avoid a collision.
             let next_row_id = self.sequences.entry(new.name.clone()).or_default();
             for row in &rows {
                 *next_row_id = row.last().map_or(0, as_row_id).saturating_add(1).max(*next_row_id);

@@ -1,4 +1,7 @@
 //! Runs a gateway and its shards in one process, without a network.
+//!
+//! The *gateway* plans SQL and coordinates transactions; the shards store the rows. A *session* is
+//! a client connection, identified by a number.
 
 use super::{Gateway, JobStep, Reply, Settings, StatementJob};
 use crate::SqlState;
@@ -44,7 +47,7 @@ impl Cluster {
         Self { gateway, shards, waiting: Vec::new(), rows_processed: 0 }
     }
 
-    /// Installs a progress and cancellation callback on all nodes.
+    /// Makes all nodes report their processed rows to `budget`, which may cancel the statement.
     pub fn set_budget(&mut self, budget: BudgetRef) {
         self.gateway.settings.budget = budget;
         self.shards.iter_mut().for_each(|store| store.budget = budget);

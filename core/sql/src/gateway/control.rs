@@ -1,4 +1,7 @@
 //! Transaction control statements, and planning of `SELECT ... FOR UPDATE` and `FOR SHARE`.
+//!
+//! The gateway is the node that coordinates statements. A `JobState` is the next step of a running
+//! statement, and a `Continuation` says what to do with the rows that it reads.
 
 use super::Gateway;
 use super::ddl::command_complete;
@@ -28,7 +31,7 @@ pub(super) struct LockingSelect {
     /// OFFSET and LIMIT count only rows that were locked.
     pub(super) offset: u64,
     pub(super) limit: Option<u64>,
-    /// Set when the query has no ORDER BY.
+    /// Set without ORDER BY, so that the locking order does not depend on row placement.
     pub(super) sort_by_row_id: bool,
 }
 
@@ -113,6 +116,7 @@ impl Gateway {
                 ));
             }
             (TransactionControl::Commit, None) => command_complete("COMMIT"),
+            // COMMIT and PREPARE get here only in a failed transaction, which they roll back.
             (
                 TransactionControl::Commit
                 | TransactionControl::Rollback
@@ -218,6 +222,7 @@ impl Gateway {
             let Some(strength) = lock_strength(&query.locks, name) else { continue };
             let column = Ident { text: "rowid".into(), span: name.span };
             let kind = ExprKind::Column { table: Some(name.clone()), name: column };
+            // `height` is that of the expression tree, here a single leaf.
             row_id_items.push(SelectItem::Expr(Expr { kind, span: name.span, height: 1 }, None));
             targets.push(RowLockTarget {
                 table: table.as_str().into(),

@@ -1,4 +1,9 @@
-//! CREATE and DROP.
+//! CREATE, DROP and REINDEX at the gateway, the node that holds the catalog and directs the shards.
+//!
+//! Each statement returns a `JobState`, its next step: send requests to shards, run a query whose
+//! rows go to a `Continuation`, or reply. A *round* is a set of requests sent together; rounds run
+//! in sequence. A *local* index covers each shard's own rows, whereas a *global* index is stored in
+//! a separately sharded backing table.
 
 use super::dml::{Continuation, column_position};
 use super::global_index::send_rounds;
@@ -31,8 +36,9 @@ pub(super) fn command_complete(tag: &str) -> JobState {
 }
 
 pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
-    choices.iter().find(|it| it.0 == keyword.text).map(|it| it.1).ok_or_else(|| {
-        let keywords: Vec<&str> = choices.iter().map(|it| it.0).collect();
+    let chosen = choices.iter().find(|(name, _)| *name == keyword.text);
+    chosen.map(|(_, value)| *value).ok_or_else(|| {
+        let keywords: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
         SqlError::at(
             SqlState::InvalidParameterValue,
             keyword.span,
@@ -43,6 +49,7 @@ pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> S
 }
 
 impl Gateway {
+    /// Pairs a copy of the request with every shard index; the caller sends them.
     pub(super) fn broadcast(&self, request: &ShardRequest) -> Vec<(usize, ShardRequest)> {
         (0..self.settings.shards).map(|shard| (shard, request.clone())).collect()
     }
@@ -420,6 +427,8 @@ impl Gateway {
 
     pub(super) fn drop_object(&mut self, drop_object: &DropStatement) -> SqlResult<JobState> {
         let name = &drop_object.name.text;
+        // A successful drop returns early. Otherwise, `actual_kind` is the kind of another object
+        // that has this name, if any.
         let (keyword, actual_kind) = match drop_object.object_type {
             ObjectType::Table => {
                 self.check_not_referenced(&drop_object.name)?;

@@ -1,5 +1,9 @@
 //! Planning of SELECT and INSERT, row construction and validation, and the step that follows a
 //! statement's read phase.
+//!
+//! The gateway, the node that coordinates statements, first runs a query for the rows that a
+//! statement needs (the *read phase*) and then hands them to a `Continuation`. The returned
+//! `JobState` is the statement's next phase. A stored row ends with a hidden row ID.
 
 use super::alter_table::PendingAlter;
 use super::control::LockingSelect;
@@ -49,19 +53,19 @@ pub(super) enum Continuation {
         positions: Vec<usize>,
         options: WriteOptions,
     },
-    /// Each row holds the old values, the row ID, new values for the listed columns, and joined
-    /// columns for RETURNING.
+    /// Each row holds the old values, the row ID, new values for the columns at `positions`, and
+    /// the columns of FROM tables, for RETURNING.
     Update {
         table: Rc<Table>,
         positions: Vec<usize>,
         options: WriteOptions,
     },
-    /// Each row holds the shard key and row ID, or the whole row if `full_rows` is set.
+    /// Each row holds the shard key and row ID, or the whole row if `WriteOptions::full_rows`.
     Delete(Rc<Table>, WriteOptions),
     /// Resume a write that was evaluating ON CONFLICT or RETURNING.
     Write(Box<WriteExecution>),
-    /// Finish building the named index. The rows are the whole table for a global or partial index,
-    /// and otherwise duplicate keys, which fail the statement.
+    /// Finish building the index. For a global or partial index, the rows are the whole table.
+    /// For other indexes they are the duplicate keys found, and any such row fails the statement.
     CreateIndex {
         table: Rc<Table>,
         index_name: String,
@@ -187,6 +191,7 @@ impl Gateway {
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
         let bound = binder.bind(&column_defaults::expand_values(rows, &table, &positions))?;
         let (value_count, column_count) = (bound.names.len(), positions.len());
+        // Only PostgreSQL accepts too few values, and only without a column list.
         if value_count > column_count
             || value_count < column_count
                 && (!insert.columns.is_empty() || self.settings.dialect.is_sqlite())
@@ -343,6 +348,7 @@ impl Gateway {
                 };
             }
         }
+        // The sequence named after the table holds its next row ID.
         let sequence = self.sequences.entry(table.name.clone()).or_insert(1);
         let mut row_id = *sequence;
         // As in SQLite, an INTEGER PRIMARY KEY column may be an alias for the row ID.

@@ -31,6 +31,7 @@ pub(super) struct ForeignKeyAction {
 
 impl Catalog {
     /// Returns the foreign keys that reference `table`, with their child tables.
+    /// A foreign key's own `table` field names its parent.
     fn referencing<'c>(
         &'c self,
         table: &'c str,
@@ -165,6 +166,8 @@ impl Gateway {
         self.catalog.has_foreign_key_links(&table.text)
     }
 
+    /// Returns the checks and cascades that `change` requires, first with `table` as the child and
+    /// then as the parent. `command` names the statement that made the change, such as `DELETE`.
     pub(super) fn foreign_key_actions(
         &self,
         table: &Table,
@@ -176,7 +179,7 @@ impl Gateway {
         let old_rows = || change.before_update.iter().chain(&change.deleted_rows);
         for foreign_key in &table.foreign_keys {
             let Some(parent) = self.catalog.tables.get(&foreign_key.table) else { continue };
-            // Keys that were already referenced need no check.
+            // A key that the old rows also had is known to exist in the parent.
             let (_, old_keys) = distinct_keys(old_rows(), &foreign_key.columns);
             let (mut new_keys, _) = distinct_keys(change.inserted.iter(), &foreign_key.columns);
             new_keys.retain(|key| old_keys.find(key).is_none());
@@ -255,7 +258,8 @@ impl Gateway {
                 }
                 ReferentialAction::Cascade => {
                     for row in removed_rows {
-                        // Pair the old and new image by row ID, which follows the table's columns.
+                        // Pair the old and new image by row ID, a hidden value stored after the
+                        // table's last column.
                         let new = change
                             .inserted
                             .iter()
@@ -283,6 +287,7 @@ impl Gateway {
         actions
     }
 
+    /// Resolves the table and column names in the foreign keys of a CREATE TABLE statement.
     pub(super) fn bind_foreign_keys(
         &self,
         table: &Table,

@@ -1,9 +1,10 @@
 //! Global secondary indexes, stored as tables sharded by the first indexed column.
 //!
-//! An entry has its row's layout, with NULL in all but the indexed, included and shard key columns
-//! and the row ID, which follows the last column. Transactions, snapshots and storage therefore
-//! treat it like any row. A synchronous index adds one round of shard requests to each write.
-//! Changes to an ASYNC index wait in the gateway's outbox from commit until REFRESH INDEX.
+//! An entry has its row's layout. It keeps the indexed, included and shard key columns, and the
+//! row ID, which follows the last column; all other columns are NULL. Transactions, snapshots and
+//! storage therefore treat it like any row. A synchronous index adds one round of shard requests to
+//! each write. Changes to an ASYNC index wait in the gateway's outbox from commit until REFRESH
+//! INDEX.
 
 use super::Gateway;
 use super::ddl::command_complete;
@@ -56,7 +57,7 @@ fn index_entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
 pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> IndexDelta {
     let mut delta = IndexDelta::new();
     for row in change.before_update.iter().chain(&change.deleted_rows).chain(&change.replaced) {
-        // DELETE ... USING appends the joined columns after the row ID.
+        // The row ID need not be last: DELETE ... USING appends the joined columns after it.
         let row_id = as_row_id(&row[table.columns.len()]);
         let (old_entry, _) = delta.entry(row_id).or_default();
         *old_entry = index_entry(table, index, row);
@@ -144,8 +145,9 @@ impl Gateway {
         Some(self.broadcast(&ShardRequest::DropTable(name.clone())))
     }
 
-    /// Under READ COMMITTED, a statement rechecks the latest versions of concurrently changed rows.
-    /// Adds those rows' global index entries, since a latest version may be on another shard.
+    /// Under READ COMMITTED, a statement rereads concurrently changed rows at their latest version.
+    /// `recheck_rows` lists their IDs by table. This adds the same IDs for each global index: a row
+    /// may have moved to another shard, and only its latest index entry points there.
     pub(super) fn include_index_entries(&self, recheck_rows: RecheckRows) -> RecheckRows {
         let rows = recheck_rows?;
         let mut extended = rows.to_vec();

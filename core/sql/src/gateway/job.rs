@@ -28,11 +28,12 @@ pub struct StatementJob {
     traffic: Traffic,
     session: u32,
     txn: Option<StatementTxn>,
-    /// Rows to read at their latest version during a READ COMMITTED recheck.
+    /// Under READ COMMITTED, the concurrently updated rows that the statement reads again at their
+    /// latest version, to check whether they still match.
     recheck_rows: RecheckRows,
     /// Checks and cascades still to run.
     foreign_key_actions: Vec<ForeignKeyAction>,
-    /// The row count that the running foreign key check requires, and its error.
+    /// The row count that the running foreign key check must return, and the error if it does not.
     expected_rows: Option<(usize, SqlError)>,
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
@@ -49,7 +50,7 @@ pub(super) struct StatementTxn {
 /// The action that a job needs from its driver.
 #[derive(Clone, Debug)]
 pub enum JobStep {
-    /// Send each request to its shard, and pass the responses to `step` in the same order.
+    /// Send each request to the shard with that index, and pass the responses to `step` in order.
     Send(Vec<(usize, ShardRequest)>),
     /// Blocked on another transaction. Call `step` without responses whenever a transaction ends.
     Wait,
@@ -115,8 +116,8 @@ impl StatementJob {
             return Ok(job(state, txn));
         }
         let open_txn_id = gateway.transactions.sessions.get(&session).copied();
-        // With no open transaction and no foreign keys to enforce, the statement needs no
-        // transaction of its own.
+        // If no session has an open transaction, there are no locks or snapshots to respect. The
+        // statement then runs without a transaction, unless a foreign key check may have to undo it.
         if open_txn_id.is_none()
             && gateway.transactions.is_idle()
             && !gateway.involves_foreign_keys(statement)
@@ -179,13 +180,14 @@ impl StatementJob {
         matches!(&self.state, JobState::AwaitAcks(next) if matches!(**next, JobState::Committed(_) | JobState::RolledBack))
     }
 
-    /// The EXPLAIN tree of the current read phase; populated only if the gateway keeps plans.
+    /// The EXPLAIN tree of the running query. Empty unless the gateway records plans for display.
     #[must_use]
     pub fn plan(&self) -> Option<&ExplainNode> {
         if let JobState::Read(read, _) = &self.state { Some(read.explain_tree()) } else { None }
     }
 
-    /// The plan stage of each request in the last round; empty for writes.
+    /// For each request of the last round, the index of the plan stage (a fragment that runs on
+    /// shards) that issued it. Empty for writes.
     #[must_use]
     pub fn stages(&self) -> Vec<usize> {
         match &self.state {
@@ -217,6 +219,7 @@ impl StatementJob {
         gateway: &mut Gateway,
         mut responses: Vec<ShardResponse>,
     ) -> SqlResult<JobStep> {
+        // A DEFERRABLE transaction waits for a snapshot that is free of serialization anomalies.
         if gateway.current_txn.is_some_and(|txn| gateway.transactions.awaits_safe_snapshot(txn)) {
             return Ok(JobStep::Wait);
         }
@@ -328,6 +331,8 @@ impl StatementJob {
                     continue;
                 }
                 JobState::Done(reply) => {
+                    // The statement or one of its foreign key actions has finished. Verify that
+                    // action's row count, start the next one, and commit after the last.
                     if let Some((_, error)) =
                         self.expected_rows.take().filter(|(count, _)| *count != reply.rows.len())
                     {

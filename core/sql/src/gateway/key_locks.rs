@@ -3,6 +3,9 @@
 //!
 //! New rows are checked in order, index by index, as if inserted one at a time. A row that would be
 //! rejected or skipped anyway does not wait.
+//!
+//! The gateway, which coordinates statements, holds all locks. A *probe* looks up the new rows'
+//! keys in one index on one shard. *Conflict handling* means ON CONFLICT, OR IGNORE or OR REPLACE.
 
 use super::Gateway;
 use super::lock::LockTarget;
@@ -100,15 +103,17 @@ impl WriteExecution {
         }
         locks.release(txn_id, self.first_lock_sequence);
         let table_name: Rc<str> = self.table.name.as_str().into();
-        // A plain insert already holds the blocked row's earlier index keys. With conflict handling
-        // it holds none, since the row may be skipped.
+        // Relock what row-by-row insertion would hold by now: all keys of earlier rows, and the
+        // blocked row's keys in earlier indexes unless conflict handling may yet skip that row.
         let tolerates_conflict =
             self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
         for (row_index, row) in self.changes.inserted.iter().enumerate().take(blocked_at.row + 1) {
             let index_limit = if row_index < blocked_at.row {
                 usize::MAX
+            } else if tolerates_conflict {
+                0
             } else {
-                blocked_at.index * usize::from(!tolerates_conflict)
+                blocked_at.index
             };
             let unique = self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
             for (index_position, index) in
@@ -140,6 +145,7 @@ impl WriteExecution {
         for (Probe { index: index_position, .. }, response) in probes.iter().zip(responses) {
             let ShardResponse::Rows(rows) = response else { continue };
             for row in rows {
+                // The row ID follows the table's columns.
                 let Some(Value::Integer(row_id)) = row.last() else { continue };
                 if !deleted.contains(row_id) {
                     existing
@@ -163,8 +169,6 @@ impl WriteExecution {
         if existing.is_empty() && self.contended_keys.is_empty() {
             return Ok(Default::default());
         }
-        // With conflict handling, an existing row must be visible, and also locked if it will be
-        // modified.
         let tolerates_conflict =
             self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
         let is_probed =
@@ -191,6 +195,7 @@ impl WriteExecution {
                         // This row will raise a unique violation, so there is no reason to wait.
                         return Ok(Default::default());
                     }
+                    // Conflict handling takes over this row, so its other keys do not matter.
                     break;
                 }
                 if let Some((.., blockers)) =
@@ -204,6 +209,8 @@ impl WriteExecution {
     }
 
     /// Returns the transactions to wait for when a new row conflicts with row `row_id`.
+    /// With conflict handling, it also locks the row if it will be modified, and fails above READ
+    /// COMMITTED if the row changed after the transaction's snapshot.
     fn conflicting_row_blockers(
         &self,
         gateway: &mut Gateway,
@@ -218,11 +225,12 @@ impl WriteExecution {
         let target = LockTarget::Row { table: Rc::clone(&table_name), row_id };
         let locks = &mut gateway.transactions.locks;
         if let Some(writer) = locks.writer(txn_id, &target) {
-            // Queue for the row so that later writers cannot change it before the recheck.
+            // Join the row's wait queue, so that later writers cannot overtake this write's retry.
             locks.record_denied(txn_id, target, LockStrength::Share);
             return Ok(vec![writer]);
         }
-        // A committing transaction's rows reach their shard before the commit completes.
+        // A probe can find a row whose commit has reached its shard but not yet all others. No
+        // snapshot sees that row until the commit completes, so wait for it.
         if let Some(writer) =
             gateway.transactions.committing_writer(&table_name, row_id).filter(|it| *it != txn_id)
         {

@@ -1,8 +1,10 @@
-//! The gateway's central lock table for rows and unique keys, with PostgreSQL's four row lock
-//! modes.
+//! The lock table for rows and unique keys, held centrally by the gateway (the node that
+//! coordinates SQL statements). It has PostgreSQL's four row lock modes, ordered
+//! `KeyShare < Share < NoKeyUpdate < Update`.
 //!
-//! Waiters retry in arrival order, and a released lock is reserved for them until they do. A wait
-//! that would close a cycle in the waits-for graph is rejected immediately.
+//! Locks are not handed to waiters; the gateway retries their statements in arrival order. Until
+//! then, a released lock is *reserved*: newcomers cannot take it ahead of a waiter. A wait that
+//! would close a cycle in the waits-for graph is rejected immediately.
 
 use crate::parse::ast::LockStrength;
 use crate::shard::TxnId;
@@ -111,6 +113,7 @@ impl LockTable {
             .granted
             .get(target)
             .is_some_and(|granted| granted.iter().any(|it| it.txn_id == txn_id));
+        // Reservations block only newcomers, not a holder that upgrades or a waiter that retries.
         if !holders.is_empty() || is_holder || self.queued.contains_key(&txn_id) {
             return holders;
         }

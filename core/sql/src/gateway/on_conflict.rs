@@ -2,6 +2,9 @@
 //!
 //! As in PostgreSQL, an *arbiter* is a unique index on which conflicts are detected. A stored row
 //! carries its row ID as an extra last value.
+//!
+//! A `Probe` looks up the new rows' keys in one index on one shard. A `KeyInterner` is a set of keys
+//! that numbers them in insertion order. An update is recorded as a delete and an insert.
 
 use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
@@ -196,7 +199,7 @@ impl WriteExecution {
             return Ok(None);
         };
         let width = table.columns.len();
-        // DO UPDATE is evaluated over the existing row followed by the `excluded` row.
+        // DO UPDATE is evaluated over the existing row followed by the new one (SQL's `EXCLUDED`).
         let pair = |RowConflict { new_position, existing, .. }: &RowConflict| -> Row {
             existing.iter().chain(&self.changes.inserted[*new_position][..width]).cloned().collect()
         };
@@ -254,6 +257,7 @@ impl WriteExecution {
                 ) => {
                     let evaluated: &[Value] =
                         evaluated.get::<usize>(conflict_index).map_or(&[], |it| it);
+                    // The WHERE result follows the SET values. The SQLite dialect yields 1 for true.
                     let filter_result = evaluated.get(positions.len());
                     if filter_result
                         .is_some_and(|it| !matches!(it, Value::Boolean(true) | Value::Integer(1)))
@@ -276,6 +280,7 @@ impl WriteExecution {
             self.changes.inserted.push(row);
         }
         self.affected_rows = self.changes.inserted.len();
+        // `on_conflict` was taken above, so the write starts over as an ordinary one.
         self.phase = WritePhase::Begin;
         Ok(())
     }

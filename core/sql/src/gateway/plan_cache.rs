@@ -124,6 +124,7 @@ impl CachedPlan {
         else {
             return None;
         };
+        // The gateway must do no more than select columns from the output of the only stage.
         let is_passthrough = match &self.plan.root {
             PhysicalPlan::StageOutput(0) => true,
             PhysicalPlan::Project(input, exprs) => {
@@ -182,8 +183,9 @@ impl CachedPlan {
 }
 
 impl Gateway {
-    /// Starts `query` from a cached plan, if there is one. `keep_plans` asks for every query's
-    /// EXPLAIN tree, so it bypasses the cache.
+    /// Starts `query` from a cached plan, if there is one. The cache is bypassed if `keep_plans`
+    /// asks for EXPLAIN trees, under SERIALIZABLE (planning derives the predicate locks), and if the
+    /// enclosing statement has CTEs, which could shadow the table.
     pub(super) fn cached_plan(&mut self, query: &Query) -> Option<JobState> {
         if self.settings.keep_plans
             || self.is_serializable()

@@ -1,5 +1,9 @@
 //! Executes a distributed plan stage by stage. Consecutive independent shard stages share one
 //! round trip from the gateway, the node that coordinates the query and runs its local stages.
+//!
+//! A *fragment* is the physical plan of one stage. An *exchange* sends an earlier stage's output to
+//! the shards. In `Settings`, `work_limit` caps the rows that a node processes, and `budget` is a
+//! progress callback that may cancel the statement.
 
 use super::Settings;
 use super::explain::StageStats;
@@ -31,7 +35,7 @@ pub(super) struct QueryExecution {
     outstanding: SmallVec<[(usize, usize); 1]>,
     /// Collected only for EXPLAIN ANALYZE.
     pub(super) stage_stats: Option<Vec<StageStats>>,
-    /// Stack of running recursive CTEs, each with its final stage.
+    /// Stack of running recursive CTEs, each with the index of its `Iterate` stage.
     recursions: Vec<(usize, RecursionState)>,
     settings: Settings,
     /// Collected only under SERIALIZABLE.
@@ -91,7 +95,7 @@ impl QueryExecution {
                     stage_index += 1;
                 }
                 StageKind::Iterate { .. } => stage_index = self.iterate_recursion(stage_index)?,
-                // Reuse the result of an earlier iteration.
+                // Inside a recursive CTE, a loop-invariant stage keeps its first result.
                 StageKind::Remote { .. } if self.results[stage_index].is_some() => stage_index += 1,
                 StageKind::Remote { .. } => {
                     let stages = &self.distributed_plan.stages;
@@ -110,7 +114,7 @@ impl QueryExecution {
                     if !requests.is_empty() {
                         return Ok(QueryStep::Send(requests));
                     }
-                    // No key was routed to any shard.
+                    // Every shard was pruned, so these stages complete with no rows.
                     self.collect_responses(Vec::new())?;
                     stage_index += count;
                 }
@@ -121,6 +125,9 @@ impl QueryExecution {
     }
 
     /// Finishes one iteration of a recursive CTE and returns the stage to run next.
+    ///
+    /// `work_table` is the stage whose output holds the previous iteration's rows. The stages from
+    /// there to `stage_index` are the loop body; those in `loop_invariant` run only once.
     fn iterate_recursion(&mut self, stage_index: usize) -> SqlResult<usize> {
         let StageKind::Iterate {
             physical_plan: fragment,
@@ -226,6 +233,7 @@ impl QueryExecution {
                 let is_empty = |partitions: &[Rc<StageOutput>]| {
                     partitions.get(*shard).is_some_and(|it| it.rows().is_empty())
                 };
+                // Skip a shard that gets no input rows if the fragment would then return nothing.
                 if partitioned_inputs.clone().any(|(exchange, partitions)| {
                     is_empty(partitions) && exchange.prunes_shards(fragment)
                 }) {

@@ -25,6 +25,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub(super) struct RowLockTarget {
     pub(super) table: Rc<str>,
+    /// Index of this table's row ID within each row that the statement read.
     pub(super) row_id_position: usize,
     pub(super) strength: LockStrength,
 }
@@ -68,7 +69,7 @@ pub(super) enum LockProgress {
 }
 
 /// Whether an UPDATE changes a column of a unique index. `row` holds the old values, the row ID and
-/// then a new value for each column in `positions`.
+/// then a new value for each column in `assigned_columns`.
 pub(super) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row: &[Value]) -> bool {
     let new = row.get(table.columns.len() + 1..).unwrap_or_default();
     let mut changed =
@@ -96,7 +97,8 @@ impl RowLocker {
                     table: Rc::clone(table),
                     assigned_columns: positions.clone(),
                 };
-                (vec![target], LockWaitPolicy::Wait, purpose, None, true)
+                let (limit, sort_by_row_id) = (None, true);
+                (vec![target], LockWaitPolicy::Wait, purpose, limit, sort_by_row_id)
             }
             Continuation::Delete(table, options) => {
                 // The row ID follows the columns that were read: all of them, or the shard key.
@@ -105,13 +107,9 @@ impl RowLocker {
                 } else {
                     table.sharding.columns.len()
                 };
-                (
-                    vec![target(table, position, LockStrength::Update)],
-                    LockWaitPolicy::Wait,
-                    LockPurpose::Delete,
-                    None,
-                    true,
-                )
+                let target = target(table, position, LockStrength::Update);
+                let (limit, sort_by_row_id) = (None, true);
+                (vec![target], LockWaitPolicy::Wait, LockPurpose::Delete, limit, sort_by_row_id)
             }
             Continuation::LockingSelect(lock) => {
                 let limit = lock.limit.map(|limit| limit.saturating_add(lock.offset));

@@ -172,7 +172,8 @@ impl Gateway {
         Ok(Sharding { columns, rule })
     }
 
-    /// Evaluates range bounds or list values, casting each list's items to `types` cyclically.
+    /// Evaluates range bounds or list values and casts them to the key's `types`. A bound has at
+    /// most one value per key column, whereas all values of a list share the single key type.
     fn eval_constant_lists(
         &self,
         lists: &[Vec<Expr>],

@@ -7,7 +7,7 @@
 //! possible.
 //!
 //! Unlike PostgreSQL's tuple and page locks, predicate locks here are the scan predicates
-//! themselves, which also catches phantoms.
+//! themselves. They also match rows that are inserted later, which catches phantoms.
 
 use super::Gateway;
 use crate::SqlState;
@@ -137,6 +137,7 @@ impl SsiTracker {
         if let Some(txn) = self.0.get_mut(&txn_id) {
             txn.prepared = true;
         }
+        // Check again: now that this transaction cannot be the victim, another may have to be.
         self.check(txn_id)
     }
 
@@ -221,7 +222,8 @@ impl SsiTracker {
         for (pivot_id, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
             for out_id in &pivot.out_conflicts {
                 let Some(out_txn) = self.0.get(out_id).filter(|it| !it.doomed) else { continue };
-                // An active transaction may still commit first.
+                // If `out_txn` is uncommitted, `MAX` orders it after every committed transaction
+                // but ties with the uncommitted ones, which it may still precede.
                 let out_commit = out_txn.commit_seq.unwrap_or(CommitSeq::MAX);
                 if pivot.commit_seq.is_some_and(|it| it < out_commit) {
                     continue;
@@ -236,7 +238,8 @@ impl SsiTracker {
                         continue;
                     }
                     if is_abortable(out_txn) {
-                        // If `out_txn` committed, no abortable transaction would remain.
+                        // The structure is harmless until `out_txn` commits, so normally wait. But
+                        // if the others are prepared, no victim would be left by then.
                         if pivot.prepared && (in_txn.prepared || in_id == out_id) {
                             return Some(*out_id);
                         }
@@ -261,6 +264,7 @@ impl SsiTracker {
         }
         self.collect_garbage();
     }
+    /// Forgets an uncommitted transaction. Does nothing for a committed one.
 
     pub(super) fn abort(&mut self, txn_id: TxnId) {
         if self.0.get(&txn_id).is_some_and(|it| it.commit_seq.is_none()) {
@@ -285,8 +289,8 @@ impl SsiTracker {
             txn.commit_seq
                 .is_none_or(|commit| !active_snapshots.iter().all(|snapshot| snapshot.sees(commit)))
         };
-        // Keep the out-conflicts of retained transactions: they can still complete a dangerous
-        // structure.
+        // Also keep the writers to which a retained transaction has an out-conflict: a new reader
+        // can still make that transaction a pivot, with such a writer as `out`.
         let concurrent = self.0.values().filter(|it| is_concurrent(it));
         let out_conflicts: Vec<TxnId> =
             concurrent.flat_map(|it| it.out_conflicts.iter().copied()).collect();
@@ -299,8 +303,8 @@ impl Gateway {
         self.current_txn.is_some_and(|txn| self.transactions.ssi.is_tracked(txn))
     }
 
-    /// Records the before and after images of a write. `has_unknown_rows` means that some images are
-    /// unavailable.
+    /// Records the before and after images of a write. `has_unknown_rows` means that some images
+    /// are unavailable.
     pub(super) fn track_ssi_writes(
         &mut self,
         table: &str,

@@ -6,6 +6,9 @@
 //!
 //! The gateway is the node that coordinates statements across shards. SSI is serializable snapshot
 //! isolation; an out-conflict is an outgoing read-write dependency.
+//!
+//! A *write* is one batch of row changes. Shards hold it as uncommitted *intents* under its write
+//! ID. Requests list the IDs that are still valid, so a rollback only has to drop IDs here.
 
 use super::global_index::AsyncIndexDeltas;
 use super::lock::LockTable;
@@ -46,7 +49,8 @@ pub(super) struct Transaction {
     pub(super) prepared_name: Option<String>,
     /// COMMIT PREPARED or ROLLBACK PREPARED is in progress.
     pub(super) is_finishing: bool,
-    /// DEFERRABLE: the transactions that may yet make its snapshot unsafe.
+    /// For a DEFERRABLE transaction, the concurrent writers that must end before it may read. See
+    /// `awaits_safe_snapshot`.
     awaited_writers: Vec<TxnId>,
 }
 
@@ -79,9 +83,9 @@ struct PendingCommit {
 #[derive(Clone, Debug)]
 pub(super) struct Savepoint {
     pub(super) name: String,
-    /// The first write after the savepoint.
+    /// The ID of the first write after the savepoint.
     write_id: u32,
-    /// The first lock after the savepoint.
+    /// The number of the first lock after the savepoint; locks are numbered as they are acquired.
     lock_sequence: u64,
 }
 
@@ -117,7 +121,7 @@ impl Transaction {
         self.deferred_effects.retain(|it| it.write_id < first_write_id);
     }
 
-    /// Records the next write's row IDs, each with whether it is a deletion.
+    /// Records (row ID, is deletion) pairs under the write ID that `attach_context` assigns next.
     pub(super) fn record_written_rows(
         &mut self,
         table: &str,
@@ -241,6 +245,7 @@ impl TransactionManager {
             txn.saved_snapshot = txn.saved_snapshot.take().or(saved_snapshot);
         }
     }
+    /// Tells shards which intents and row versions no transaction can need any more.
 
     fn gc_watermark(&self) -> GcWatermark {
         let open = self.open.keys().chain(self.committing.iter().map(|pending| &pending.txn_id));
@@ -300,7 +305,8 @@ impl TransactionManager {
         requests
     }
 
-    /// Returns `Some(deleted)` if a commit invisible to the transaction wrote the row.
+    /// `None` unless a commit that the transaction cannot see wrote the row; then `Some(true)` if
+    /// that commit deleted it and `Some(false)` otherwise.
     pub(super) fn changed_since_snapshot(
         &self,
         txn_id: TxnId,
@@ -309,8 +315,8 @@ impl TransactionManager {
     ) -> Option<bool> {
         let (commit, deleted) = self.recent_writes.get(&(Rc::clone(table), row_id))?;
         let txn = self.open.get(&txn_id)?;
-        // Above READ COMMITTED, foreign key actions also compare against the transaction's own
-        // snapshot.
+        // A foreign key action reads the latest snapshot, but above READ COMMITTED a row that
+        // changed since the transaction's own snapshot must still count as a conflict.
         let own_snapshot =
             txn.saved_snapshot.as_ref().filter(|_| txn.level() != IsolationLevel::ReadCommitted);
         let snapshot = own_snapshot.or(txn.snapshot.as_ref())?;
@@ -419,7 +425,8 @@ impl TransactionManager {
             let (out_commits, current_snapshot) =
                 (self.ssi.out_conflict_commits(txn_id), self.current_snapshot());
             self.ssi.commit(txn_id, commit);
-            // A snapshot is unsafe if it misses this transaction but sees one of its out-conflicts.
+            // A waiting DEFERRABLE snapshot is unsafe if it misses this transaction but sees one
+            // that must serialize after it (an out-conflict). It then starts over with a new one.
             for other in self.open.values_mut().filter(|it| it.awaited_writers.contains(&txn_id)) {
                 if other
                     .snapshot
@@ -443,6 +450,7 @@ impl TransactionManager {
         }
         txn.deferred_effects
     }
+    /// The sessions whose transactions `transaction` waits for.
 
     #[must_use]
     pub fn blocking_sessions(&self, transaction: Option<TxnId>) -> Vec<u32> {

@@ -1,5 +1,8 @@
 //! The write phase of INSERT, UPDATE and DELETE. If several shards are involved, unique keys are
 //! probed before anything is written, so that a violation leaves all shards unchanged.
+//!
+//! The gateway is the node that coordinates statements. A global index is stored in a separately
+//! sharded `backing_table`. *Arbiters* are the unique indexes that an ON CONFLICT clause targets.
 
 use super::foreign_keys::ForeignKeyAction;
 use super::global_index::{AsyncIndexDeltas, RequestRound, ShardWrite, index_delta, write_round};
@@ -72,7 +75,8 @@ pub(super) struct WriteExecution {
     /// The result of RETURNING.
     returned: Vec<Row>,
     pub(super) foreign_key_actions: Vec<ForeignKeyAction>,
-    /// The lock sequence number at which this write began locking keys; zero until then.
+    /// Locks are numbered as they are acquired. This write's locks start at this number, so it can
+    /// release them and keep the transaction's earlier ones. Zero until it locks a key.
     pub(super) first_lock_sequence: u64,
     /// Keys locked by other transactions, each with those transactions.
     pub(super) contended_keys: Vec<(KeyPosition, Vec<TxnId>)>,
@@ -151,6 +155,7 @@ impl WriteExecution {
                     &self.changes;
                 let lacks_before_images =
                     deleted.len() > before_update.len().max(deleted_rows.len());
+                // Serializable snapshot isolation matches these rows against concurrent reads.
                 gateway.track_ssi_writes(
                     &self.table.name,
                     &[inserted, before_update, deleted_rows],
@@ -192,6 +197,7 @@ impl WriteExecution {
                 }
                 match self.match_conflicts(gateway, &probes, responses)? {
                     Some(step) => Ok(step),
+                    // The ON CONFLICT clause is applied and removed; restart as a plain write.
                     None => self.advance(gateway, Vec::new()),
                 }
             }
@@ -292,7 +298,8 @@ impl WriteExecution {
                 && self.table.sharding.columns.iter().all(|column| index.columns.contains(column))
     }
 
-    /// Whether the shards' local uniqueness checks suffice and cannot disagree.
+    /// Whether uniqueness can be left to the checks that shards make as they write. That is unsafe
+    /// if one shard could reject the write after another has applied it.
     fn can_skip_probes(&self, gateway: &Gateway) -> bool {
         let unique = self.table.indexes.iter().filter(|it| it.unique);
         let mut unique = unique.peekable();
@@ -364,6 +371,7 @@ impl WriteExecution {
         responses: Vec<ShardResponse>,
     ) -> SqlResult<()> {
         let table = Rc::clone(&self.table);
+        // A stored row ends with its row ID, after the declared columns.
         let row_id_position = table.columns.len();
         // For each index, the keys of existing rows that this statement does not delete.
         let mut existing_keys: Vec<KeyInterner> =

@@ -38,7 +38,8 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         LogicalOp::Aggregate(aggregation) => {
             let Aggregation { input, keys, calls } = *aggregation;
             // Only predicates on grouping keys commute with aggregation. The output columns are
-            // the keys followed by the aggregates.
+            // the keys followed by the aggregates. Without keys nothing is pushed, because the
+            // aggregate then returns a row even for an empty input.
             let references_only_keys = |condition: &PlanExpr| {
                 let referenced = ColumnSet::from_expr(condition);
                 !keys.is_empty() && !referenced.contains_any(&columns[keys.len()..])
@@ -82,6 +83,7 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
                 let input_columns: Vec<PlanExpr> =
                     input.columns.iter().map(|id| Expr::Column(*id)).collect();
                 let substitutions = columns.iter().copied().zip(input_columns.iter());
+                // Nothing is retained here: this only renames columns in subquery-free predicates.
                 let (pushed, _) =
                     substitute_columns(pushed.clone(), &substitutions.collect::<Vec<_>>());
                 push_down_filters(input, pushed)
@@ -131,6 +133,8 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
 }
 
 fn push_into_inner_join(inputs: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> LogicalOp {
+    // Derive more predicates to push: terms that all branches of an OR share, and `b = 1` from
+    // `a = b AND a = 1`.
     extract_common_conjuncts(&mut on);
     propagate_constants(&mut on);
     let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
@@ -140,7 +144,8 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> Logi
         let mut referenced_inputs =
             (0..inputs.len()).filter(|pos| referenced.contains_any(&inputs[*pos].columns));
         match (referenced_inputs.next(), referenced_inputs.next()) {
-            // Correlated subqueries run after the join has reduced the rows.
+            // Push a predicate that references exactly one input. A correlated subquery runs once
+            // per row, so it stays at the join, which is expected to leave fewer rows.
             (Some(pos), None)
                 if inputs.len() == 1 || !is_correlated_with(&condition, &inputs[pos]) =>
             {
@@ -155,6 +160,7 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> Logi
 }
 
 fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> (LogicalOp, Vec<PlanExpr>) {
+    // The join is a FULL join if `full` is set, and otherwise a LEFT join.
     let OuterJoin { left, right, full, mut on } = outer;
     let references_only = |condition: &PlanExpr, side: &LogicalPlan, other: &LogicalPlan| {
         let referenced = ColumnSet::from_expr(condition);
@@ -203,6 +209,7 @@ fn push_into_lateral(
         let target = match has_subquery(&condition) {
             true => &mut retained,
             false if is_left_only => &mut to_left,
+            // A LEFT JOIN LATERAL would pad the left row with NULLs instead of dropping it.
             false if outer => &mut retained,
             false => &mut to_right,
         };

@@ -33,7 +33,7 @@ pub enum ExprKind {
         table: Option<Ident>,
         name: Ident,
     },
-    /// Left-associative operators of equal precedence.
+    /// Left-associative operators of equal precedence: `a + b - c` is `a` and `[(+, b), (-, c)]`.
     Chain(Box<Expr>, Vec<(BinaryOp, Expr)>),
     And(Vec<Expr>),
     Or(Vec<Expr>),
@@ -111,7 +111,8 @@ pub struct FunctionCall {
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct WindowSpec {
-    /// The referenced named window; the flag is true for `OVER w` and false for `OVER (w)`.
+    /// The referenced named window, and whether it is used as is (`OVER w`) rather than copied and
+    /// possibly extended (`OVER (w ORDER BY x)`).
     pub base: Option<(Ident, bool)>,
     pub partition_by: Vec<Expr>,
     pub order_by: Vec<OrderByExpr>,
@@ -161,7 +162,7 @@ pub enum FrameExclusion {
 pub struct Query {
     pub with: Vec<Cte>,
     pub first: QueryTerm,
-    /// Set operations, in source order.
+    /// The set operators that follow `first`, each with its right operand, in source order.
     pub rest: Vec<(SetOperator, QueryTerm)>,
     pub order_by: Vec<OrderByExpr>,
     pub limit: Option<Expr>,

@@ -22,6 +22,7 @@ impl Parser<'_> {
     pub(super) fn parse_create(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("create")?;
         let or_replace = self.eat_keywords(&["or", "replace"]);
+        // TEMP and TEMPORARY are accepted and ignored.
         if !self.eat_keyword("temp") {
             self.eat_keyword("temporary");
         }
@@ -91,6 +92,8 @@ impl Parser<'_> {
             self.expect_symbol(")")?;
         }
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        // A LOCAL index is stored with the rows. A GLOBAL one is sharded by its own key, and with
+        // ASYNC it is updated asynchronously.
         let scope = if self.eat_keyword("global") {
             if self.eat_keyword("async") { IndexScope::Async } else { IndexScope::Global }
         } else {
@@ -251,7 +254,8 @@ impl Parser<'_> {
                 if self.eat_keyword("gen_random_uuid") || self.eat_keyword("uuid_generate_v4") {
                     self.expect_symbol("(")?;
                     self.expect_symbol(")")?;
-                    // Generated UUIDs are treated as identity values, not as a default expression.
+                    // A UUID default makes this an identity column, whose values the engine
+                    // generates.
                     column.is_identity = true;
                 } else {
                     column.default = Some(self.parse_unary()?);
@@ -282,6 +286,10 @@ impl Parser<'_> {
     /// Parses SHARD BY or SUBPARTITION BY and one of: `HASH (a, b)`, `HASH (c) USING citus`, `RING
     /// (c)`, `RANGE (c) AT (10, 20)`, `RANGE (a, b) AT ((1, 5), (2))`, `LIST (c) IN (('a', 'b'),
     /// ('c'))`, `(c) COLOCATE WITH t`, `REFERENCE`.
+    ///
+    /// USING emulates another database's hash function, RING is consistent hashing, AT lists split
+    /// points, COLOCATE places rows as table `t` does, and REFERENCE copies the table to every
+    /// shard.
     fn parse_shard_level(&mut self) -> SqlResult<ShardBy> {
         let start = self.peek().span;
         self.pos += 1; // The caller has checked that this token is SHARD or SUBPARTITION.

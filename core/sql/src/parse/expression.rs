@@ -42,6 +42,7 @@ const POSTFIX_PRECEDENCE: u8 = 11;
 struct Precedences {
     equality: u8,
     in_like_between: u8,
+    /// `<`, `<=`, `>` and `>=`.
     ordering: u8,
     bitwise: u8,
     additive: u8,
@@ -112,6 +113,8 @@ impl Parser<'_> {
         };
         self.pos += 1;
         if symbol == "-" && self.peek().kind == TokenKind::Number {
+            // Fold the sign into the literal, so that the smallest integer fits. A cast binds
+            // tighter than the sign: `-1::text` means `-(1::text)`.
             let is_cast = matches!(self.peek_nth(1).kind, TokenKind::Symbol("::"));
             if !is_cast {
                 let negative = true;
@@ -377,7 +380,8 @@ impl Parser<'_> {
         let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;
         let height = height.max(right.height);
         let operands = Box::new((left, right));
-        // SQLite's `a IS b` means `a IS NOT DISTINCT FROM b`.
+        // The node is negated for IS NOT DISTINCT FROM, and for SQLite's `a IS b`, which means the
+        // same. Those are the cases in which NOT and DISTINCT are both present or both absent.
         self.make_expr(
             ExprKind::IsDistinct { operands, negated: is_distinct == negated },
             start,

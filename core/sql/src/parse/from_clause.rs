@@ -52,6 +52,7 @@ impl Parser<'_> {
                 ));
             }
         }
+        // Undo `enter_nested`, which limits recursion.
         self.depth -= 1;
         Ok(TableWithJoins { first, joins })
     }
@@ -85,6 +86,7 @@ impl Parser<'_> {
     fn parse_table_ref(&mut self) -> SqlResult<TableRef> {
         let span = self.peek().span;
         let lateral = !self.dialect.is_sqlite() && self.eat_keyword("lateral");
+        // LATERAL must precede a subquery, `(`, or a function call, `name(`.
         if lateral
             && !self.at_symbol("(")
             && !matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
@@ -120,6 +122,7 @@ impl Parser<'_> {
         let alias = if self.eat_keyword("as") {
             Some(self.parse_ident("the table alias")?)
         } else if self.at_keyword("indexed") || self.at_keyword("not") || self.at_window_clause() {
+            // These words begin an index hint or a WINDOW clause, not an alias.
             None
         } else {
             self.eat_ident()
@@ -146,7 +149,8 @@ impl Parser<'_> {
         if !matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
             return true;
         }
-        // Decide by the token after the inner parentheses.
+        // In `((SELECT ...) x`, the outer parentheses hold a query if `x` closes them or continues
+        // the query. Any other `x` is an alias or a join keyword.
         let (mut depth, mut offset) = (0_usize, 1);
         loop {
             match self.peek_nth(offset).kind {

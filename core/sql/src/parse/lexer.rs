@@ -119,16 +119,16 @@ impl Lexer<'_> {
         let first = self.peek(0);
         match first {
             _ if start >= self.text.len() => Ok(TokenKind::Eof),
-            b'\'' => self.scan_quoted('\'', false).map(TokenKind::StringLiteral),
-            b'"' => self.scan_quoted('"', false).map(TokenKind::QuotedIdent),
+            b'\'' => self.scan_quoted('\'', /* escapes */ false).map(TokenKind::StringLiteral),
+            b'"' => self.scan_quoted('"', /* escapes */ false).map(TokenKind::QuotedIdent),
             // Backticks allow quoted identifiers in SQL that is itself embedded in double quotes.
-            b'`' => self.scan_quoted('`', false).map(TokenKind::QuotedIdent),
+            b'`' => self.scan_quoted('`', /* escapes */ false).map(TokenKind::QuotedIdent),
             b'[' if self.dialect.is_sqlite() => {
-                self.scan_quoted(']', false).map(TokenKind::QuotedIdent)
+                self.scan_quoted(']', /* escapes */ false).map(TokenKind::QuotedIdent)
             }
             b'e' | b'E' if self.peek(1) == b'\'' && !self.dialect.is_sqlite() => {
                 self.pos += 1;
-                self.scan_quoted('\'', true).map(TokenKind::StringLiteral)
+                self.scan_quoted('\'', /* escapes */ true).map(TokenKind::StringLiteral)
             }
             b'$' => self.scan_dollar_quoted().map(TokenKind::StringLiteral),
             b'0'..=b'9' => self.scan_number(),

@@ -59,8 +59,10 @@ struct Parser<'t> {
     dialect: Dialect,
     /// Current nesting depth of expressions and joins.
     depth: u16,
+    /// Current nesting depth of subqueries.
     query_depth: u16,
-    /// Height of the tallest expression tree so far in the current query.
+    /// Height of the tallest expression tree so far in the current query. A subquery's height
+    /// counts toward that of the expression that contains it.
     max_height: u16,
 }
 
@@ -124,7 +126,7 @@ pub const RESERVED_KEYWORDS: [&str; 56] = [
     "with",
 ];
 
-/// Keywords that start a statement.
+/// Keywords that start a statement, except `set`, `end`, `prepare` and `truncate`.
 pub const STATEMENT_KEYWORDS: [&str; 23] = [
     "select",
     "values",
@@ -181,6 +183,7 @@ impl<'t> Parser<'t> {
             "update" => self.parse_update(),
             "delete" => self.parse_delete(),
             "truncate" => {
+                // TRUNCATE is treated as an unconditional DELETE.
                 self.pos += 1;
                 self.eat_keyword("table");
                 let (with, from, returning) = (Vec::new(), Vec::new(), Vec::new());
@@ -359,6 +362,7 @@ impl<'t> Parser<'t> {
         let error =
             SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message(expected));
         let suggestion = |word: &str| {
+            // Very short words resemble too many others, so they are not suggested or corrected.
             let reserved = RESERVED_KEYWORDS.into_iter().filter(|reserved| reserved.len() > 3);
             let lowercase = word.to_ascii_lowercase();
             let is_keyword = STATEMENT_KEYWORDS.contains(&lowercase.as_str())

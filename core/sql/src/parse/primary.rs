@@ -25,7 +25,10 @@ impl Parser<'_> {
     pub(super) fn parse_primary(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         match &self.peek().kind {
-            TokenKind::Number => self.parse_number(false, start),
+            TokenKind::Number => {
+                let negative = false;
+                self.parse_number(negative, start)
+            }
             TokenKind::StringLiteral(text) => {
                 let value = Value::text(text);
                 self.pos += 1;
@@ -103,7 +106,7 @@ impl Parser<'_> {
     fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         self.pos += 1;
-        // Not `at_query`: `((SELECT 1) + 2)` is an expression.
+        // `at_query` would skip further parentheses and mistake `((SELECT 1) + 2)` for a query.
         let word = self.peek_word();
         if ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word)) {
             let (query, child_height) = self.parse_subquery()?;
@@ -178,6 +181,7 @@ impl Parser<'_> {
             {
                 self.parse_temporal_literal(start)
             }
+            // TIMESTAMP WITH TIME ZONE '...' or TIMESTAMP WITHOUT TIME ZONE '...'.
             "timestamp" if self.nth_at_keyword(2, "time") && self.nth_at_keyword(3, "zone") => {
                 self.parse_temporal_literal(start)
             }
@@ -352,6 +356,7 @@ impl Parser<'_> {
             return Err(SqlError::at(state, span, message).hint(hint));
         };
         self.pos += 1;
+        // The second words of DOUBLE PRECISION, CHARACTER VARYING and INT UNSIGNED are ignored.
         self.eat_keyword("precision");
         self.eat_keyword("varying");
         self.eat_keyword("unsigned");

@@ -190,6 +190,7 @@ impl Parser<'_> {
             self.pos += 2;
             distinct_on = self.parse_comma_separated(Self::parse_expr)?;
             self.expect_symbol(")")?;
+            // `distinct` stands for plain DISTINCT only.
             distinct = false;
         } else if !distinct {
             self.eat_keyword("all");

@@ -24,7 +24,7 @@ pub enum Statement {
     Reindex(Option<Ident>),
     Transaction(TransactionControl),
     AlterTable(Ident, AlterTableAction),
-    /// Brings an ASYNC index up to date.
+    /// Brings an index with `IndexScope::Async` up to date.
     RefreshIndex(Ident),
     /// SET of a session option, or RESET if there is no value.
     Set {
@@ -38,6 +38,7 @@ pub enum AlterTableAction {
     /// ADD COLUMN or ADD CONSTRAINT, represented as a table with only that element.
     Add(Box<CreateTable>),
     DropColumn(Ident),
+    /// SHARD BY: redistributes the table's rows.
     Shard(ShardBy),
 }
 
@@ -111,7 +112,7 @@ pub struct CreateTable {
     pub name: Ident,
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDef>,
-    /// Unique constraints; the flag marks the primary key.
+    /// The columns of each unique constraint, and whether it is the primary key.
     pub unique_constraints: Vec<(Vec<Ident>, bool)>,
     pub checks: Vec<Expr>,
     pub foreign_keys: Vec<ForeignKey>,
@@ -188,10 +189,11 @@ pub enum ShardMethod {
     VendorHash(Ident),
     /// Consistent hashing.
     Ring,
-    /// Split points.
+    /// The boundaries between ranges. Each lists values for a prefix of the shard key's columns.
     Range(Vec<Vec<Expr>>),
     /// One value list per partition.
     List(Vec<Vec<Expr>>),
+    /// Sharded like the named table, so that equal shard keys are on the same shard.
     ColocateWith(Ident),
     /// Replicated to every shard.
     Reference,
@@ -246,6 +248,7 @@ pub struct Insert {
     pub rows: Option<Query>,
     /// Set for COPY.
     pub csv: Option<CopyData>,
+    /// Applies to unique violations that `on_conflict` does not handle. REPLACE sets it too.
     pub conflict: ConflictResolution,
     /// ON CONFLICT with a target. ON CONFLICT without a target sets `conflict` to `Ignore` instead.
     pub on_conflict: Option<Box<OnConflictClause>>,

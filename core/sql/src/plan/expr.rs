@@ -1,4 +1,4 @@
-//! Bound expression trees, shared by logical and physical plans.
+//! Expression trees after name resolution (binding), shared by logical and physical plans.
 
 use super::Function;
 use crate::error::SqlResult;

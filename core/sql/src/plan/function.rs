@@ -145,13 +145,14 @@ pub enum Aggregate {
     StringAgg,
     BoolAnd,
     BoolOr,
-    /// The first value seen; used for ungrouped columns.
+    /// The first value seen; used for selected columns that are neither grouped nor aggregated.
     First,
     /// HyperLogLog estimate.
     ApproxDistinct,
     Variance {
         /// Sample rather than population variance.
         sample: bool,
+        /// Return the standard deviation, the square root of the variance.
         stddev: bool,
     },
 }
@@ -244,7 +245,7 @@ impl Aggregate {
         self != Self::StringAgg
     }
 
-    /// Number of columns in the partial state.
+    /// Number of columns in which a shard sends its partial state, such as sum and count for `avg`.
     #[must_use]
     pub fn state_width(self) -> usize {
         match self {

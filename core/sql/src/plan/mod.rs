@@ -1,4 +1,4 @@
-//! Logical plans: relational operators without placement or join order.
+//! Logical plans: relational operators, before choosing where they run or the join order.
 //!
 //! Column IDs are unique within a statement. Operators can therefore move without rewriting their
 //! expressions, and correlated subqueries reference outer columns directly.
@@ -40,7 +40,7 @@ pub enum LogicalOp {
     /// Input and conjuncts.
     Filter(Box<LogicalPlan>, Vec<PlanExpr>),
     Project(Box<LogicalPlan>, Vec<PlanExpr>),
-    /// N-ary join; the distributed planner chooses the order.
+    /// Inputs and join conjuncts. The distributed planner chooses the join order.
     InnerJoin(Vec<LogicalPlan>, Vec<PlanExpr>),
     OuterJoin(Box<OuterJoin>),
     Aggregate(Box<Aggregation>),
@@ -114,7 +114,8 @@ pub struct AggregateCall {
 #[derive(Clone, Debug, PartialEq)]
 pub struct WindowCall {
     pub function: WindowFunction,
-    /// The aggregate and its DISTINCT flag; its arguments are in `args`.
+    /// For `WindowFunction::Aggregate`: the aggregate and its DISTINCT flag. Its arguments are in
+    /// `args`.
     pub aggregate: Option<(Aggregate, bool)>,
     pub args: Vec<PlanExpr>,
     pub filter: Option<PlanExpr>,
@@ -177,7 +178,8 @@ pub struct ColumnInfo {
     pub name: String,
     /// `None` if not statically known.
     pub data_type: Option<Type>,
-    /// For a base column: its table, its position there, and the ID of the scan's first column.
+    /// For a column read directly from a table: the table, the column's position in it, and the ID
+    /// of the scan's first column, which tells apart several scans of one table.
     pub source: Option<(Rc<Table>, usize, ColumnId)>,
 }
 

@@ -1,4 +1,7 @@
-//! Folds ALTER TABLE statements into table drafts.
+//! Applies the ALTER statements of an imported schema dump to *drafts*: the table definitions
+//! collected so far. Also records database regions and table distributions.
+//!
+//! `reader.at` tests for a sequence of tokens, and `reader.eat` also consumes it.
 
 use super::draft::{TableDistribution, TableDraft};
 use super::reader::{TokenReader, split_commas};
@@ -41,6 +44,7 @@ impl SchemaImporter {
         {
             self.read_table_options(&mut draft, reader);
         } else if !draft.is_partition {
+            // Partitions do not become tables of their own, so changes to them are skipped.
             for action in split_commas(reader.tokens) {
                 self.read_alter_action(&mut draft, TokenReader::new(action), line);
             }
@@ -105,6 +109,7 @@ impl SchemaImporter {
                 );
             }
         } else if !action_start.at(&["owner"]) && !action_start.at(&["auto_increment"]) {
+            // Warn about the unsupported action, naming it by its first three words.
             let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
             let keywords: alloc::vec::Vec<String> = keywords.collect();
             let changes_columns = action_start.at(&["drop"]) || action_start.at(&["rename"]);
@@ -117,7 +122,8 @@ impl SchemaImporter {
         }
     }
 
-    /// Reads CockroachDB's PRIMARY REGION, REGIONS and ADD REGION.
+    /// Reads CockroachDB's PRIMARY REGION, REGIONS and ADD REGION clauses. A new primary
+    /// region goes first.
     pub(super) fn read_regions(&mut self, mut reader: TokenReader<'_>) {
         while let Some(token) = reader.next() {
             let is_primary = token.text == "primary";

@@ -81,7 +81,8 @@ impl SchemaImporter {
         order
     }
 
-    /// Emits CREATE TABLE and its indexes; `None` if the engine rejects every fallback.
+    /// Emits CREATE TABLE and its indexes. If the engine rejects the table, retries without the
+    /// failing constraints, then without SHARD BY. Returns `None` if that fails too.
     fn emit_table(&mut self, position: usize, cluster: &mut Cluster) -> Option<String> {
         let mut draft = self.drafts[position].clone();
         let mut lines: Vec<String> = Vec::new();
@@ -260,6 +261,7 @@ impl SchemaImporter {
     fn emit_shard_by(&mut self, draft: &TableDraft) -> String {
         match &draft.distribution {
             TableDistribution::Unspecified => String::new(),
+            // The source already has this engine's SHARD BY clause.
             TableDistribution::Native(rule) => format!(" shard by {rule}"),
             TableDistribution::Reference => " shard by reference".to_string(),
             TableDistribution::Hash(column) => {

@@ -39,7 +39,7 @@ pub(super) fn quote_identifier(name: &str) -> String {
         Ok(Vec::new())
     };
     match parsed {
-        Ok(statements) if statements.first().is_some_and(|it| is_column(&it.0)) => name.into(),
+        Ok(statements) if statements.first().is_some_and(|(statement, _)| is_column(statement)) => name.into(),
         _ => format!("\"{}\"", name.replace('"', "\"\"")),
     }
 }
@@ -66,7 +66,7 @@ fn array_elements(tokens: &[Token]) -> Option<&[Token]> {
     let mut reader = TokenReader::new(tokens);
     for _ in 0..MAX_UNWRAP_DEPTH {
         if reader.eat(&["array"]) {
-            // Skip nested arrays to bound recursion.
+            // Reject nested arrays, because translating each level would recurse once more.
             return reader.bracketed().filter(|it| !it.iter().any(|it| it.text == "array"));
         }
         reader = TokenReader::new(reader.bracketed()?);
@@ -96,6 +96,8 @@ impl SchemaImporter {
         sql
     }
 
+    /// Consumes and translates `token`, the reader's next one, along with the rest of any construct
+    /// that it begins. Returns an empty string for input that is dropped.
     fn translate_token(&self, reader: &mut TokenReader<'_>, token: &Token) -> String {
         let translate_array = |reader: &mut TokenReader<'_>| {
             // Skip `= any` or `<> all`.

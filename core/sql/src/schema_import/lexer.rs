@@ -23,7 +23,7 @@ pub(super) struct Token {
     pub(super) line: u32,
 }
 
-/// Each symbol precedes its prefixes, so the first match is the longest.
+/// A symbol is listed before any shorter one that it starts with, so the first match is longest.
 const SYMBOLS: [&str; 18] = [
     "!~~*", "!~~", "!~*", "~~*", "->>", "#>>", "<=>", "!~", "~~", "~*", "->", "=>", "::", "||",
     "<>", "!=", "<=", ">=",
@@ -99,11 +99,13 @@ impl<'t> Lexer<'t> {
                 self.push(TokenKind::Symbol, ";");
                 return self.finish_statement(length);
             }
-            // Inside a routine body, under a custom delimiter.
+            // Under a custom delimiter, `;` only separates the statements of a routine body. Drop
+            // it, so that the routine remains one statement.
             ';' => 1,
             '\'' => {
                 return self.scan_quoted('\'', TokenKind::StringLiteral, self.backslash_escapes);
             }
+            // PostgreSQL's `E'...'` strings always use backslash escapes.
             'e' | 'E' if rest[1..].starts_with('\'') => {
                 self.pos += 1;
                 return self.scan_quoted('\'', TokenKind::StringLiteral, true);
@@ -143,7 +145,7 @@ impl<'t> Lexer<'t> {
         self.skip(length);
     }
 
-    /// Skips the delimiter and any data that follows COPY FROM stdin.
+    /// Skips the delimiter and, after COPY FROM stdin, the data up to its end marker `\.`.
     fn finish_statement(&mut self, length: usize) {
         self.skip(length);
         let preceding_tokens = self.tokens.iter().rev().skip(1).map(|it| it.text.as_str());

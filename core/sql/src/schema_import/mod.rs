@@ -84,7 +84,7 @@ struct SchemaImporter {
 
 const IGNORED_REASON: &str = "ownership, privileges, comments and settings are ignored";
 
-/// First keywords of dump statements that do not affect the schema.
+/// First tokens of statements that do not affect the schema. A backslash starts a psql command.
 const IGNORED_KEYWORDS: [&str; 12] = [
     "set", "select", "comment", "grant", "revoke", "lock", "unlock", "use", "drop", "security",
     "analyze", "\\",
@@ -94,12 +94,14 @@ const IGNORED_KEYWORDS: [&str; 12] = [
 fn is_passthrough(statement: &[Token]) -> bool {
     let word = |i: usize| statement.get(i).map_or("", |it| it.text.as_str());
     match word(0) {
+        // Queries that mention `pg_catalog` are `pg_dump`'s own setup calls.
         "select" => !statement.iter().any(|it| it.text == "pg_catalog"),
         // This engine's own settings, as opposed to those of a dump.
         "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
             .contains(&word(1)),
         // DROP … IF EXISTS is a dump's cleanup before CREATE, and must not run after it.
         "drop" => word(2) != "if",
+        // COPY in CSV format is the user's; a dump's table data is in text format and is skipped.
         "copy" => statement.iter().any(|it| it.text == "csv"),
         "truncate" => true,
         "prepare" => word(1) == "transaction",
@@ -138,6 +140,7 @@ pub fn needs_import(text: &str) -> bool {
         ];
         let has_foreign_options = is_create_table && {
             let mut tail = reader;
+            // Stop at AS: any of these words after it belongs to a query, not to the table options.
             tail.take_until(&["partition", "locality", "engine", "as"]);
             tail.peek().is_some_and(|it| it.text != "as")
         };
@@ -151,14 +154,15 @@ pub fn needs_import(text: &str) -> bool {
     let Some(span) = parse(text, Dialect::Postgres).err().and_then(|it| it.span) else {
         return false;
     };
-    // A parse error in DDL suggests a dump. Anywhere else it is the user's syntax error.
+    // A parse error in CREATE or ALTER suggests a dump if the text also has ALTER TABLE, with which
+    // dumps add constraints. Any other parse error is presumed to be the user's mistake.
     let tokens_until_error = lexer::tokenize(text.get(..span.end as usize).unwrap_or_default());
     for_each_statement(&tokens_until_error, |statement| {
         let reader = TokenReader::new(statement);
         // The last assignment wins: it is for the statement that contains the error.
         is_foreign = has_alter_table && (reader.at(&["alter"]) || reader.at(&["create"]));
     });
-    // The only foreign feature may be a type or key syntax.
+    // The text is also foreign if the parser stopped at a keyword of another dialect.
     let lexeme = text.get(span.start as usize..span.end as usize);
     is_foreign || lexeme.is_some_and(|word| table::is_other_dialect_keyword(&word.to_lowercase()))
 }
@@ -234,7 +238,7 @@ impl SchemaImporter {
             && is_passthrough(statement)
             && !self.drop_target_exists(reader)
         {
-            // Deferring this DROP would remove the newly created table.
+            // Deferred, this DROP would remove an object that the input creates only later.
             self.warn(line, "DROP", "skipped: object does not exist yet");
         } else if is_passthrough(statement) {
             self.deferred.push(DeferredStatement {
@@ -358,7 +362,8 @@ impl SchemaImporter {
             rest.next();
         }
         tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
-        // `mysqldump` first defines each view as a placeholder view or table.
+        // `mysqldump` first defines each view as a placeholder view or table, which this definition
+        // replaces.
         self.drafts.retain(|it| it.path != path);
         self.deferred.retain(|it| it.view_name.as_ref() != Some(&path));
         self.deferred.push(DeferredStatement { view_name: Some(path), line, tokens });

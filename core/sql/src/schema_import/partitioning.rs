@@ -1,5 +1,8 @@
 //! Derives sharding from PARTITION BY (PostgreSQL, MySQL, CockroachDB), CockroachDB's LOCALITY and
 //! Citus calls.
+//!
+//! A *draft* is a table definition that later statements may still amend. `VendorHash` shards by
+//! the source database's own hash function.
 
 use super::SchemaImporter;
 use super::draft::{ColumnDraft, PartitionBound, TableDistribution, TableDraft};
@@ -140,7 +143,7 @@ impl SchemaImporter {
         };
         if reader.eat(&["partitions"]) {
             let count = reader.next().and_then(|it| it.text.parse().ok()).unwrap_or(0_usize);
-            // The column limit doubles as a cap on this count, which comes from the input.
+            // The count is untrusted and sizes an allocation, so cap it; any modest limit would do.
             draft.partitions = vec![PartitionBound::Hash; count.min(crate::limits::MAX_COLUMNS)];
         }
         if reader.at(&["subpartition"]) {
@@ -204,7 +207,7 @@ impl SchemaImporter {
                 PartitionBound::List(values.iter().map(unwrap_value).collect())
             }
         } else if reader.eat(&["with"]) {
-            // WITH (MODULUS …) identifies PostgreSQL.
+            // Only PostgreSQL writes WITH (MODULUS …), so use its hash function.
             if let TableDistribution::Hash(column) = &draft.distribution {
                 draft.distribution =
                     TableDistribution::VendorHash(column.clone(), VendorHash::Postgres);

@@ -30,6 +30,7 @@ impl<'t> TokenReader<'t> {
         Some(first)
     }
 
+    /// Whether the next tokens are the keywords or symbols `words`, in this order.
     pub(super) fn at(&self, words: &[&str]) -> bool {
         let matched = |(token, word): (&Token, &&str)| {
             matches!(token.kind, TokenKind::Word | TokenKind::Symbol) && token.text == **word
@@ -45,7 +46,8 @@ impl<'t> TokenReader<'t> {
         matched
     }
 
-    /// Strips trailing `words`, unless they are an operand of a predicate.
+    /// Strips `words` from the end, as for `CREATE INDEX ... GLOBAL`. They stay if an
+    /// operand is expected there: in `... WHERE global`, the word is a column.
     pub(super) fn eat_suffix(&mut self, words: &[&str]) -> bool {
         let (before, last) = self.tokens.split_at(self.tokens.len().saturating_sub(words.len()));
         let expects_operand = |it: &Token| match it.kind {

@@ -2,6 +2,9 @@
 //!
 //! Statements are collected into drafts: table definitions that later statements may still amend.
 //! Throughout, `object` is the name of the column, constraint or index that a warning refers to.
+//!
+//! On a `TokenReader`, `at` tests for a sequence of words, `eat` consumes it, and `bracketed`
+//! consumes a parenthesized group. A call whose result is discarded skips unneeded syntax.
 
 use super::SchemaImporter;
 use super::draft::{ColumnDraft, ForeignKeyDraft, IndexDraft, TableDraft, UniqueKeyDraft};
@@ -61,8 +64,8 @@ pub(super) fn is_other_dialect_keyword(word: &str) -> bool {
     keywords.contains(&word)
 }
 
-/// Distinguishes an inline index or family, such as `KEY name (a)`, from a column named `key`,
-/// `index` or `family`, such as `key varchar(10)`.
+/// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a column
+/// named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a number.
 fn at_index_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     rest.next();
@@ -366,8 +369,9 @@ impl SchemaImporter {
             self.warn(line, &object, "expression indexes are not supported");
             return;
         };
-        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL says whether the index spans all shards. INCLUDE
-        // is kept only for global indexes; a local index is stored with the full row.
+        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is Shardlab's own syntax for whether the index
+        // spans all shards; `scope` keeps it as SQL text. INCLUDE is kept only for global indexes,
+        // because a local index is on the same shard as the full row.
         let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
         let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));

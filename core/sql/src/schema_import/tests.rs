@@ -1,4 +1,8 @@
 //! Tests the translation of other databases' schemas into our own ("native") SQL dialect.
+//!
+//! In that dialect, `shard by reference` copies a table to every shard, and a `global` index spans
+//! all shards. Some tests start with the unsupported `create extension` only so that their input
+//! counts as foreign.
 
 use super::{import_schema, needs_import};
 use crate::{Cluster, Settings};
@@ -292,6 +296,7 @@ fn vitess_vschema_determines_sharding() {
         &["shard by reference", "create table listed (\n  id bigint\n) shard by hash (id)"],
     );
     assert_contains_all(&text, &["create index email_map_vindex on customer (email) global;"]);
+    // The warning is for `undeclared`, which has neither a CREATE TABLE nor a column list.
     assert_eq!(warnings.len(), 1, "{warnings:?}");
 }
 
@@ -309,6 +314,7 @@ fn native_sql_needs_no_import() {
     for text in native {
         assert!(!needs_import(text), "{text}");
     }
+    // `inet` is a PostgreSQL type that the native dialect lacks, whereas `uuid` is supported.
     assert!(needs_import("CREATE TABLE t (id inet PRIMARY KEY)"));
     assert!(!needs_import("CREATE TABLE t (id uuid DEFAULT gen_random_uuid())"));
     assert!(!needs_import("CREATE TABLE t (id uuid); ALTER TABLE t ADD a int"));
@@ -321,8 +327,10 @@ fn terminates_on_cycles_and_truncated_input() {
          CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a);
          ALTER TABLE ONLY a ADD FOREIGN KEY (b) REFERENCES b;",
     );
+    // One foreign key of the cycle is kept; the other is dropped with a warning.
     assert_contains_all(&text, &["foreign key (a) references a"]);
     assert_eq!(warnings.len(), 1, "{warnings:?}");
+    // Deeply nested and truncated inputs must neither hang nor panic.
     for part in ["(", "[", "= any (array[", "{\"a\":", "create table a (b int check (", "x."] {
         let _ = import_schema(&format!("create table t (a int default {}", part.repeat(3_000)));
         let _ = import_schema(&part.repeat(3_000));
@@ -383,6 +391,7 @@ fn leading_drops_do_not_remove_imported_tables() {
         CREATE INDEX by_id ON public.a USING btree (id); SELECT count(*) FROM a;",
     );
     assert_contains_all(&text, &["create index by_id", "select count(*) from a"]);
+    // Both DROPs are skipped. "(1 more)" means that their warnings were merged into one.
     assert!(
         !text.contains("drop") && warnings[0].contains("object does not exist yet (1 more)"),
         "{text}{warnings:?}"

@@ -89,6 +89,7 @@ impl SchemaImporter {
             if reader.eat_any(&IGNORED_MODIFIERS).is_some() {
                 // Consumed and ignored.
             } else if reader.eat(&["unsigned"]) {
+                // There are no unsigned types, so widen the type to fit the range.
                 mapped.name = match mapped.name.as_str() {
                     "smallint" => "integer".into(),
                     "integer" => "bigint".into(),
@@ -147,6 +148,7 @@ impl SchemaImporter {
         reader.eat(&["as"]);
         let mapped = if is_domain {
             let mapped = self.read_type(reader).unwrap_or_else(|| MappedType::named("text"));
+            // Without terminators, `take_until` returns the rest of the statement.
             if reader.take_until(&[]).iter().any(|it| it.text == "check") {
                 let reason = "domain CHECK constraint skipped; declare it on the table instead";
                 self.warn(line, &path.name, reason);

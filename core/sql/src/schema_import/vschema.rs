@@ -103,7 +103,7 @@ impl SchemaImporter {
                     json_field(vindexes, vindex_name).and_then(|it| json_string(it, "owner"));
                 let unique =
                     vindex_type.contains("unique") && columns.len() < 2 && owner == Some(name);
-                // The lookup table may be in the schema too, under the name of its vindex.
+                // The suffix avoids a clash with a lookup table that is named after its vindex.
                 let (name, columns) = (format!("{vindex_name}_vindex"), Vec::from([column.into()]));
                 self.drafts[index].indexes.push(IndexDraft {
                     name,

@@ -5,8 +5,9 @@
 //! unlike PostgreSQL). Nothing blocks here, because the gateway owns all locks. Rollback needs no
 //! message: a shard discards the intents that the gateway no longer lists.
 //!
-//! The gateway is the coordinating node; each of its requests lists the transaction's live writes
-//! in `write_ids`. `Overlays` hold the row versions that a read sees in place of the stored ones.
+//! The gateway is the coordinating node. Each of its requests lists in `write_ids` the transaction's
+//! *live* writes, those not rolled back. `RowOverrides` map one table's row IDs to the versions that
+//! a read sees in place of the stored ones; `Overlays` hold them for all tables.
 
 use super::read_view::{Overlays, RowOverrides};
 use super::store::TablePartition;
@@ -65,7 +66,8 @@ pub(super) struct MvccState {
 }
 
 impl Snapshot {
-    /// Whether this commit sequence number is visible.
+    /// Whether this commit is visible. `in_progress` lists the commits that some participant had not
+    /// yet acknowledged when the snapshot was taken.
     #[must_use]
     pub fn sees(&self, commit: CommitSeq) -> bool {
         commit <= self.last_commit && !self.in_progress.contains(&commit)
@@ -137,7 +139,7 @@ impl ShardStore {
     ) -> (ShardResponse, u64) {
         self.transactions.collect_garbage(context.watermark);
         if let ShardRequest::Run { fragment, .. } = request {
-            // Prepare the column chunks that the plan fragment scans.
+            // Build the cached column vectors that the plan's vectorized scans will read.
             self.materialize_chunks(fragment);
         }
         let (mut rows_processed, transactions) = (request.rows(), &self.transactions);
@@ -153,9 +155,9 @@ impl ShardStore {
                         response
                     })
                 }
-                // Index probes set `read_latest`, so they see commits after the snapshot.
+                // Index probes ignore the snapshot and see the latest committed rows.
                 ShardRequest::Probe { table, index, keys } => self
-                    .overlays(context, true)
+                    .overlays(context, /* read_latest */ true)
                     .and_then(|overlays| self.probe_index(table, (*index, keys), Some(&overlays)))
                     .map(ShardResponse::Rows),
                 ShardRequest::Write { table, deleted, inserted } => {
@@ -180,11 +182,13 @@ impl ShardStore {
         let mut overrides: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
         if !read_latest {
             let is_invisible = |undo: &&UndoRecord| !context.snapshot.sees(undo.commit_seq);
+            // Go from newest to oldest, so that the version before the first invisible commit wins.
             for undo in self.transactions.undo_log.iter().rev().filter(is_invisible) {
                 let table_overrides = overrides.entry(Rc::clone(&undo.table)).or_default();
                 table_overrides.insert(undo.row_id, undo.row.clone());
             }
-            // A READ COMMITTED recheck reads these rows at their latest version.
+            // Under READ COMMITTED, a statement re-evaluates rows that a concurrent commit changed.
+            // Dropping their overrides exposes their latest committed versions.
             for (table, row_ids) in context.recheck_rows.iter().flat_map(|rows| rows.iter()) {
                 if let Some(table_overrides) = overrides.get_mut(table) {
                     row_ids.iter().for_each(|row_id| {
@@ -208,7 +212,8 @@ impl ShardStore {
         Ok(overlays)
     }
 
-    /// Records write intents after checking uniqueness. Idempotent per write ID.
+    /// Records write intents after checking uniqueness. Idempotent per write ID, which the request
+    /// carries as `next_write_id`. `self.budget` is a progress callback that may cancel the write.
     fn write(
         &mut self,
         context: &TxnContext,
@@ -247,6 +252,7 @@ impl ShardStore {
         txn.intents.append(&mut new_intents);
         Ok(())
     }
+    /// Checks the unique indexes that a shard can enforce on its own rows, which excludes global ones.
 
     fn check_unique(
         &self,
@@ -277,6 +283,7 @@ impl ShardStore {
                     continue;
                 }
                 let keys = core::slice::from_ref(&key);
+                // The overlays include the new row, so one match is the row itself.
                 if self.probe_index(name, (index_position, keys), Some(&overlays))?.len() > 1 {
                     return Err(table.unique_violation(index, &key));
                 }

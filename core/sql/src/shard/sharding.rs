@@ -11,7 +11,7 @@ use shardlab_base::hash::{StableHasher, mix};
 /// A table's shard key and placement rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sharding {
-    /// Positions of the shard key columns; unused for a reference table.
+    /// Positions of the shard key columns; unused for a reference (fully replicated) table.
     pub columns: Vec<usize>,
     pub rule: ShardingRule,
 }
@@ -26,6 +26,7 @@ pub enum ShardingRule {
     Ring(Rc<[(u64, u64)]>),
     /// Sorted split points, each the inclusive start of a range. NULL sorts first. A split point
     /// may be a key prefix.
+    /// Ranges are assigned to shards round-robin.
     Range(Vec<Vec<Value>>),
     /// List `i` holds the values of shard `i`. Unlisted values count as one more list at the end.
     List(Vec<Vec<Value>>),
@@ -79,7 +80,7 @@ impl Sharding {
         }
     }
 
-    /// Selects the shard key from a plan's column IDs for the table.
+    /// Given the query planner's ID for each table column, returns the IDs of the shard key columns.
     #[must_use]
     pub fn key(&self, ids: &[u32]) -> Vec<u32> {
         self.columns.iter().map(|position| ids[*position]).collect()
@@ -112,6 +113,7 @@ impl ShardingRule {
         let shards = shards.max(1);
         match self {
             Self::Hash => {
+                // Multiply and shift maps the 64-bit hash uniformly onto `0..shards`.
                 let bucket = (u128::from(hash_key(key)) * shards as u128) >> 64;
                 bucket as usize
             }
@@ -191,7 +193,7 @@ mod tests {
                     let found = rule.shards_in_range(
                         &[Value::Integer(low)],
                         &[Value::Integer(high)],
-                        false,
+                        /* high_exclusive */ false,
                         shards,
                     );
                     let expected = (low..=high).map(|it| rule.shard(&[Value::Integer(it)], shards));

@@ -1,6 +1,8 @@
 //! A shard's in-memory row store and B-tree indexes.
 //!
 //! The store holds the latest committed rows. `Overlays` adjust them to what one transaction sees.
+//! Requests come from the *gateway*, the node that plans queries. A *fragment* is the part of a
+//! query plan that runs on a shard.
 
 use super::chunk::{Chunk, ChunkCache};
 use super::mvcc::MvccState;
@@ -38,7 +40,7 @@ pub struct ShardStore {
     pub(super) transactions: MvccState,
     /// Disables vectorized execution, for differential tests.
     pub row_at_a_time: bool,
-    /// Progress callback, which may cancel the request.
+    /// Is told how many rows are processed, and cancels a request that takes too much real time.
     pub budget: BudgetRef,
 }
 
@@ -388,6 +390,7 @@ impl TablePartition {
             );
             return Err(SqlError::new(SqlState::UniqueViolation, message));
         }
+        // Check the unique indexes, except global ones, which are stored in tables of their own.
         for (position, index) in
             self.table.indexes.iter().enumerate().filter(|(_, it)| it.is_checked_locally())
         {

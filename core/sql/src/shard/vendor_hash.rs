@@ -10,7 +10,7 @@ use shardlab_base::hash::xxh64;
 /// A database product's hash sharding function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VendorHash {
-    /// Equal slices of PostgreSQL's 32-bit hash.
+    /// Divides the range of PostgreSQL's 32-bit hash equally among the shards.
     Citus,
     /// PARTITION BY HASH, with the number of shards as the modulus.
     Postgres,
@@ -30,7 +30,7 @@ const PARTITION_SEED: u64 = 0x7a5b_2236_7996_dcfd;
 const HASH_COMBINE_CONSTANT: u64 = 0x49a0_f4dd_15e5_a8e3;
 
 impl VendorHash {
-    /// Every variant with its USING keyword.
+    /// Every variant with the keyword that selects it in a table's `USING` clause.
     pub const ALL: [(&'static str, Self); 6] = [
         ("citus", Self::Citus),
         ("postgres", Self::Postgres),
@@ -65,6 +65,7 @@ impl VendorHash {
         // Cast so that 5.0 routes like 5. A value that cannot be cast matches no key.
         let key = cast(key, key_type, Dialect::Postgres).unwrap_or(Value::Null);
         let keyspace_id = match (self, &key) {
+            // Vitess stores this hash little-endian, but compares keyspace IDs big-endian.
             (Self::VitessXxhash, Value::Bytes(bytes)) => xxh64(bytes, 0).swap_bytes(),
             (Self::VitessXxhash, _) => {
                 xxh64(key.to_text(Dialect::Postgres).as_bytes(), 0).swap_bytes()
@@ -85,8 +86,9 @@ impl VendorHash {
             (Self::VitessReverseBits, Value::Integer(key)) => key.reverse_bits() as u64,
             _ => 0,
         };
-        // Vitess routes by the vindex's output, the keyspace ID, and splits it at whole bytes.
-        // With three shards, the ranges of the first byte start at 0x00, 0x55 and 0xaa.
+        // Vitess routes by the vindex's output, the keyspace ID, of which only the first one or two
+        // bytes matter. Shard `i` starts at the prefix `floor(i * 2^bits / shards)`: 0x00, 0x55 and
+        // 0xaa for three shards. The formula finds the last shard that starts at or below the ID.
         let bits = if shards <= 256 { 8 } else { 16 };
         (((keyspace_id >> (64 - bits)) + 1) * shards - 1) >> bits
     }
@@ -129,18 +131,21 @@ fn lookup3(bytes: &[u8], seed: u64) -> u64 {
         }
         words
     };
+    // All constants are those of `hash_bytes_extended` in PostgreSQL's hashfn.c.
     let mut state = [(bytes.len() as u32).wrapping_add(0x9e37_79b9 + 3_923_095); 3];
     let seed = (seed != 0).then_some([(seed >> 32) as u32, seed as u32, 0]);
     let blocks = bytes.chunks_exact(12);
     let tail = words(blocks.remainder());
     for block in seed.into_iter().chain(blocks.map(words)) {
         add(&mut state, block);
+        // The `mix` macro.
         for (round, rotation) in [4, 6, 8, 16, 19, 4].into_iter().enumerate() {
             let (a, b, c) = (round % 3, (round + 1) % 3, (round + 2) % 3);
             state[a] = state[a].wrapping_sub(state[c]) ^ state[c].rotate_left(rotation);
             state[c] = state[c].wrapping_add(state[b]);
         }
     }
+    // PostgreSQL leaves the lowest byte of the last word free, then applies the `final` macro.
     add(&mut state, [tail[0], tail[1], tail[2] << 8]);
     for (round, rotation) in [14, 11, 25, 16, 4, 14, 24].into_iter().enumerate() {
         let (b, c) = ((round + 1) % 3, (round + 2) % 3);

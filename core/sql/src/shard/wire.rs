@@ -1,4 +1,8 @@
 //! Messages between the gateway and the shards, and their simulated sizes.
+//!
+//! The gateway plans statements and coordinates transactions. A distributed plan runs in *stages*,
+//! each of which may read the outputs of earlier ones. A *write ID* identifies one `Write` request
+//! within its transaction.
 
 use crate::catalog::Table;
 use crate::error::SqlError;
@@ -84,7 +88,8 @@ pub enum ShardRequest {
 pub struct Snapshot {
     /// Inclusive upper bound on visible commit sequence numbers.
     pub last_commit: CommitSeq,
-    /// Commits that are invisible because a participant had not yet acknowledged them.
+    /// Commits up to `last_commit` that are nevertheless invisible, because a participating shard
+    /// had not acknowledged them when the snapshot was taken.
     pub in_progress: Rc<[CommitSeq]>,
 }
 
@@ -93,7 +98,7 @@ pub struct Snapshot {
 pub struct GcWatermark {
     /// All transactions with lower IDs have finished.
     pub min_active_txn: TxnId,
-    /// Undo records up to and including this commit can be dropped.
+    /// The old row versions that commits up to and including this one replaced can be dropped.
     pub commit_horizon: CommitSeq,
 }
 
@@ -108,7 +113,7 @@ pub struct TxnContext {
     pub snapshot: Snapshot,
     /// The transaction's live writes on this shard; any others were rolled back.
     pub write_ids: Vec<u32>,
-    /// The ID of this request if it is a write.
+    /// The write ID to give this request if it is a `Write`.
     pub next_write_id: u32,
     /// Rows read at their latest committed version, regardless of the snapshot.
     pub recheck_rows: RecheckRows,

@@ -1,4 +1,8 @@
 //! Shard pruning, pushdown and EXPLAIN.
+//!
+//! `shop` has four shards. A table without `SHARD BY` is hashed on its primary key, and a
+//! `REFERENCE` table is copied to every shard. `traffic` counts what a statement sent over the
+//! network. `assert_on_all_layouts` repeats a query for several shard counts and shardings.
 
 use super::{cluster, query_rows};
 use crate::{Cluster, Dialect, Reply};
@@ -68,6 +72,7 @@ fn work_is_pushed_down() {
         ("SELECT user_id, sum(amount) FROM orders GROUP BY user_id", 100),
         // The first three of each shard.
         ("SELECT id FROM orders ORDER BY amount DESC LIMIT 3", 12),
+        // Both countries from each shard.
         ("SELECT DISTINCT country FROM users", 8),
         // Co-located joins.
         ("SELECT count(*) FROM users u JOIN orders o ON o.user_id = u.id", 4),
@@ -76,8 +81,10 @@ fn work_is_pushed_down() {
             "SELECT count(*) FROM users u WHERE EXISTS (SELECT 1 FROM orders o WHERE o.user_id = u.id)",
             4,
         ),
-        // Shipping the few users to the orders avoids returning joined rows.
+        // Not co-located: the 100 users are gathered and sent to all 4 shards, which return one
+        // partial sum each.
         ("SELECT sum(amount) FROM orders o JOIN users u ON u.id = o.id", 504),
+        // Only this user's 10 orders.
         ("SELECT count(*) OVER (PARTITION BY user_id) FROM orders WHERE user_id = 3", 10),
     ] {
         assert_eq!(last_reply(&mut cluster, query).traffic.rows, rows_transferred, "{query}");
@@ -94,11 +101,14 @@ fn explain_lists_rejected_alternatives() {
     let query = "EXPLAIN SELECT count(*) FROM orders o JOIN items i ON i.order_id = o.id";
     let lines = query_rows(&mut cluster, query).join("\n");
     assert!(lines.contains("Rejected: ") && lines.contains("chosen plan: bytes="), "{lines}");
+    // Planning is deterministic: an identical cluster gives the same output.
     let second_plan: String = query_rows(&mut shop(), query).join("\n");
     assert_eq!(lines, second_plan);
 }
 
 #[test]
+    // Dropping `x` shifts the indexed columns. The last transaction stays open, so the queries run
+    // inside it and see its update.
 fn covering_index_is_maintained_and_allows_index_only_scans() {
     let setup =
         "CREATE TABLE u (id INTEGER PRIMARY KEY, x INTEGER, email TEXT, name TEXT, age INTEGER);

@@ -1,6 +1,7 @@
-//! Query results in the PostgreSQL dialect under every sharding.
+//! Query results in the PostgreSQL dialect. `assert_on_all_layouts` runs a setup script and a query
+//! for several shard counts and each default way to shard a table.
 //!
-//! An expected row lists its values separated by spaces, with `-` for NULL.
+//! An expected row lists its values separated by spaces, with `-` for NULL and `t` for true.
 
 use super::assert_on_all_layouts;
 
@@ -85,7 +86,7 @@ fn grouping_and_aggregates() {
         "SELECT count(*) FILTER (WHERE status = 'paid'), string_agg(status, '+') FROM orders WHERE amount > 7 AND id < 14",
         &["2 paid+open+paid"],
     );
-    // All columns are functionally dependent on the primary key.
+    // `u.name` needs no grouping, since the primary key `u.id` determines it.
     assert_rows(
         "SELECT u.name, sum(o.amount) FROM users u JOIN orders o ON u.id = o.user_id GROUP BY u.id ORDER BY 1",
         &["Ann 120", "Bob 20", "Cid -"],
@@ -117,6 +118,7 @@ fn subqueries_and_set_operations() {
         "SELECT id FROM users UNION SELECT user_id FROM orders EXCEPT SELECT 2 ORDER BY 1",
         &["1", "3", "4", "9", "-"],
     );
+    // INTERSECT binds tighter than UNION.
     assert_rows("SELECT 1 UNION ALL SELECT 2 INTERSECT SELECT 3", &["1"]);
 }
 
@@ -147,6 +149,7 @@ fn window_functions() {
 
 #[test]
 fn limit_and_offset() {
+    // 37 and 1000 are coprime, so `v` is a permutation of 1 to 999.
     let setup = "CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER); \
                 INSERT INTO t SELECT i, i * 37 % 1000 FROM generate_series(1, 999) AS i;";
     assert_on_all_layouts(setup, "SELECT v FROM t ORDER BY v DESC LIMIT 3", &["999", "998", "997"]);

@@ -9,6 +9,7 @@ use alloc::string::String;
 const TABLE: &str = "create table t (id int primary key, d date, w text);
     insert into t values (5, '2020-01-02', '5'), (6, '2020-01-09', 'x');";
 
+/// Runs `sql` after `TABLE` on three shards. Returns the last statement's rows, or the error.
 fn run_with_table(sql: &str) -> String {
     query_rows(&mut cluster(3, Dialect::Postgres), &format!("{TABLE} {sql}")).join("; ")
 }
@@ -115,6 +116,7 @@ fn schema_import_keeps_trailing_statements() {
     assert!(
         imported.warnings.iter().any(|it| it.render() == "line 2: SELCT: unrecognized statement")
     );
+    // `needs_import` detects foreign syntax, such as pg_dump's `ONLY`. A mere typo does not count.
     assert!(!needs_import("create table a (x int); alter table a add y int; selct 1"));
     assert!(needs_import("create table a (x int); alter table only a add y int"));
 }

@@ -2,6 +2,8 @@
 //!
 //! Each script line is a session number and a statement. Its output is the rows, `ok`, `waits` or
 //! an error message. A blocked statement reports again when it finishes, prefixed with its session.
+//! Values are separated by spaces and rows by commas. As in PostgreSQL, `commit` also reports `ok`
+//! if there is no transaction, or if it rolls back a failed one.
 
 use crate::parse::parse;
 use crate::{Cluster, DefaultSharding, Dialect, Progress, Reply, Settings};
@@ -31,7 +33,8 @@ fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
         let session = session.parse().unwrap_or_default();
         let statements =
             parse(text, Dialect::Postgres).unwrap_or_else(|it| panic!("{}", it.render(text)));
-        match cluster.start(session, &statements[0].0) {
+        let (statement, _) = &statements[0];
+        match cluster.start(session, statement) {
             Progress::Done(reply) => output.push(format_result(&reply)),
             Progress::Blocked => output.push("waits".to_string()),
         }
@@ -137,7 +140,7 @@ fn blocked_update_rechecks_or_fails() {
         &script("repeatable read"),
         &["ok", "ok", "ok", "waits", "ok", failure, "ok", "1 11, 2 20, 3 30"],
     );
-    // The row no longer matches, or was deleted.
+    // Row 1 no longer matches and row 2 is deleted, so the resumed update returns no rows.
     assert_on_all_layouts(
         "1 begin
         2 begin
@@ -259,6 +262,7 @@ fn duplicate_key_waits_for_first_writer() {
 
 #[test]
 fn skip_locked_and_nowait() {
+    // Session 3 finally waits for row 1, which stops matching, and then for row 2.
     let lock_next_row = "select id from test where value < 100 order by id limit 1 for update";
     assert_on_all_layouts(
         &format!(
@@ -311,7 +315,7 @@ fn serializable_prevents_write_skew() {
     };
     let expected = ["ok", "ok", "30", "30", "ok", "ok", "ok", failure, "1 0, 2 20, 3 30"];
     assert_on_all_layouts(&script("2"), &expected);
-    // The other transaction does not read this row.
+    // Session 1 does not read row 3, so there is no cycle.
     let expected = ["ok", "ok", "30", "30", "ok", "ok", "ok", "ok", "1 0, 2 20, 3 0"];
     assert_on_all_layouts(&script("3"), &expected);
     // Predicate locks detect phantoms.
@@ -330,6 +334,7 @@ fn serializable_prevents_write_skew() {
 
 #[test]
 fn transaction_block_restrictions() {
+    // Session 2's DDL waits for session 1's open transaction to end.
     assert_on_all_layouts(
         "1 savepoint s
         1 begin read only
@@ -365,7 +370,8 @@ fn transaction_block_restrictions() {
 
 #[test]
 fn delete_locks_the_right_row_with_a_composite_shard_key() {
-    let mut cluster = super::cluster(3, Dialect::Postgres);
+    // The rows share `b`, but session 1's delete must lock only the one with `a = 1`.
+    let mut cluster = super::cluster(/* shards */ 3, Dialect::Postgres);
     let script = "1 create table p (a int, b int) shard by hash (a, b)
         1 insert into p values (1, 7), (2, 7)
         1 begin

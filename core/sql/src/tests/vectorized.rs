@@ -198,6 +198,7 @@ fn vectorized_matches_row_execution() {
             vectorized.is_err()
         };
         run(TABLES);
+        // IDs are multiples of 3, which leaves gaps for the later inserts.
         let t_rows: Vec<String> = (0..rows).map(|id| random_row(&mut rng, 3 * id)).collect();
         run(&format!("INSERT INTO t VALUES {}", t_rows.join(", ")));
         let u_rows = (0..900).map(|id| {
@@ -240,8 +241,8 @@ fn vectorized_matches_row_execution() {
 fn group_keys_match_across_chunk_encodings() {
     let mut clusters = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
     clusters[1].disable_vectorization();
-    // `n` has whole chunks of scale 1, then of scale 2, then of NULL. `day` starts with a chunk
-    // of NULL.
+    // The executor encodes a column in chunks of up to 4,096 rows. `n` has whole chunks with one
+    // decimal place, then with two, then of NULL. `day` starts with chunks of NULL.
     let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, n NUMERIC, day DATE);
         INSERT INTO t SELECT i, (i % 7) * 1.0, NULL FROM generate_series(1, 40000) i;
         INSERT INTO t SELECT i, (i % 9) * 1.00, DATE '2024-01-01' + i % 2 FROM generate_series(40001, 80000) i;
@@ -259,6 +260,7 @@ fn group_keys_match_across_chunk_encodings() {
 fn vectorized_top_n_matches_row_execution() {
     let mut clusters = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
     clusters[1].disable_vectorization();
+    // `uniform(i, low, high)` is a pseudo-random integer in that range, determined by `i`.
     let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, low_cardinality INTEGER, high_cardinality BIGINT, extreme BIGINT);
         INSERT INTO t SELECT i, uniform(i, 1, 5), uniform(i, -90000, 90000),
             CASE i % 2 WHEN 0 THEN 9223372036854775807 ELSE -9223372036854775807 - 1 END FROM generate_series(1, 9000) i";
@@ -272,7 +274,7 @@ fn vectorized_top_n_matches_row_execution() {
         "extreme DESC",
         "id DESC",
     ] {
-        // Limits 32 and 33 lie on either side of the executor's `MAX_INSERTION_TOP_K`.
+        // The executor switches top-N algorithms above a limit of 32 (`MAX_INSERTION_TOP_K`).
         for (modulus, limit) in [(1, 1), (1, 10), (1, 32), (1, 33), (700, 10)] {
             let query =
                 format!("SELECT id FROM t WHERE id % {modulus} = 0 ORDER BY {order} LIMIT {limit}");

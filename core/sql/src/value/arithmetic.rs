@@ -71,7 +71,7 @@ pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) ->
 pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Null => Ok(Value::Null),
-        // SQLite subtracts from 0, which never gives -0.
+        // SQLite falls through to the last arm: it computes `0 - x`, which never gives -0.
         Value::Real(number) if !dialect.is_sqlite() => Ok(Value::Real(-number)),
         Value::Numeric(number) => Ok(Value::Numeric(number.negated())),
         Value::Interval(interval) => {
@@ -188,6 +188,7 @@ fn float_op(op: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<
     }
     let is_zero_product_or_quotient =
         matches!(op, BinaryOp::Multiply | BinaryOp::Divide) && result == 0.0;
+    // PostgreSQL rejects overflow to infinity and underflow of nonzero operands to zero.
     let is_out_of_range =
         result.is_infinite() || is_zero_product_or_quotient && left != 0.0 && right != 0.0;
     if is_out_of_range && left.is_finite() && right.is_finite() && !dialect.is_sqlite() {

@@ -8,7 +8,7 @@ use jiff::{SignedDuration, Span};
 
 pub(super) const MICROS_PER_DAY: i64 = 86_400_000_000;
 pub(super) const MICROS_PER_SECOND: i64 = 1_000_000;
-/// The days between 1970 and 2000.
+/// The number of days from 1970-01-01 to 2000-01-01.
 pub(super) const UNIX_EPOCH_OFFSET_DAYS: i64 = 10_957;
 
 /// Day zero, as in PostgreSQL.
@@ -150,6 +150,7 @@ fn parse_offset(zone: &str) -> Option<i64> {
     let magnitude = match digits.len() {
         _ if digits.contains(':') => parse_time(digits),
         0..3 => parse_time(&format!("{digits}:00")),
+        // Without a colon, the last two digits are the minutes.
         length => {
             parse_time(&format!("{}:{}", digits.get(..length - 2)?, digits.get(length - 2..)?))
         }

@@ -132,6 +132,7 @@ fn parse_uuid(text: &str) -> Option<Value> {
     if !is_grouped || digits.len() != 32 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
         return None;
     }
+    // Group the digits as 8-4-4-4-12, inserting from the right so that the offsets stay valid.
     [20, 16, 12, 8].into_iter().for_each(|pos| digits.insert(pos, '-'));
     Some(Value::text(&digits))
 }
@@ -248,6 +249,7 @@ pub(super) fn round_even(number: f64) -> f64 {
     if number.abs() >= TWO_POW_52 {
         return number;
     }
+    // Shifting to that magnitude makes the hardware round off the fraction, ties to even.
     if number < 0.0 {
         (number - TWO_POW_52) + TWO_POW_52
     } else {
@@ -351,6 +353,7 @@ pub fn format_real(number: f64, dialect: Dialect) -> String {
     let digits = digits.replace('.', "");
     let digits = digits.trim_end_matches('0');
     let digits = if digits.is_empty() { "0" } else { digits };
+    // Like C's `%.15g`, use scientific notation only outside this range of exponents.
     let magnitude = if (-4..15).contains(&exponent) {
         let integer_digits = usize::try_from(exponent + 1).unwrap_or(0);
         if exponent < 0 {

@@ -114,7 +114,7 @@ impl Interval {
         let millionths = parse_fraction(fraction)?;
         let unit = unit.to_ascii_lowercase();
         let months = |multiplier: i64| {
-            // Fractional years round to whole months.
+            // Fractional years round to whole months; fractional months spill into days.
             let extra_months =
                 if multiplier == 1 { 0 } else { (millionths * multiplier + MILLION / 2) / MILLION };
             let day_millionths = if multiplier == 1 { millionths * 30 } else { 0 };

@@ -38,11 +38,11 @@ pub enum Value {
     Numeric(Decimal),
     Text(Rc<str>),
     Bytes(Rc<[u8]>),
-    /// A date: days since 2000.
+    /// A date: days since 2000-01-01.
     Date(i32),
-    /// Microseconds since 2000, without a time zone.
+    /// Microseconds since 2000-01-01, without a time zone.
     Timestamp(i64),
-    /// TIMESTAMPTZ: microseconds since 2000 in UTC, the zone of every session.
+    /// TIMESTAMPTZ: microseconds since 2000-01-01 in UTC, the zone of every session.
     TimestampTz(i64),
     Interval(Interval),
 }
@@ -72,6 +72,7 @@ impl Value {
             Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) | Self::Interval(_)
         )
     }
+    /// Orders values of types that are not comparable with each other.
 
     fn type_rank(&self) -> u8 {
         match self {
@@ -155,8 +156,8 @@ fn compare_reals(left: f64, right: f64) -> Ordering {
 }
 
 impl Ord for Value {
-    /// A total order: NULL first, text bytewise. NULL equals NULL, as in GROUP BY; SQL comparisons
-    /// must check for it first.
+    /// A total order: NULL first, text bytewise. NULL equals NULL, as in GROUP BY, so callers that
+    /// implement SQL's `=` or `<` must handle NULL themselves.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         if let (Self::Integer(left), Self::Integer(right)) = (self, other) {
@@ -167,6 +168,7 @@ impl Ord for Value {
 }
 
 impl Value {
+    /// The slow path of `cmp`. Two integers must not be passed; `cmp` handles them inline.
     fn compare(&self, other: &Self) -> Ordering {
         match (self, other) {
             (Self::Text(left), Self::Text(right)) => left.as_bytes().cmp(right.as_bytes()),
@@ -216,6 +218,7 @@ impl Eq for Value {}
 impl Hash for Value {
     /// Equal values such as 5 and 5.0 hash alike, so they map to the same shard.
     fn hash<H: Hasher>(&self, state: &mut H) {
+        // The single bytes 0 to 3 are arbitrary tags for NULL, false, true and NaN.
         match self {
             Self::Null => state.write_u8(0),
             Self::Boolean(truth) => state.write_u8(1 + u8::from(*truth)),

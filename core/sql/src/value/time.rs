@@ -44,6 +44,7 @@ pub(super) fn binary_op(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<
         Value::Timestamp(timestamp) => Some(*timestamp),
         _ => None,
     };
+    // NaN stands for an operand that is not a number.
     let to_f64 = |value: &Value| match value {
         Value::Integer(number) => *number as f64,
         Value::Real(number) => *number,
@@ -52,6 +53,7 @@ pub(super) fn binary_op(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<
     };
     let is_addition = op == BinaryOp::Add;
     Ok(match (op, left, right) {
+        // Compute on the plain timestamp, then restore the type.
         (_, Value::TimestampTz(instant), _) => {
             to_timestamptz(binary_op(op, &Value::Timestamp(*instant), right)?)
         }
@@ -138,6 +140,7 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
             format!("unit \"{field}\" not supported for this type"),
         )
     };
+    // For an interval, `day` and `time_of_day` hold its day and microsecond components.
     let (day, time_of_day, interval_months) = match value {
         Value::Date(day) => (*day, None, None),
         Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
@@ -180,7 +183,7 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
             "quarter" => months % 12 / 3 + 1,
             "day" => i64::from(day),
             "epoch" => {
-                // A year counts as 365.25 days.
+                // A year counts as 365.25 days, and a month as 30.
                 let (years, months) = (months / 12, months % 12);
                 let seconds = years * 31_557_600 + months * 30 * 86_400 + i64::from(day) * 86_400;
                 return add_time_of_day(seconds);

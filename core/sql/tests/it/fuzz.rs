@@ -143,6 +143,7 @@ fn mutated_writes_do_not_panic() {
             };
             let mut tokens: Vec<&str> = text.split_inclusive([' ', '(', ',']).collect();
             let pos = generator.choose(&(0..tokens.len()).collect::<Vec<_>>());
+            // Keep the token, delete it, or replace it with one from the statement or `TOKENS`.
             let replacements =
                 [tokens[pos], "", generator.choose(&tokens), generator.choose(&TOKENS)];
             tokens[pos] = generator.choose(&replacements);
@@ -194,6 +195,8 @@ fn mutated_ddl_does_not_panic() {
             // Half of the positions are out of range, which leaves the statement intact.
             let pos = random_index(2 * text.len());
             if let Some(token) = text.get_mut(pos) {
+                // Most one-character tokens are column names; another column often keeps the
+                // statement valid.
                 *token = if token.len() == 1 {
                     ["a", "b", "c", "id"][random_index(4)]
                 } else {
@@ -203,7 +206,8 @@ fn mutated_ddl_does_not_panic() {
             match cluster.run(&text.join(" ")) {
                 Ok(_) => accepted += 1,
                 Err(error) => {
-                    // "... on this shard" would mean that a shard's tables differ from the catalog.
+                    // "does not exist on this shard" would mean that DDL left a shard's tables out
+                    // of step with the catalog.
                     assert!(!error.message.contains("does not exist on this"), "{text:?}");
                 }
             }

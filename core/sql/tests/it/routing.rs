@@ -2,6 +2,10 @@
 //!
 //! A statement *scatters* if it reads from every shard. `cluster(n, sql)` creates `n` shards and
 //! runs the setup script. `reply` and `rows` run SQL in session 0, where it must succeed.
+//!
+//! The *gateway* plans statements and sends requests to the shards, which are named `n1`, `n2` and
+//! so on. A *global* index is sharded by the indexed column, so a lookup reads one index shard and
+//! then the row's shard. An `async` one is updated only by `refresh index`.
 
 use shardlab_sql::distributed_planner::JoinStrategy;
 use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
@@ -42,6 +46,7 @@ fn global_index_avoids_scatter_and_adds_a_write() {
     );
     // The ID and the email are checked for uniqueness, then the row and its index entry are written.
     assert_eq!(request_count(&mut shop, "insert into users values (401, 'x', 1)"), 4);
+    // These fail on a duplicate email, on duplicate ages, and on a name that the index has taken.
     assert!(shop.run("insert into users values (402, 'x', 1)").is_err());
     assert!(shop.run("create unique index by_age on users (age) global").is_err());
     assert!(shop.run("create table by_email (a int)").is_err());
@@ -57,11 +62,15 @@ fn async_index_catches_up_on_refresh() {
         update users set email = 'z' where id = 1");
     let lookup_query =
         "select id from users where email in ('x', 'y', 'z', 'u1', 'u2', 'u3') order by 1";
+    // The stale index let a duplicate 'x' in, and finds only the rows whose email is unchanged.
     assert_eq!(rows(&mut shop, lookup_query), ["2", "3"]);
     reply(&mut shop, "refresh index by_email");
     assert_eq!(rows(&mut shop, lookup_query), ["1", "2", "3", "401", "402"]);
+    // User 1 now has 'z', so its former emails are free again.
     reply(&mut shop, "insert into users values (403, 'u1', 1), (404, 'y', 1)");
     assert!(shop.run("insert into users values (405, 'z', 1)").is_err());
+    // A reference table is copied to every shard. Converting would rebuild the unique index, which
+    // the duplicate 'x' violates.
     assert!(shop.run("alter table users shard by reference").is_err());
 }
 
@@ -132,6 +141,7 @@ fn predicates_are_pushed_down() {
         let mut limited = Cluster::new(Settings { work_limit: 10_000, ..Settings::default() });
         reply(&mut limited, &format!("{SHOP}; {text}"));
     }
+    // Two split points make three ranges, so five shards stay empty.
     reply(&mut shop, "alter table users shard by range (age) at (10, 20)");
     assert_eq!(shop.gateway().row_counts("users"), Some(&[80, 80, 240, 0, 0, 0, 0, 0][..]));
     assert_eq!(request_count(&mut shop, "select * from users where age >= 10 and age < 20"), 1);
@@ -141,6 +151,7 @@ fn predicates_are_pushed_down() {
 fn explain_analyze_reports_actual_rows_per_shard() {
     let mut shop =
         cluster(4, &format!("{SHOP}; alter table users shard by range (age) at (10, 20, 30)"));
+    // The literal's quote, backslash and newline test the JSON escaping.
     let query = "select id from users where age between 15 and 21 and email <> '\"\\\n'";
     let text = rows(&mut shop, &format!("explain analyze {query}"));
     assert!(
@@ -158,6 +169,8 @@ fn explain_analyze_reports_actual_rows_per_shard() {
 
 #[test]
 fn row_ids_stay_unique_after_dropping_serial_key() {
+    // Without its primary key, the table identifies rows by hidden IDs. The second insert must not
+    // take the ID 2, which the first row has, although the sequence has only reached 1.
     let text = "create table t (id serial primary key, a int) shard by hash (a); insert into t (a) values (7);
         update t set id = 2; alter table t drop id; insert into t values (7)";
     assert_eq!(rows(&mut cluster(3, text), "table t"), ["7", "7"]);

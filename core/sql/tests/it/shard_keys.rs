@@ -1,4 +1,7 @@
 //! Pruning and co-location with composite keys, subpartitions, partial indexes and rewrites.
+//!
+//! `reply` runs SQL and returns its result, whose `traffic` counts the messages and rows sent
+//! between nodes. `rows` returns only the rows, as text with NULL as the empty string.
 
 use shardlab_sql::Cluster;
 use shardlab_sql::schema_import::import_schema;
@@ -16,6 +19,7 @@ fn digit_pair_cluster(sharding: &str) -> Cluster {
 }
 
 const RANGES: &str = "range (a, b) at ((2), (4, 3), (4, 7), (5), (8))";
+/// Three list partitions (the third holds unlisted values), each hashed over two shards.
 const SUBPARTITIONS: &str = "list (a) in ((0, 1), (2)) subpartition by hash (b) subpartitions 2";
 
 #[test]
@@ -38,7 +42,7 @@ fn predicates_prune_shards() {
         (SUBPARTITIONS, "a in (0, 1) and b = 2", 2, 1),
     ] {
         let mut cluster = digit_pair_cluster(sharding);
-        // A cached plan must not reuse its target shards.
+        // Fill the plan cache. If the next query reuses this plan, it must still prune anew.
         reply(&mut cluster, "select n from t where a = 9");
         let result = reply(&mut cluster, &format!("select n from t where {filter}"));
         // Each contacted shard accounts for one request and one response.
@@ -68,6 +72,7 @@ fn colocated_join_requires_the_whole_shard_key() {
             6,
             "{sharding}"
         );
+        // Other joins transfer the 100 rows of both tables.
         assert!(
             rows_transferred("join u on a = y and b = x") >= 200
                 && rows_transferred("join u on a = x") >= 200,
@@ -102,6 +107,7 @@ fn partial_index_is_used_only_if_query_implies_its_predicate() {
         &mut cluster,
         "create index b_is_3 on t (n) where b = 3; create index half_n_is_2 on t (n) where n / 2.0 = 2",
     );
+    // `n / 2` is integer division, so it does not imply the predicate with `n / 2.0`.
     for (filter, expected_rows, rows_scanned) in
         [("b = 3", 10, 10), ("b = 4", 10, 100), ("b = 3 and n = 13", 1, 1), ("n / 2 = 2", 2, 100)]
     {
@@ -129,6 +135,7 @@ fn schema_import_keeps_partial_indexes_and_time_zones() {
     let insert =
         "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning deleted_at";
     assert_eq!(rows(&mut cluster, insert), ["2024-01-01 00:00:00+00", ""]);
+    // A second live row with the same address violates the partial unique index.
     assert!(cluster.run(insert).is_err());
 }
 

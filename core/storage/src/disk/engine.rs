@@ -1,4 +1,7 @@
 //! The common interface of the disk engines.
+//!
+//! An engine performs no I/O itself: it returns reads and writes for its caller to carry out. Keys
+//! are integers, and values are modeled by their length alone.
 
 use super::entry::{Entry, Key, sort_and_keep_newest};
 use super::files::{Block, BlockRead, FileChange, Files};
@@ -43,7 +46,7 @@ pub enum StorageResponse {
     Scanned(Vec<Entry>),
 }
 
-// `tagged!` hashes each variant with a fixed tag, so that reordering preserves trace hashes.
+// `tagged!` implements `Hash` with fixed tags, so reordering variants keeps runs' hashes unchanged.
 tagged!(StorageResponse { 0 Found(payload), 1 Written(payload), 2 Scanned(payload) });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -57,6 +60,7 @@ pub struct IoCost {
 pub enum BackgroundEvent {
     /// A write stall began.
     Stalled,
+    /// The write stall ended.
     Resumed,
     /// A memtable flush completed.
     Flushed {
@@ -88,8 +92,8 @@ tagged!(BackgroundEvent {
     6 Checkpointed { pages },
 });
 
-/// Output of one engine call. The caller applies `changes` in order and calls `on_write_complete`
-/// once per non-empty batch, in FIFO order, when it is durable.
+/// Output of one engine call. `changes` is one write batch, which the caller applies in order. For
+/// each non-empty batch, oldest first, it calls `on_write_complete` once the batch is durable.
 #[derive(Clone, Debug, Default)]
 pub struct EngineOutput {
     pub changes: Vec<FileChange>,
@@ -100,7 +104,7 @@ pub struct EngineOutput {
     pub events: Vec<BackgroundEvent>,
 }
 
-/// Planted bugs.
+/// Deliberate bugs that tests enable to confirm that the checkers detect them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StorageBugs {
     /// A write is acknowledged before its log record is on the disk.
@@ -111,7 +115,7 @@ pub struct StorageBugs {
     pub early_tombstone_drop: bool,
     /// The manifest references an SSTable before it is written.
     pub early_manifest: bool,
-    /// Pages are overwritten without a journal copy.
+    /// B-tree pages are overwritten without the journal copy that protects against torn writes.
     pub no_journal: bool,
     /// The WAL is truncated before its data is flushed.
     pub early_wal_truncation: bool,
@@ -176,12 +180,12 @@ impl DiskEngine {
 pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
     let (mut engine, _) = DiskEngine::open(config, StorageBugs::default(), files);
     // Scans skip tombstones (entries without a value), so take those from all WAL segments.
-    let (mut found, _) = Wal::recover(files, 0);
+    let (mut found, _) = Wal::recover(files, /* first segment */ 0);
     found.retain(|entry| entry.value_len.is_none());
     let mut next = Some(0);
     while let Some(from) = next {
         let mut out = EngineOutput::default();
-        engine.submit(0, StorageOp::Scan { start: from, limit: SCAN_BATCH }, &mut out);
+        engine.submit(/* op_id */ 0, StorageOp::Scan { start: from, limit: SCAN_BATCH }, &mut out);
         next = None;
         // The engine is discarded, so its writes are ignored.
         while out.responses.is_empty() && !out.reads.is_empty() {

@@ -1,9 +1,13 @@
 //! Multi-version storage over a disk engine: each write is a separate entry keyed by `(key,
 //! timestamp)`.
 //!
-//! The interface mirrors the engine's, with `seq` holding the timestamp. Writes are acknowledged in
-//! timestamp order, so no version appears below a timestamp already read. Snapshots hold back
-//! garbage collection, never block writers and do not survive a crash.
+//! The engine is an LSM tree or B-tree. Like it, this layer does no I/O: calls return the reads and
+//! writes to perform, and the caller reports their completion. An `Entry` holds only its value's
+//! length, and its `seq` serves as the timestamp.
+//!
+//! Writes are acknowledged in timestamp order, and reads see only acknowledged timestamps, so no
+//! version appears below a timestamp already read. Snapshots hold back garbage collection (GC),
+//! never block writers and do not survive a crash. A *sweep* collects one key's obsolete versions.
 //!
 //! **Invariant:** reads at a timestamp are repeatable while a snapshot at or below it is open.
 
@@ -28,7 +32,7 @@ pub enum MvccError {
     TooOld,
     /// A read above the last acknowledged write, or a write above `MAX_TIMESTAMP`.
     TooNew,
-    /// The key leaves no room for a timestamp.
+    /// The key is too large to share the engine's 64-bit key with a timestamp.
     KeyOutOfRange,
 }
 
@@ -51,10 +55,11 @@ pub struct Mvcc {
     snapshots: Vec<Timestamp>,
     /// Unacknowledged writes, oldest first: operation ID, version, and cost once durable.
     unacked_writes: VecDeque<(u32, Entry, Option<IoCost>)>,
-    /// Acknowledged writes above the watermark.
+    /// Acknowledged writes above the watermark. Their keys become due for GC when it passes them.
     acked_writes: VecDeque<(Timestamp, Key)>,
     /// The set of keys that may have obsolete versions.
     gc_pending: BTreeMap<Key, ()>,
+    /// The key at which the round-robin over `gc_pending` resumes.
     gc_cursor: Key,
     /// Outstanding GC operations for each key that is being collected.
     sweeps: BTreeMap<Key, u32>,
@@ -76,8 +81,9 @@ impl Mvcc {
     pub fn open(contents: &[Entry], bugs: StorageBugs) -> (Self, Vec<Entry>) {
         let mut mvcc = Self { ignores_snapshots: bugs.early_gc, ..Self::default() };
         let mut newest: Vec<Entry> = Vec::new();
-        // An entry without a `value_len` is a tombstone. Before decoding, it marks a collected
-        // version; after decoding, it is a version that deletes its key.
+        // A missing `value_len` means two things. In an engine entry, it marks a version that GC
+        // removed. In a decoded version, it marks a user's delete. Versions of a key are adjacent,
+        // newest first.
         for version in contents.iter().filter(|it| it.value_len.is_some()).map(key::decode) {
             mvcc.last_acked_ts = mvcc.last_acked_ts.max(version.seq);
             mvcc.versions += 1;
@@ -114,7 +120,7 @@ impl Mvcc {
         if let Some(index) = self.snapshots.iter().position(|it| *it == snapshot) {
             self.snapshots.swap_remove(index);
         }
-        self.run(engine, 0, EngineOutput::default())
+        self.run(engine, /* completed_batches */ 0, EngineOutput::default())
     }
 
     /// Starts an operation. Without a `timestamp`, reads see all acknowledged writes and writes
@@ -131,7 +137,7 @@ impl Mvcc {
             StorageOp::Get(key) => self.read(SnapshotRead::new(
                 op_id,
                 key,
-                None,
+                /* scan limit */ None,
                 timestamp.unwrap_or(self.last_acked_ts),
             )),
             StorageOp::Scan { start: key, limit: count } => self.read(SnapshotRead::new(
@@ -143,7 +149,7 @@ impl Mvcc {
             StorageOp::Put { key, value_len: len } => self.write(op_id, key, Some(len), timestamp),
             StorageOp::Delete(key) => self.write(op_id, key, None, timestamp),
         }?;
-        Ok(self.run(engine, 0, EngineOutput::default()))
+        Ok(self.run(engine, /* completed_batches */ 0, EngineOutput::default()))
     }
 
     pub fn on_read_complete(
@@ -154,7 +160,7 @@ impl Mvcc {
     ) -> EngineOutput {
         let mut engine_out = EngineOutput::default();
         engine.on_read_complete(id, blocks, &mut engine_out);
-        self.run(engine, 0, engine_out)
+        self.run(engine, /* completed_batches */ 0, engine_out)
     }
 
     pub fn on_write_complete(&mut self, engine: &mut DiskEngine) -> EngineOutput {
@@ -202,8 +208,8 @@ impl Mvcc {
         self.queued_ops.push_back((self.last_engine_op_id, op));
     }
 
-    /// Tells the engine that `completed` of its disk write batches have finished, then drives it
-    /// until all work is blocked on I/O.
+    /// Tells the engine that `completed_batches` of its disk write batches have finished, then
+    /// drives it until all work is blocked on I/O.
     fn run(
         &mut self,
         engine: &mut DiskEngine,

@@ -1,6 +1,8 @@
 //! Model-based MVCC tests with crashes, plus read cases adapted from TinyKV's transaction tests.
 //!
 //! An `Entry`'s `seq` is its version timestamp, and a `value_len` of `None` marks a deletion.
+//! `Mvcc` stores each version in a `DiskEngine`, under a key that encodes the user key and the
+//! timestamp. `Rng::bernoulli` takes a probability in millionths.
 
 use super::key::{KEY_MAX, MAX_TIMESTAMP, decode, encode};
 use super::{Mvcc, MvccError, Timestamp};
@@ -148,6 +150,7 @@ impl Harness {
         }
         let recovered = Self::open(self.config, files);
         for key in 0..KEYS {
+            // An unacknowledged write may have survived the crash and replaced the expected value.
             let has_newer_version =
                 recovered.history.iter().any(|it| it.key == key && it.seq > self.latest_ts());
             assert!(
@@ -163,6 +166,7 @@ impl Harness {
 
 #[test]
 fn reads_match_model_and_gc_completes() {
+    // A quick test run uses one seed per engine configuration, and a full run uses 12 seeds.
     let seeds = 0..shardlab_test_scale::count(configs().len() as u64, 12);
     for (seed, (name, config)) in seeds.zip(configs().into_iter().cycle()) {
         let (mut harness, mut rng) =
@@ -171,6 +175,7 @@ fn reads_match_model_and_gc_completes() {
         for round in 1..=1_500 {
             // Key 7 is hot, so that its versions exceed one GC scan batch.
             let key = if rng.bernoulli(300_000) { 7 } else { rng.below(KEYS) };
+            // Read at an open snapshot or, with `None`, at the latest acknowledged write.
             let timestamp = snapshots.get(rng.below(3) as usize).copied();
             match rng.below(100) {
                 0..35 => {
@@ -197,6 +202,7 @@ fn reads_match_model_and_gc_completes() {
                 _ => harness.release_snapshot(snapshots.swap_remove(0)),
             }
             while (harness.pending.len() > 8 || rng.bernoulli(700_000)) && harness.step(&mut rng) {}
+            // Every round crashes a copy of the files; only a few continue from the recovered copy.
             let recovered = harness.crash_and_recover(&mut rng);
             if round % 700 == 0 {
                 (harness, snapshots) = (recovered, Vec::new());
@@ -204,6 +210,7 @@ fn reads_match_model_and_gc_completes() {
         }
         snapshots.into_iter().for_each(|snapshot| harness.release_snapshot(snapshot));
         harness.run_until_idle();
+        // With no snapshot open, garbage collection must leave only each key's current value.
         let live: Vec<Entry> =
             (0..KEYS).filter_map(|key| harness.model_get(key, MAX_TIMESTAMP)).collect();
         let stored: Vec<Entry> = recoverable_entries(config, &harness.durable)
@@ -247,6 +254,7 @@ fn populated_harness(config: EngineConfig) -> Harness {
 fn rejects_out_of_range_operations() {
     let [(_, config), ..] = configs();
     let mut harness = populated_harness(config);
+    // The latest write is at 60. Reads must be at or below it, and writes above it.
     assert_eq!(harness.submit(StorageOp::Get(2), Some(61)), Err(MvccError::TooNew));
     assert_eq!(harness.submit(StorageOp::Delete(2), Some(60)), Err(MvccError::TooOld));
     assert_eq!(
@@ -254,6 +262,7 @@ fn rejects_out_of_range_operations() {
         Err(MvccError::TooNew)
     );
     assert_eq!(harness.submit(StorageOp::Get(KEY_MAX + 1), None), Err(MvccError::KeyOutOfRange));
+    // Without the snapshot, the GC watermark advances to 60, and older reads are rejected.
     harness.release_snapshot(0);
     assert_eq!(harness.submit(StorageOp::Get(2), Some(59)), Err(MvccError::TooOld));
 }

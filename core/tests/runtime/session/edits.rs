@@ -3,6 +3,12 @@
 //! A session holds two instances of the simulation, and both must match: the *view* at the playback
 //! position and the *frontier*, the furthest state computed. `compute(n)` advances the frontier by
 //! about `n` events and returns true at the end. `lanes` holds what the UI's timeline shows.
+//!
+//! After an edit, the session resumes from a checkpoint taken before the *divergence time*, at which
+//! the old and new scenarios first differ. A *trigger* is a `when` statement, which reacts to an
+//! event, or an `after` statement that follows it with a delay. `trigger_state` returns the
+//! triggers that are waiting out a delay and those that have fired. `verdicts` are the results of
+//! the `expect` lines.
 
 use shardlab::LABS;
 use shardlab::base::Rng;
@@ -16,7 +22,8 @@ const TIMED_TEMPLATE_COUNT: u64 = 19;
 const HEADER_LINES: usize = 6;
 
 /// `{t}` is a random time, `{d}` a random delay and `{n}` a number from 1 to 3.
-/// A `when` trigger with `again` fires on every matching event; `nemesis` injects random faults.
+/// A `when` trigger with `again` fires on every matching event. `nemesis` injects the listed faults
+/// at random; `lose` is message loss. `caption` only shows a text, and `c7` to `c9` are clients.
 const LINE_TEMPLATES: [&str; 26] = [
     "at {t} crash n{n}",
     "at {t} restart n{n}",
@@ -55,6 +62,7 @@ fn random_line(rng: &mut Rng) -> String {
     let mut text = String::from(LINE_TEMPLATES[index as usize]);
     while let Some((before, rest)) = text.split_once('{') {
         let replacement = match rest.as_bytes().first() {
+            // Round times often coincide with other statements; the 37 ms offset avoids that.
             Some(b't') => format!("{}ms", rng.between(1, 48) * 100 + rng.below(2) * 37),
             Some(b'd') => format!("{}ms", rng.between(1, 30) * 100),
             _ => format!("{}", rng.between(1, 3)),
@@ -174,6 +182,8 @@ fn random_edits_match_fresh_runs() {
 
 #[test]
 fn removing_line_preserves_trigger_identity() {
+    // Removing `extra_line` shifts the statement indexes of the triggers below it. At that time,
+    // "A" has fired and "A, later" is pending; each caption must still appear exactly once.
     let text = |extra_line: &str| {
         format!(
             "seed 5\nend 6s\nring 3 nodes, 16 vnodes, 2 copies\nload 600 keys \"user:{{n}}\"

@@ -3,6 +3,10 @@
 //! `Session::history` takes a cluster index, an optional key, and whether to keep only the
 //! counterexample. It returns one timeline *bar* per operation; `?` marks an unknown outcome.
 //! An incremental session spreads the check over several `compute` calls after the run has ended.
+//!
+//! A *verdict* is the result of an `expect` line, and its `evidence` lists trace events. Keys that
+//! a batch writes together are checked as one group: `group_key_count` is the size of the selected
+//! group, and `keys` counts all keys of the history.
 
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
@@ -33,6 +37,8 @@ fn stale_read_is_reported_with_evidence() {
     assert_eq!(verdicts[0].at, Some(events[0].at));
 }
 
+/// c1's second batch commits, but a one-way partition loses the reply. c2 then sees its write of
+/// `x`, while c3 reads the old `y` from the isolated n3.
 const PARTIAL_BATCH: &str = "seed 3\nnetwork latency 1ms\nraft 3 nodes\nat 100ms campaign n1
 at 500ms c1: put x 0 and put y 0\nat 700ms c2: get x\nat 800ms c3: get y\nat 900ms c2: get z
 at 1s partition n3 c3 | n1 n2\nat 1400ms partition n1 n2 n3 -> c1\nat 1500ms c1: put x 1 and put y 1
@@ -111,7 +117,9 @@ fn incremental_check_matches_eager_check() {
 }
 
 #[test]
-fn incremental_trace_read_includes_late_scan() {
+fn incremental_check_notices_scan_at_end_of_trace() {
+    // The check's first pass searches the trace for scans, a slice per `compute` call. The only
+    // scan, by client `d` of cluster `b`, comes just before the end.
     let text = "raft a: 3 nodes\nraft b: 3 nodes\nload 50 keys\nend 6s\ntraffic c: 1000/s\n\
                 at 5900ms b.d: scan user:1 3\nexpect linearizable(a)\nexpect linearizable(b)\n";
     let (eager, mut incremental) = (run_to_end(text), Session::open_incremental(LABS, text));

@@ -1,8 +1,11 @@
 //! Regression tests for metric definitions.
 //!
 //! In the scenarios, `place <strategy>` declares a placement analysis, which assigns keys to nodes
-//! without simulating them; `ring` and `list` declare simulated clusters. In a key pattern, `{n}`
-//! is the key's number, `{n6}` pads it to six digits, and `{r}` is four random hex digits.
+//! without simulating them; `ring`, `list`, `raft`, `shards` and `transfers` declare simulated
+//! clusters. The `bounded` strategy is consistent hashing with bounded loads, `skeleton` is
+//! hierarchical rendezvous hashing, and `layered` is multi-level partitioning. `load these` lists
+//! one key per row. In a key pattern, `{n}` is the key's number, `{n6}` pads it to six digits, and
+//! `{r}` is four random hex digits.
 //!
 //! - `balance`: keys on the fullest node divided by the mean.
 //! - `load-cv`: coefficient of variation of keys per node.
@@ -10,8 +13,12 @@
 //! - `fan-out`: mean number of nodes per range query.
 //! - `hottest`: share of rows that have the most frequent key.
 //! - `leaves-touched`: index leaf pages touched per window of 1,000 inserts.
+//! - `unavailable-time`: the longest time for which one key was held by no running node.
+//! - `available`: share of operations that succeeded. An *overdue* operation, one pending past the
+//!   timeout, counts as failed, as do those queued behind it.
 //!
-//! A *badge* is a fault label drawn at a node. `node message 3ms` sets its cost per message.
+//! A *badge* is a fault label drawn at a node. `node message 3ms` sets a node's processing time per
+//! message. `session.compute(n)` simulates about `n` events and returns true once the run is over.
 
 use super::pitfalls::verdicts;
 use super::run_to_end;
@@ -149,6 +156,7 @@ fn latency_series_excludes_failures() {
     let latencies_after_crash: Vec<f64> =
         values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
     assert!(latencies_after_crash.len() > 50, "{latencies_after_crash:?}");
+    // A successful request takes a round trip of 20 ms.
     assert!(
         latencies_after_crash.iter().all(|it| *it >= 19.9),
         "failed requests should not lower the mean latency: {latencies_after_crash:?}"
@@ -179,7 +187,8 @@ fn run_with_large_tenant(large_tenant: &str, text: &str) -> Session {
 
 #[test]
 fn bounded_load_keeps_tenant_together() {
-    // The lower bound is 22% times the node count.
+    // The node with the large tenant holds at least 22% of the rows, so `balance` is at least 0.22
+    // times the node count.
     for (change, min) in [("", "1.76"), ("at 1s join n9", "1.98"), ("at 1s leave n1", "1.54")] {
         let text = format!("place bounded, 8 nodes\n{change}\nexpect balance in {min}..2.05\n");
         let session = run_with_large_tenant("acme", &text);
@@ -190,6 +199,7 @@ fn bounded_load_keeps_tenant_together() {
 #[test]
 fn joining_node_gets_fair_share_despite_large_tenant() {
     for strategy in ["range", "directory"] {
+        // The large tenant sorts before, among and after the others.
         for large_tenant in ["acme", "m250x", "zeta"] {
             let text =
                 format!("place {strategy}, 8 nodes\nat 1s join n9\nexpect share(n9) in 7%..13%\n");
@@ -299,6 +309,7 @@ fn early_crash_and_misplaced_count_are_diagnosed() {
 
 #[test]
 fn range_splits_before_trailing_large_key() {
+    // The six rows of `z` cannot be divided, so the new node gets the other five.
     assert_holds(
         "place range, 1 nodes\nload these a b c d e z z z z z z\nat 1s join n2\nexpect keys(n2) = 5\n",
     );
@@ -306,6 +317,7 @@ fn range_splits_before_trailing_large_key() {
 
 #[test]
 fn heavily_weighted_node_with_few_keys_is_not_empty() {
+    // The only key is on one of two nodes, which then holds twice the mean.
     assert_holds(
         "place range, 1 nodes\nload these a\nat 1s weight n1 10\nat 2s join n2\nexpect balance = 2\n",
     );
@@ -349,6 +361,7 @@ fn small_percentage_does_not_round_to_zero() {
 
 #[test]
 fn expectations_are_untested_without_keys() {
+    // An expectation is *untested* if the run produced nothing to check it against.
     let session = run_to_end("place ring, 8 nodes\nexpect balance < 1.2\nexpect moved < 20%\n");
     assert!(
         session.verdicts().iter().all(shardlab::session::Verdict::is_untested),
@@ -366,12 +379,8 @@ fn large_load_is_sampled_with_warning() {
     assert!(
         message.contains("first 1,000,000 of 40,000,000 keys") && message == diagnostics[0].message
     );
-    assert_eq!(
-        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n")
-            .0
-            .sampling_notice(),
-        None
-    );
+    let (unsampled, _) = shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n");
+    assert_eq!(unsampled.sampling_notice(), None);
 }
 
 #[test]

@@ -2,6 +2,10 @@
 //!
 //! `compute(n)` simulates about `n` more events and returns true when the run is complete. The
 //! *cursor* is the displayed time, which `seek` moves. Times are in microseconds.
+//!
+//! `hash()` is the hash of the trace, `lanes()` the contents of the timeline, and `verdicts()` the
+//! results of the `expect` lines. `insert_statement` schedules a command at the cursor. `fork` saves
+//! the scenario as a branch to which `switch_branch` returns.
 
 use shardlab::LABS;
 use shardlab::base::Role;
@@ -141,7 +145,7 @@ fn causal_chains_are_time_ordered() {
     assert!(longest > 5);
 }
 
-/// Runs a comparison to completion in small slices.
+/// Compares the session's trace with that of the scenario `text`, 50 events at a time.
 fn compare(session: &Session, text: &str) -> TraceDiffStatus {
     let mut comparison = TraceDiff::new(session, text);
     let mut slices = (0..100_000).map(|_| comparison.step(session, 50));
@@ -260,7 +264,7 @@ fn incremental_analysis_matches_eager() {
     };
     assert_eq!(metric_value(&incremental, "keys(b)"), Some(60_000 * METRIC_SCALE));
     assert_eq!(metric_value(&incremental, "moved(a)"), metric_value(&eager, "moved(a)"));
-    // An edit reuses the preparation that it does not affect.
+    // Adding a later join reuses the loaded and placed keys, so startup does not run again.
     incremental.edit(&text.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
     assert!(incremental.startup_progress().is_none());
     while !incremental.compute(1_000) {}
@@ -347,6 +351,7 @@ fn placement_matches_shard_key_estimate() {
             found.map_or(0.0, |it| it.value as f64 / 1e6)
         };
         let text = format!("place jump, 8 nodes\nload file \"t.csv\" column \"{column_name}\"\n");
+        // The metric `balance` is the fullest node's key count divided by the mean.
         let balance = metric_value(&text, "balance");
         assert!((balance - estimate.imbalance).abs() < 1e-3, "{balance} {}", estimate.imbalance);
         let moved = metric_value(&format!("{text}at 1s join n9\n"), "moved");

@@ -1,5 +1,6 @@
 //! Name resolution for nodes, groups, racks and regions, including nodes that join later.
 //!
+//! Groups, racks and regions are all named sets of nodes; `n1` is a server and `c1` a client.
 //! Two scenarios are shown to be equivalent by comparing the hashes of their traces.
 
 use super::*;
@@ -17,7 +18,7 @@ fn racks_and_regions_expand_to_nodes() {
     };
     assert_eq!(nodes_with_event("crashes"), ["n1", "n2"]);
     assert_eq!(nodes_with_event("pauses"), ["n3"], "{:?}", nodes_with_event("pauses"));
-    // Node names take precedence, so existing scenarios keep their meaning.
+    // If a node and a region have the same name, the name refers to the node.
     let name_collision = run_to_end("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
     let events = name_collision.events(0, name_collision.event_count());
     let crashed: Vec<_> = events.iter().filter(|event| event.text.starts_with("crashes")).collect();
@@ -28,6 +29,7 @@ fn racks_and_regions_expand_to_nodes() {
 #[test]
 fn region_expands_in_node_lists() {
     let regions = "region us: n1 n2 n5\nregion eu: n3 n4\n";
+    // `members` sets the Raft voters. n5 does not exist here, so `us` expands to n1 and n2.
     let trace_hash_with_members = |names: &str| {
         let text = format!("raft 4 nodes\n{regions}end 4s\nat 2s members {names}\n");
         run_to_end(&text).hash()
@@ -67,6 +69,7 @@ fn region_expands_in_node_lists() {
 fn network_faults_apply_to_later_nodes() {
     // Expected (partitioned, latency in percent) for the links to n3 from n1, n4, c2 and c1. n4
     // joins later, and clients appear with their first operation.
+    // `a -> b` affects one direction and `a | b` both; `partition us` cuts `us` off from the rest.
     for (network, expected) in [
         ("slow us 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
         ("link us -> n3 slow 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
@@ -102,6 +105,7 @@ fn node_joining_partitioned_region_is_partitioned() {
     let session = run_to_end(
         "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n4\nend 4s\nat 0.5s partition us\nat 1s join n4\n",
     );
+    // `joins` counts completed joins, and n4 cannot reach the cluster to complete its own.
     let joined = session.metrics().into_iter().find(|metric| metric.name == "joins");
     assert_eq!(joined.expect("ring should report `joins`").formatted, "0");
 }
@@ -109,6 +113,7 @@ fn node_joining_partitioned_region_is_partitioned() {
 #[test]
 fn initial_clock_settings_apply_to_later_nodes() {
     // Under last write wins, c1's fast clock makes its earlier write hide that of c2.
+    // The read then misses the latest acknowledged write, which violates `quorum-intersection`.
     let text = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 10s\nat 1s c1: put x 1\n\
                 at 2s c2: put x 2\nat 2500ms c2: get x\nexpect quorum-intersection\n";
     let holds = |text: &str| run_to_end(text).verdicts()[0].holds;

@@ -16,6 +16,8 @@ pub(super) fn verdicts(text: &str) -> Vec<Verdict> {
 
 #[test]
 fn client_invariants_are_untested_if_no_node_is_reached() {
+    // Each case has a cluster, its faults, and whether `durable` gets exercised. In a partition,
+    // `a | b` blocks both directions, and `a -> b` only the messages from `a` to `b`.
     for (cluster, events, tested) in [
         ("raft 3 nodes", "at 500ms crash n1 n2 n3", false),
         ("ring 3 nodes", "at 500ms crash n1 n2 n3", false),
@@ -83,7 +85,7 @@ fn clock_settings_apply_when_node_appears() {
     let at_start = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 9s\nat 1s c1: put x 1\n";
     assert_eq!(clock_error_micros(at_start, "c1"), Some(9_000_000));
     assert_eq!(clock_error_micros(late_client, "n1"), Some(0));
-    // The last drift setting applies, from the time the node joins.
+    // The last drift setting applies, from the time the node joins: 10 % of 2 s.
     let ring =
         "end 3s\nring 3 nodes\nat 200ms drift n4 -10%\nat 400ms drift n4 10%\nat 1s join n4\n";
     assert_eq!(clock_error_micros(ring, "n4"), Some(200_000));
@@ -102,7 +104,7 @@ fn leave_survives_controller_outage() {
         run_to_end(text).verdicts().iter().filter(|verdict| verdict.holds == Some(true)).count(),
         2
     );
-    // A repeated leave runs once, even if the controller has persisted an earlier plan.
+    // A repeated leave runs once, even if the controller has persisted an earlier change, a join.
     let repeated_leave = text.replace("at 2s leave n2\n", "at 2s leave n2\nat 3s leave n2\n");
     let repeated_leave = repeated_leave.replace("end 14s\n", "end 14s\nat 500ms join n4\n");
     assert!(run_to_end(&repeated_leave).holds(), "{:?}", run_to_end(&repeated_leave).verdicts());
@@ -160,7 +162,8 @@ fn partition_markers_name_future_nodes() {
 
 #[test]
 fn duplicate_option_is_an_error() {
-    // Mutually exclusive options, such as `honest` and `lie`, also count as duplicates.
+    // Mutually exclusive options also count as duplicates: `honest` and `lie` (whether the disk
+    // acknowledges unsynced writes), `single` and `group-commit`, or `size` and `full`.
     for (line, span_text) in [
         ("disk depth 2, depth 3", "depth"),
         ("disk n1 honest, lie 2s", "lie"),
@@ -272,7 +275,6 @@ fn metric_without_samples_is_untested() {
         }
         assert!(untested >= 15, "{cluster}: {untested}");
     }
-    // Writes alone do not exercise read metrics.
     // Returns (holds, is untested).
     let check = |events: &str, assertion: &str| {
         let text = format!("raft 3 nodes\nend 3s\n{events}expect {assertion}\n");
@@ -281,6 +283,7 @@ fn metric_without_samples_is_untested() {
     };
     let (put, get) = ("at 1s c1: put x 1\n", "at 1s c1: put x 1\nat 2s c1: get x\n");
     let (passed, untested) = ((Some(true), false), (Some(false), true));
+    // Writes alone do not exercise read metrics.
     for assertion in
         ["stale-reads = 0", "read-p99 < 2s", "staleness max = 0", "messages-per-read < 9"]
     {
@@ -333,6 +336,8 @@ fn lww_clock_skew_fails_all_freshness_checks() {
 
 #[test]
 fn verdict_counts_writes_lost_on_all_replicas() {
+    // `no-lost-writes` still holds if disk faults destroy every copy, since no protocol could
+    // prevent that loss. Its text must report it, however.
     let measured = |wiped: &str| -> String {
         let actual = verdicts(&format!(
             "quorum 3 nodes, 3 replicas\nend 4s\nat 1s c1: put x 1\nat 2s crash {wiped}\nat 2s wipe {wiped}\nat 3s restart {wiped}\nexpect no-lost-writes\n"
@@ -417,6 +422,7 @@ fn transient_violation_reports_current_state() {
 
 #[test]
 fn untested_verdict_names_cluster() {
+    // With R + W <= N, cluster `b` has no quorums that are required to intersect.
     let actual = verdicts(
         "quorum a: 3 nodes, 3 replicas\nquorum b: 3 nodes, 3 replicas, read 1, write 1\n\
          at 1s c1: put x 1\nat 2s c2: get x\nend 3s\nexpect quorum-intersection\n",

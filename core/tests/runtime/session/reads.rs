@@ -1,4 +1,9 @@
 //! Read cost and staleness metrics, on runs small enough to verify by hand.
+//!
+//! `get x by MODE` selects how Raft serves a read: under the leader's `lease`, by ReadIndex
+//! (`index`), through the `log`, on any replica after asking the leader for a read index
+//! (`follower`), or from any replica's `local` state without a check. `METRIC_SCALE` is one
+//! million.
 
 use super::METRIC_SCALE;
 use shardlab::LABS;
@@ -59,7 +64,8 @@ fn shared_heartbeat_round_is_charged_once() {
     });
     let (extra_messages, reads, per_read) = marginal_cost(&requests.collect::<String>());
     assert_eq!(reads, 40);
-    // Sharing rounds outweighs the redirects that some clients needed.
+    // A lone ReadIndex read costs six messages. Sharing heartbeat rounds lowers the mean, even
+    // though new clients spend extra messages on finding the leader.
     assert!(per_read < 6 * METRIC_SCALE, "{per_read}");
     assert_eq!(extra_messages / reads, per_read);
 }
@@ -84,6 +90,7 @@ fn concurrent_writes_are_not_charged_to_reads() {
         .collect();
     let (extra_messages, _, per_read) = marginal_cost(&requests);
     assert_eq!(per_read, 2 * METRIC_SCALE);
+    // Each of the 20 writes costs eight messages, like a read through the log.
     assert!(extra_messages > 20 * 8 * METRIC_SCALE);
     // The metric is absent without reads.
     assert_eq!(metric_value(&run_to_end(BASELINE), "messages-per-read"), -1);
@@ -136,6 +143,7 @@ fn reading_deleted_key_is_stale() {
     let session = run_to_end(&text);
     assert!(metric_value(&session, "stale-reads") > 0);
     let max_staleness = metric_value(&session, "staleness-max");
+    // About 800 ms pass between the delete and the reads.
     assert!((770_000..820_000).contains(&max_staleness), "{max_staleness}");
 }
 
@@ -151,6 +159,7 @@ fn read_latency_excludes_writes() {
     let read_latency_micros = metric_value(&session, "read-p999");
     assert!((1_930..=2_060).contains(&read_latency_micros), "{read_latency_micros}");
     assert_eq!(metric_value(&session, "read-p50"), read_latency_micros);
+    // `p999` also covers the writes, which take two round trips.
     assert!(metric_value(&session, "p999") > 3_900);
 }
 
@@ -203,7 +212,7 @@ fn absent_read_concurrent_with_delete_is_fresh() {
     }
 }
 
-/// `null` usually denotes an absent value, but `append` treats it as a string.
+/// In a scenario, `null` usually denotes an absent value, but `append` treats it as a string.
 #[test]
 fn appended_null_is_text() {
     for lines in [

@@ -13,6 +13,11 @@ use shardlab::sim::SimEventKind;
 use std::collections::BTreeSet;
 
 /// Each store with its read guarantee and the faults to inject.
+///
+/// `lww` is last write wins, `reads` selects Raft's read mode and `moves` the shard migration
+/// strategy. Regions are key ranges, which split at the request rate `split-load`. Among the
+/// faults, `lose` drops messages, and `join` and `leave` change membership, which makes data
+/// migrate.
 const STORES: [(&str, &str, &str); 8] = [
     ("ring 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
     ("range 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
@@ -112,7 +117,7 @@ fn scans_match_sorted_set_model() {
 
 #[test]
 fn every_store_runs_all_ycsb_workloads() {
-    // Percentages of gets, puts and scans. Workload F reads before each write.
+    // Percentages of gets, puts and scans in workloads A to F. F reads before each write.
     let mixes = [[50, 50, 0], [95, 5, 0], [100, 0, 0], [95, 5, 0], [0, 5, 95], [67, 33, 0]];
     for (store, ..) in STORES {
         for (workload, mix) in ('a'..='f').zip(mixes) {
@@ -132,7 +137,7 @@ fn every_store_runs_all_ycsb_workloads() {
                 let is_new =
                     invocation.key.text()[1..].parse::<u32>().is_ok_and(|number| number >= 200);
                 assert!(
-                    invocation.kind.is_read() || is_new == "de".contains(workload),
+                    invocation.kind.is_read() || is_new == matches!(workload, 'd' | 'e'),
                     "{workload}: {invocation:?}"
                 );
             }
@@ -162,6 +167,7 @@ fn scans_keep_consistency_under_faults() {
     }
 }
 
+/// With `reads local`, the isolated n1 keeps answering scans although it misses the inserts.
 #[test]
 fn a_scan_that_misses_a_new_key_is_caught() {
     let session = run(
@@ -180,6 +186,7 @@ fn scan_fails_when_keys_are_unavailable() {
     }
 }
 
+/// The checker treats a scan as separate reads of its keys, and the verdict must say so.
 #[test]
 fn scan_verdict_disclaims_snapshot_semantics() {
     let session = run(

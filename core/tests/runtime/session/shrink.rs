@@ -5,6 +5,7 @@
 //!
 //! The expectations use these metrics and invariants:
 //! - `unavailable-now`: the number of keys that no running node holds.
+//! - `failed`: the number of client operations that failed.
 //! - `refused`: the number of rejected ID requests, here because the clock went backwards.
 //! - `idle`: the time since the last Raft commit.
 //! - `durable`: no acknowledged write is lost.
@@ -58,6 +59,7 @@ fn shrink_and_check(text: &str, expectation: &str) -> Session {
 }
 
 fn completed_operation_count(session: &Session) -> u32 {
+    // The timeline's operations lane is a histogram with one bar per time interval.
     session.lanes().operations.iter().map(|bar| bar.succeeded + bar.failed).sum()
 }
 
@@ -108,6 +110,7 @@ at 2s caption \"two\"\nexpect keys(n5) = 0\n",
 fn continuation_lines_stay_with_statement() {
     let text = "ring 4 nodes,\n  8 vnodes\nload 50 keys \"k:{n}\",\n  values 10B\nat 1s\n  crash n1\nexpect always unavailable-now = 0\n";
     let shrinker = Shrinker::new(LABS, text, "always unavailable-now = 0");
+    // Indented lines are joined to their statements, so seven lines become four.
     assert_eq!(shrinker.text().lines().count(), 4, "{:?}", shrinker.text());
 }
 
@@ -157,12 +160,13 @@ fn partial_outage_does_not_become_total() {
 expect always unavailable-now = 0\n",
         "always unavailable-now = 0",
     );
-    // The ring shrinks from 5 nodes, but keeps some that survive the crash.
+    // Three nodes are the fewest that keep a majority after the crash, as the original five do.
     assert!(session.text().contains("ring 3 nodes"), "{}", session.text());
 }
 
 #[test]
 fn preserves_which_invariant_is_violated() {
+    // The planted bug omits the client deduplication table from snapshots.
     let text = "seed 1\nend 6s\nraft 3 nodes, snapshot every 4kB\nbug snapshot-loses-dedup
 traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nat 2s caption \"soon\"\nat 3s wipe n1\nat 4s restart n1
 expect agreement\nexpect durable\n";

@@ -1,4 +1,8 @@
 //! Tests of the chart data: latency, per-node load and fault intervals.
+//!
+//! `latencies()` and `loads()` return one chart per cluster. A load chart has one *cell* per node
+//! and time bucket. Metric values are in millionths, so `METRIC_SCALE` represents 1. In scenarios,
+//! `node message 400us` sets the CPU time per message.
 
 use super::METRIC_SCALE;
 use shardlab::LABS;
@@ -13,6 +17,8 @@ load     100 keys \"user:{n}\"
 traffic  c: 200/s, 80% get 20% put
 at 1s    crash a.n2
 ";
+/// Runs a scenario to its end, reading the trace into the charts `events_per_update` events at a
+/// time. `compute` and `update_time_series` take an event limit and return true when done.
 
 fn run_with_series(text: &str, events_per_update: u32) -> Session {
     let mut session = Session::open(LABS, text);
@@ -77,6 +83,7 @@ load     100 keys \"user:{n}\"
 traffic  c: 200/s, 80% get 20% put
 at 1s    crash n2
 ";
+    // `client_timeout` is set only if the timeout determines the p99 latency.
     let flagged_timeout = |text: &str| run_with_series(text, 10_000).latencies()[0].client_timeout;
     assert_eq!(flagged_timeout(text), Some(Duration::millis(250)));
     assert_eq!(flagged_timeout(&text.replace("250ms", "90ms")), Some(Duration::millis(90)));
@@ -101,13 +108,17 @@ fn series_are_independent_of_edits_and_step_size() {
 fn narrated_scenario_is_not_a_comparison() {
     let is_comparison = |text: &str| Session::open(LABS, text).is_comparison();
     assert!(is_comparison(SCENARIO));
+    // Without traffic there is nothing to measure.
     assert!(!is_comparison("end 2s\nring a: 3 nodes\nring b: 3 nodes\n"));
     assert!(!is_comparison(&format!("{SCENARIO}at 1s caption \"One.\"\nat 2s caption \"Two.\"\n")));
+    // A `transfers` cluster is measured if it has workload clients or is one of several. A single
+    // one with only a scripted payment is a walkthrough.
     assert!(
         is_comparison("transfers 2 clients\n")
             && is_comparison("transfers a: saga\ntransfers b: saga\n")
     );
     assert!(!is_comparison("transfers 3 shards\nat 1s pay 30 from 1 to 2\n"));
+    // `place` only computes where keys go, so it has metrics without traffic.
     assert!(is_comparison("end 2s\nplace a: ring, 3 nodes\nplace b: jump, 3 nodes\nload 9 keys\n"));
 }
 
@@ -179,6 +190,7 @@ fn fault_period_lasts_until_recovery() {
         );
         let with_recovery = format!("{initial_setting}\nat 1s {fault}\nat 3s {recovery}");
         assert_eq!(fault_periods(&with_recovery), [(1, Some(3))], "{fault}");
+        // Without `at`, the fault's line is part of the initial settings.
         assert_eq!(
             fault_periods(&format!("{initial_setting}\n{fault}\nat 3s {recovery}")),
             [],
@@ -198,6 +210,7 @@ fn crashed_node_receives_no_messages() {
     let received: Vec<u32> = cells.iter().map(|cell| cell.messages).collect();
     assert_eq!((loads.len(), name.as_str()), (2, "n2"));
     let post_crash_bucket = (2_000_000 / loads[0].bucket_width.0) as usize;
+    // The crash is at 1 s, so the first third of the buckets up to 2 s precedes it.
     assert!(received.iter().take(post_crash_bucket / 3).sum::<u32>() > 0);
     assert_eq!(received.iter().skip(post_crash_bucket).sum::<u32>(), 0);
     let crash = FaultInterval { from: Time(1_000_000), until: None };

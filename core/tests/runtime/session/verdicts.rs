@@ -1,11 +1,13 @@
 //! Verdicts: the results of a scenario's `expect` lines.
 //!
 //! `holds` is `None` while a verdict is undecided, and `evidence` lists the trace events behind it.
-//! An invariant is *untested* if the run never exercised it. The basis is `Missing` if the cluster
-//! has no such invariant or metric. `Session::lanes` returns the rows of the UI's timeline.
+//! An invariant is *untested* if the run never exercised it; then it fails, even when negated.
+//! `Verdict::basis` is `Missing` if the cluster has no such invariant or metric. `measured` is the
+//! final value as text. `Session::lanes` returns the rows of the UI's timeline.
 //!
 //! `SCENARIO` is a hash ring that one node joins. `fresh` requires that reads see acknowledged
 //! writes, and `unavailable-now` counts the keys that no running node holds.
+//! A `place` cluster only computes key placement, and an `ids` cluster generates unique IDs.
 
 use super::*;
 
@@ -49,6 +51,7 @@ expect linearizable\nexpect p99(b) > 0\n";
     assert_eq!(holds, [None, None, None, Some(true), Some(false), None, None]);
     for verdict in verdicts.iter().filter(|verdict| verdict.holds.is_none()) {
         assert!(verdict.reason.contains("truncated at"), "{verdict:?}");
+        // An undecided verdict has no decision time, but still shows what was measured so far.
         assert!(verdict.at.is_none() && verdict.measured.len() > 1 || verdict.measured == "0");
     }
     assert!(!session.holds());
@@ -88,6 +91,7 @@ fn unsupported_invariant_is_reported_missing() {
             let is_warning = |diagnostic: &&Diagnostic| {
                 diagnostic.is_warning && diagnostic.message.contains(invariant)
             };
+            // Each of the two `expect` lines warns about an unsupported invariant.
             let diagnostics = session.diagnostics();
             assert_eq!(
                 diagnostics.iter().filter(is_warning).count(),
@@ -120,6 +124,7 @@ fn eventually_deadline_counts_from_last_change() {
     for (text, assertion, expected) in [
         // True from the start, although nothing happens for three seconds.
         ("at 3s c1: get \"k:1\"\n", "eventually failed = 0 within 1s", true),
+        // A client operation does not reset the deadline, so 3 s is too late.
         ("at 3s c1: put y 1\n", "eventually operations = 1 within 1s", false),
         // A restart resets the deadline, as a heal does.
         (
@@ -127,6 +132,7 @@ fn eventually_deadline_counts_from_last_change() {
             "eventually unavailable-now = 0 within 2s",
             true,
         ),
+        // The nodes never restart; the caption is only narration.
         (
             "at 1s crash n1 n2 n3\nat 4s caption \"still down\"\n",
             "eventually unavailable-now = 0 within 2s",

@@ -1,4 +1,8 @@
 //! View models, editor suggestions and resource metrics of a session.
+//!
+//! A session is one simulated run of a scenario, and its `snapshot` is the state at the playback
+//! position. A *badge* is a fault label shown on a node. A *verdict* is the outcome of an `expect`
+//! statement. `Time` is in microseconds.
 
 use super::*;
 use shardlab::LABS;
@@ -6,6 +10,7 @@ use shardlab::LABS;
 #[test]
 fn partition_markers_name_both_sides() {
     let partitions = "at 4s partition n1\nat 4.1s partition n1 n2 | n3\nat 4.2s partition n1 -> n3\nat 4.3s heal\n";
+    // Take the last four markers of the timeline's fault lane, newest first.
     let markers = run_to_end(&format!("{SCENARIO}{partitions}")).lanes().faults;
     let texts: Vec<&str> = markers.iter().rev().take(4).map(|marker| &*marker.text).collect();
     let expected =
@@ -16,7 +21,7 @@ fn partition_markers_name_both_sides() {
 
 #[test]
 fn fault_badges_appear_and_clear() {
-    // `lie 40ms` makes fsync return 40 ms before the data is durable.
+    // `lie 40ms` makes fsync return 40 ms before the data is durable. `none` resets a setting.
     let text = "seed 3\nend 6s\nraft 3 nodes\nload 20 keys \"k:{n}\", values 1kB
 traffic c: 50/s, 100% put, values 1kB\ndisk n2 size 30kB\ndisk n3 lie 40ms
 at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s disk n2 size none\nat 4s restart n2\n";
@@ -43,6 +48,7 @@ at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s d
 
 #[test]
 fn slow_link_badge_clears_on_reset() {
+    // `slow` multiplies the latency of a node's links, or of all links if it names no node.
     let text = "end 4s\nring 3 nodes\nat 1s slow n3 10x\nat 2s slow n3 none\nat 3s slow n2 2.5x\nat 3.5s slow 1x\n";
     let mut session = run_to_end(text);
     let mut badges = |micros| {
@@ -63,6 +69,7 @@ fn action_at_end_extends_run() {
     let mut session = run_to_end(text);
     session.seek(session.end());
     session.insert_statement("slow n3 10x");
+    // The run is extended by 5 s, so that the effect of the new statement can be seen.
     assert_eq!(session.end(), Time(7_000_000));
     assert!(session.text().starts_with("end      7s\n"), "{}", session.text());
     assert_eq!(session.diagnostics(), []);
@@ -102,7 +109,8 @@ fn read_mode_completions_are_per_lab() {
     let offers =
         |text: &str, word: &str| completions(text).iter().any(|candidate| candidate == word);
     assert!(offers("raft 3 nodes, reads ", "index") && !offers("raft 3 nodes, reads ", "QUORUM"));
-    // An operation may target either cluster.
+    // `index` is Raft's ReadIndex mode, and `QUORUM` is a level of the quorum store. A client's
+    // `get … by <mode>` may go to either cluster, so it is offered the modes of both.
     let mode_prefix = "raft a: 3 nodes\nquorum b: 3 nodes\nc1: get x by ";
     assert!(offers(mode_prefix, "index") && offers(mode_prefix, "QUORUM"));
 }
@@ -133,6 +141,7 @@ fn disks_and_nics_have_separate_queues() {
         verdicts_with("disk sync 40ms, single\nnode n1 n2 n3 nic 20kB/s\n", expectations);
     assert!(throttled.iter().all(|verdict| verdict.holds == Some(true)), "{throttled:?}");
     let unthrottled = verdicts_with("", expectations);
+    // The third expectation, on the NIC queue, cannot hold without a rate limit.
     assert_eq!(unthrottled[2].holds, Some(false));
     assert!(
         unthrottled[2].reason.contains("no network card has a rate limit"),

@@ -1,6 +1,10 @@
 //! Run-time warnings about scenario lines that had no effect, failed or never completed.
 //!
 //! Expected line numbers start at 1 and include the `seed` and `end` lines that a test prepends.
+//!
+//! A `nemesis` line injects random faults: `replay` duplicates an in-flight message, `transfer`
+//! moves the leadership and `members` changes the membership. Names such as `n1`, `c1`, `g1` and
+//! `s1` denote nodes, clients, replica groups and shards.
 
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -21,6 +25,7 @@ fn warning_lines(session: &Session) -> Vec<(u32, String)> {
 
 #[test]
 fn warns_on_count_compared_with_percentage() {
+    // `failed` and `keys` are counts, whereas `available` and `balance` are ratios.
     let text = "raft 3 nodes\nend 2s\nat 1s c1: put x 1\nexpect failed < 100%\n\
                 expect available >= 99%\nexpect failed < 1\nexpect keys in 0%..200%\n\
                 expect balance < 150%\nexpect failed < 50000ppm\n";
@@ -38,6 +43,7 @@ fn warns_on_statement_without_effect() {
         ("at 1s drop n1 -> c9", Some("no message was in flight from n1 to c9")),
         ("at 1s duplicate n1 -> c9", Some("no message was in flight")),
         ("at 1s delay n1 -> c9 by 5ms", Some("no message was in flight")),
+        // The number selects the seventh message in flight.
         ("at 1s drop n1 -> c9 7", Some("fewer than 7")),
         ("at 1s edit n1 -> c9 term 7", Some("or the message has no such field")),
         ("every 1s drop n1 -> c9", Some("no message was in flight")),
@@ -115,6 +121,8 @@ fn rejected_command_reports_reason() {
 
 #[test]
 fn rejected_group_command_warns_once() {
+    // `join g2` and the move of the nonexistent s9 are rejected. Each gets one warning, however
+    // many replicas of the controller reject it.
     let text = "shards 3 machines, 2 groups, 4 shards\nat 1s join n9\nat 2s join g2\nat 3s move s9 to g1\n";
     let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 4s\n{text}")));
     let lines: Vec<u32> = warnings.iter().map(|it| it.0).collect();
@@ -124,8 +132,10 @@ fn rejected_group_command_warns_once() {
 
 #[test]
 fn rejection_is_attributed_to_correct_command() {
+    // Only the first move fails, since s9 does not exist, although the second is more recent.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s9 to g2\nat 1001ms move s0 to g2\nend 3s\n";
     assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2]);
+    // Here both commands are rejected, and each gets its own warning.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s0 to g1\nat 1800ms cancel-move s0\nend 3s\n";
     assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2, 3]);
 }

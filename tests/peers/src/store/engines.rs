@@ -60,7 +60,9 @@ fn btree() -> EngineConfig {
 struct ShardlabStore {
     engine: DiskEngine,
     disk: Disk,
+    /// Block reads that the engine has requested and that have not been performed yet.
     reads: Vec<BlockRead>,
+    /// Writes applied to `disk` whose completion the engine has not been told of.
     unacked_writes: u32,
     response: Option<StorageResponse>,
 }
@@ -122,7 +124,7 @@ impl Store for ShardlabStore {
         let StorageResponse::Found(found) = self.execute(StorageOp::Get(key.into())) else {
             return None;
         };
-        // Rebuild the value's bytes and decode them, as the other stores must.
+        // Rebuild and decode the value's bytes, so that the timing includes what other stores do.
         Some(decode_seq(&value(found?.seq)))
     }
 
@@ -175,6 +177,7 @@ impl Store for Fjall {
         if self.database.write_buffer_size() > MEMTABLE_BYTES {
             self.rows.rotate_memtable_and_wait().expect("flush failed");
         }
+        // Require several idle polls in a row, in case one falls between two background jobs.
         let mut idle_polls = 0;
         while idle_polls < 5 {
             let is_busy =

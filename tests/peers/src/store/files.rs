@@ -1,8 +1,9 @@
 //! Backs our I/O-free storage engines with real files.
 //!
-//! The engines track only a value's sequence number and length. For a fair benchmark against redb
-//! and fjall, full values are written and read here. Metadata blocks are written at full size but
-//! never read, as the files are not reopened.
+//! The engines track only a value's sequence number and length. For a fair benchmark against the
+//! embedded stores redb and fjall, full values are written and read here. Metadata (SSTable
+//! metadata, manifests, superblocks and inner B-tree pages) is padded with zeros to its full size
+//! and never read, as the engines keep it in memory and the files are not reopened.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -77,6 +78,7 @@ impl Disk {
                         let file = options.expect("failed to create the file");
                         BlockFile { file, blocks: BTreeMap::new(), end: 0 }
                     });
+                    // B-tree pages are overwritten in place; all other blocks are appended.
                     let offset = match &block {
                         Block::Page(page) if addr.file == PAGE_FILE => {
                             u64::from(addr.block) * u64::from(page.size)
@@ -182,7 +184,8 @@ fn encode(block: &Block, bytes: &mut Vec<u8>) {
     }
 }
 
-/// The checksum covers all bytes after it. Blocks that are never read have none.
+/// The checksum follows the 4-byte entry count and covers all bytes after it. Blocks that are
+/// written as zeros have none.
 fn checksum_offset(block: &Block) -> Option<usize> {
     match block {
         Block::WalRecord(_) | Block::Data(_) => Some(4),
@@ -197,6 +200,7 @@ fn read_u32(bytes: &[u8], offset: usize) -> u32 {
 
 fn decode_entries(bytes: &[u8]) -> Vec<Entry> {
     assert_eq!(read_u32(bytes, 4), XxHash3_64::oneshot(&bytes[8..]) as u32, "checksum mismatch");
+    // Skip the entry count and the checksum; `encode_entries` describes the layout.
     let mut offset = 8;
     let entry = |_| {
         let key = u32::from_be_bytes(

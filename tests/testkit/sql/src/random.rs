@@ -139,10 +139,11 @@ impl QueryGenerator {
 
     fn set_operation(&mut self) -> GeneratedQuery {
         let width = 1 + self.random_below(2) as usize;
-        let mut sql = self.select(&[], 1, Some(width)).0;
+        let (mut sql, _) = self.select(&[], 1, Some(width));
         for _ in 0..1 + self.random_below(3) {
             let operator = self.choose(&["UNION", "UNION ALL", "EXCEPT", "INTERSECT"]);
-            sql += &format!(" {operator} {}", self.select(&[], 1, Some(width)).0);
+            let (operand, _) = self.select(&[], 1, Some(width));
+            sql += &format!(" {operator} {operand}");
         }
         self.add_order_and_limit(sql, width)
     }
@@ -165,7 +166,7 @@ impl QueryGenerator {
                 })
                 .collect();
             if depth > 0 && self.percent_chance(12) {
-                let inner = self.select(&[], 0, Some(2)).0;
+                let (inner, _) = self.select(&[], 0, Some(2));
                 source = format!("(SELECT * FROM ({inner}) AS y{0}) AS {alias}", self.alias_count);
                 // The derived table's column names are unknown, so it only affects cardinality.
                 source_columns.clear();
@@ -178,7 +179,7 @@ impl QueryGenerator {
             let mut join_types =
                 vec![", ", " CROSS JOIN ", " JOIN ", " JOIN ", " LEFT JOIN ", " LEFT JOIN "];
             // SQLite 3.40 mishandles a RIGHT or FULL JOIN after a join with an always-false
-            // condition.
+            // condition, so these may only be the first join.
             if index == 1 {
                 join_types.extend([" RIGHT JOIN ", " FULL JOIN "]);
             }

@@ -98,7 +98,7 @@ fn plot(
         let points = vnode_counts.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
         lines.push(PlotSeries { name: "theory".to_owned(), color: DASHED_COLOR_OFFSET, points });
     }
-    // Throughput keeps a linear axis, so that sublinear scaling is visible as a bend.
+    // Throughput keeps a linear x axis, so that sublinear scaling is visible as a bend.
     let log = x_range
         .is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO))
         && metric_name != "throughput";
@@ -201,6 +201,8 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let summary = Memo::new(move |_| {
         sweep.results.with(|variants| {
             cluster_names.with(|cluster_names| {
+                // Time metrics are in seconds. The knee is where p99 latency first exceeds three
+                // times its minimum.
                 let p99_micros = |variant: &VariantResult, name: &String| {
                     Some((variant.value.clone(), variant.metric("p99", name)?.value * 1e6))
                 };

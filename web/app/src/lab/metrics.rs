@@ -3,6 +3,11 @@
 //! An expectation is an `expect` statement of the scenario. A profile (`ComparisonSpec`) names the
 //! primary metrics, by which clusters are ranked. A metric's `subject` is the cluster or node that
 //! it measures, and `SeedVariance` reruns the scenario with other seeds to confirm a ranking.
+//!
+//! A metric's `keyword` is its bare name, such as `moved`; its `name` includes any subject, as in
+//! `moved(b)`. *Current* values are those at the playback position, and *final* values cover the
+//! whole run. A lab is one kind of simulated system; if it `has_live_metrics`, current values are
+//! shown by default. `player.text` is the scenario's source, which `watch_text` tracks.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -25,7 +30,7 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_visibility;
 use shardlab_ui::widgets::term::Term;
 
-/// The points of a series, one at the end of each bucket.
+/// The points of a series as (microseconds, value), one at the end of each time bucket.
 #[must_use]
 pub fn points(series: &SeriesView) -> Vec<(u64, f64)> {
     series
@@ -47,9 +52,9 @@ pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static Co
     match lab_profiles.find(|profile| has_workload || profile.applies_without_workload) {
         Some(lab_profile) => lab_profile,
         None if has_workload => &REQUEST_COMPARISON,
-        // Live metrics are shown as of the playback position instead of for the whole run.
+        // The Raft lab reaches this arm; its clusters are compared by read latency and staleness.
         None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
-        // Precomputed clusters place all their keys before the run starts.
+        // Precomputed clusters only assign keys to nodes, so there are no requests to compare.
         None if session.scenario().stores().all(|spec| spec.lab_spec.lab().is_precomputed) => {
             &PLACEMENT_COMPARISON
         }
@@ -57,8 +62,8 @@ pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static Co
     }
 }
 
-/// The ranges that expectations allow for a metric, per cluster and overall. `scale` converts
-/// metric units to axis units.
+/// The ranges that expectations allow for a duration metric, per cluster and overall. `scale`
+/// converts the unit of the metric's time series to the unit of the chart's axis.
 #[must_use]
 pub fn expectation_bands(
     player: Player,
@@ -81,7 +86,8 @@ pub fn expectation_bands(
     cluster_names.iter().map(Some).chain([None]).filter_map(band).collect()
 }
 
-/// Returns the primary metrics (expected, or named by the profile) and the rest.
+/// Returns the primary metrics and the rest. A metric is primary if the profile names it or it is
+/// in `expected`, the metrics that expectations mention.
 #[must_use]
 pub fn compare_metrics(
     metrics: &[MetricView],
@@ -156,13 +162,15 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
         names.with(|names| {
             let (mut primary, rest) = displayed_metrics
                 .with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
-            // Hide ranks of current values: runs with other seeds can confirm only final ones.
+            // A best or worst mark may be due to the seed. Reruns with other seeds can confirm it
+            // only for final values, so current values get no marks.
             if shows_current.get() && variance.is_seed_dependent.get() {
                 primary
                     .iter_mut()
                     .flat_map(|metric| &mut metric.cells)
                     .for_each(|cell| cell.rank = None);
             }
+            // This keeps every metric and clears only the marks on which the seeds disagree.
             (variance.retain_significant(primary, names), rest)
         })
     });
@@ -181,6 +189,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
             |metric: &ComparedMetric| ComparedMetric { cells: Vec::new(), ..metric.clone() };
         grid.with(|(primary, _)| primary.iter().map(column).collect::<Vec<_>>())
     });
+    // The notice appears if the scenario simulates only a sample of its keys.
     let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
     view! {
         <div node_ref=node><Tables title="Metrics">

@@ -2,8 +2,11 @@
 //!
 //! The *stage* is the drawing of the clusters, and a *caption* is narration from the scenario. A
 //! *fork* or *branch* is a saved variant of the scenario. *Expected* metrics appear in an `expect`
-//! statement; together with those of the comparison profile, they are the *primary* metrics.
-//! Times are in microseconds, and `frontier_time` is how far the run has been computed.
+//! statement. A *comparison profile* lists the metrics by which the clusters of a lab are compared.
+//! Both kinds together are the *primary* metrics.
+//!
+//! The `Player` runs the scenario; its `lanes` hold the contents of the timeline. Times are in
+//! microseconds, and `frontier_time` is how far the run has been computed.
 
 use leptos::prelude::*;
 
@@ -45,6 +48,7 @@ const TIME_AXIS: AxisSpec = AxisSpec { title: "time", unit: "us", log: false };
 
 /// Aggregates one batch of events per frame until it catches up with the simulation.
 fn aggregate_incrementally(player: Player, revision: RwSignal<u64>, busy: StoredValue<bool>) {
+    // The signal is disposed when the view unmounts, which ends the loop.
     if revision.try_get_untracked().is_none() {
         return;
     }
@@ -467,6 +471,7 @@ fn request_stats(stats: &LatencyView, stale_reads: u64) -> RequestStats {
     RequestStats {
         name: stats.name.clone(),
         completed: completed_count(stats),
+        // Overdue requests are still pending past their timeout, or are queued behind one that is.
         failed: stats.failed.iter().map(|count| u64::from(*count)).sum::<u64>() + stats.overdue,
         stale_reads,
         p50: latency_quantile(stats, 500),

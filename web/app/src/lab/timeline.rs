@@ -2,6 +2,10 @@
 //!
 //! Each is drawn in a horizontal *lane*. A verdict is the outcome of an `expect` statement. Times
 //! are simulated microseconds, and `seq` is the sequence number of a trace event.
+//!
+//! The simulation is computed ahead of playback, up to its *frontier*. `player.watch_run` follows
+//! that computation, and `player.watch_text` follows scenario edits. A *lab* is a kind of cluster
+//! and may add a lane per cluster, such as Raft's terms. A *series* is a metric's values over time.
 
 use crate::panels::verdicts;
 use leptos::html;
@@ -27,6 +31,8 @@ const MAX_TOOLTIP_LINES: usize = 8;
 const MIN_TICK_GAP: f64 = 92.0;
 const LABEL_PADDING: f64 = 16.0;
 const LABEL_CHAR_WIDTH: f64 = 6.4;
+/// The wheel distance that zooms by a factor of e.
+const WHEEL_DELTA_PER_ZOOM: f64 = 400.0;
 
 /// Lab-specific lanes, each with its cluster index.
 fn lab_specific_lanes(
@@ -90,7 +96,7 @@ pub fn Timeline(
             f64::from(event.client_x()) - element.get_bounding_client_rect().left()
         });
         let run_end = end.get_untracked();
-        let (start, range_end) = current_scale.zoom(x, f64::exp(-delta / 400.0), run_end);
+        let (start, range_end) = current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
         zoom_range.set(if start == 0 && range_end >= run_end {
             None
         } else {
@@ -100,7 +106,7 @@ pub fn Timeline(
     let lane_clusters = player.watch_text(move |session| {
         lab_specific_lanes(player.labs, session).map(|(cluster, _)| cluster).collect::<Vec<_>>()
     });
-    // A single lane is titled by its content, several by their cluster names.
+    // A single lab-specific lane uses the lab's title; several use their clusters' names.
     let titles = player.watch_text(move |session| {
         let clusters = &session.scenario().clusters;
         let name = |cluster: usize| {
@@ -202,6 +208,7 @@ fn Axis(scale: Memo<TimeScale>) -> impl IntoView {
                 ticks(scale, MIN_TICK_GAP)
                     .into_iter()
                     .map(|tick| {
+                        // The class `last` keeps a label near the right edge inside the lane.
                         let class = if tick.x > scale.width - 40.0 { "tick last" } else { "tick" };
                         view! { <span class=class style:left=format!("{}px", format_px(tick.x))>{tick.label}</span> }
                     })
@@ -387,7 +394,7 @@ struct VerdictMarker {
 /// Lays out verdict markers, shifting overlapping ones to the left.
 fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<VerdictMarker> {
     let mut markers: Vec<VerdictMarker> = Vec::new();
-    // Verdicts arrive in source order.
+    // Verdicts arrive in the order of their `expect` lines.
     let mut verdicts: Vec<_> =
         verdicts.iter().filter(|(mark, _)| scale.contains(mark.at.0)).collect();
     verdicts.sort_by_key(|(mark, _)| mark.at);
@@ -418,7 +425,8 @@ fn VerdictMarks(
     scale: Memo<TimeScale>,
     lanes: Memo<TimelineLanes>,
 ) -> impl IntoView {
-    // Verdicts may be withheld during playback, so that they do not give away the outcome.
+    // To avoid spoilers during playback, the player may hide the verdicts that lie ahead, or all of
+    // them if the scenario is narrated by captions.
     let (all_hidden, hidden_from) =
         (Memo::new(move |_| player.hides_verdicts()), player.verdicts_hidden_from());
     let marker_view = move |marker: VerdictMarker| {
@@ -470,10 +478,12 @@ mod tests {
             (mark(90, "b"), Outcome::Held),
             (mark(98, "c"), Outcome::Failed),
         ];
+        // At 300 pixels, "d" stops at the right edge and pushes "c" to the left.
         let markers = verdict_markers(&all, TimeScale::new(0, 100, 300.0));
         let positions: Vec<_> =
             markers.iter().map(|marker| (marker.x, marker.outcome == Outcome::Held)).collect();
         assert_eq!(positions, [(30.0, true), (270.0, true), (280.0, false), (290.0, true)]);
+        // At 100 pixels, "b" and "d" coincide and merge.
         let markers = verdict_markers(&all, TimeScale::new(0, 100, 100.0));
         assert_eq!(markers.len(), 3);
         assert!(markers[1].label.ends_with("d holds") && markers[1].label.contains("b holds"));

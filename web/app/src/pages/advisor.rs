@@ -188,6 +188,7 @@ impl AdvisorState {
                 let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
                 let is_last = chunk_index >= chunks;
                 sample.read(&chunk, is_last);
+                // `pending_bytes` is the incomplete row carried over to the next chunk.
                 if sample.pending_bytes() as f64 > CHUNK_BYTES {
                     return self.fail(format!(
                         "File {name} has an unterminated field; a closing quote may be missing."
@@ -403,7 +404,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                     </label>
                     <div class="button-row"><Button label="Generate rows" class="small" data_role="advisor-generate" on_press=synthesize /></div>
                 </details>
-                <Show when=move || state.table.with(|table| !table.0.is_empty())>
+                <Show when=move || state.table.with(|(name, _)| !name.is_empty())>
                     <form class="advisor-form" on:submit=|event| event.prevent_default()>
                         <label class="advisor-queries">
                             "Query patterns: filter columns and their share of the workload"
@@ -455,6 +456,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     } else {
         let estimated_rows = unit::count(rows_read as f64 / fraction_read);
         let sampled = unit::with_commas(sampled);
+        // 0.3 % is the sampling error. A run of sorted values can be off by one block at each end.
         let accuracy_note = match fraction_read < 1.0 {
             true => format!(
                 ", in {MAX_CHUNKS} evenly spaced blocks. Shares are accurate to 0.3 % if the \
@@ -473,7 +475,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     };
     let load_header = format!("Max/mean load, {} nodes", workload.nodes);
     let moved_header = format!("Moved, {} to {} nodes", workload.nodes, workload.target_nodes);
-    // No node has two replicas of a row.
+    // A node holds at most one replica of a row, so the node count caps the replication factor.
     let replicas = state.replicas.get_untracked().min(workload.target_nodes);
     // Scales the sample's moved bytes to the whole table. A row that changes its shard goes to
     // every replica of the new one.

@@ -1,5 +1,8 @@
-//! The start page: the hero banner, and the gallery of scenarios by theme. A theme is a topic here,
-//! except in `ThemeSwitch`, which selects the color scheme. A `ScenarioHeader` is a scenario's metadata.
+//! The start page: the hero banner, and the gallery of scenarios by theme.
+//!
+//! A theme is a topic here, except in `ThemeSwitch`, which selects the color scheme. A
+//! `ScenarioHeader` is a scenario's metadata, and its `Preview` is a precomputed picture and result
+//! (*verdict*). The *lab* is the page that runs a scenario.
 
 use std::time::Duration;
 
@@ -62,7 +65,7 @@ pub fn Gallery(
 /// Learning paths, the search form, and the scenarios by theme.
 #[component]
 fn Catalog(
-    /// Renders all cards at once instead of one theme per task.
+    /// Renders all cards at once instead of one theme per event loop task.
     render_eagerly: bool,
     search: RwSignal<String>,
 ) -> impl IntoView {
@@ -162,7 +165,7 @@ fn first_match(filter: &GalleryFilter) -> Option<&'static ScenarioHeader> {
     all.filter(|_| !filter.query.trim().is_empty()).find(|header| filter.matches(header))
 }
 
-/// Renders one theme per task to keep the page responsive.
+/// Renders one theme per event loop task to keep the page responsive.
 fn render_incrementally(rendered: RwSignal<usize>, total: usize) {
     let next = move || {
         if let Some(count) = rendered.try_get_untracked().filter(|count| *count < total) {
@@ -194,11 +197,12 @@ fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
     }
 }
 
-/// Opens the history checker with its import form expanded.
+/// Opens the consistency checker for operation histories, with its import form expanded.
 #[component]
 fn ImportHistoryLink() -> impl IntoView {
     let OpenHistoryImport(open) = expect_context();
-    // The checker is a panel of the lab page, so the link opens the gallery scenario `one-order`.
+    // The checker is a panel of the lab page, which needs a scenario to open. The link uses the
+    // gallery scenario named `one-order`.
     let address = format!("{}&view=history", url::gallery("one-order"));
     view! {
         <p class="topic-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Check your own history"</a></p>

@@ -1,6 +1,9 @@
 //! The hero section of the start page: a live ring in which visitors add and crash nodes.
 //!
 //! `static/index.html` repeats the text and layout, to show them before the wasm module arrives.
+//!
+//! `Player` runs the simulation; its `inject` adds a scenario command at the current time. `Stage`
+//! draws the cluster, and `Caption` shows the scenario's narration.
 
 use std::time::Duration;
 
@@ -115,6 +118,7 @@ pub fn Hero(
         let KeyTotals { keys, moved, .. } = totals.get();
         if keys == 0 { 0.0 } else { moved.saturating_sub(moved_before.get()) as f64 / keys as f64 }
     };
+    // Builds the `value` of a `HeroMetric`: the text, and whether the count is zero.
     let count_metric = |keys: u64| (unit::count(keys as f64), keys == 0);
     view! {
         <section class="hero" aria-label="A running example">

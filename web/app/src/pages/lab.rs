@@ -3,6 +3,10 @@
 //! The *stage* is the central drawing area, and the *script* is the scenario text. A *verdict* is
 //! the result of an `expect` line. A *branch* is a saved version of the scenario to compare with.
 //! `Player::watch_text` and `Player::watch_run` memoize queries of the text and of the whole run.
+//!
+//! Within this page, a *lab* is one kind of simulated system, such as Raft, and its `LabUi` supplies
+//! views and panels. *Captions* are the scenario's narration. `SeedVariance` holds reruns with other
+//! seeds, and `Deferred` renders its children after yielding to the event loop.
 
 use leptos::ev;
 use leptos::prelude::*;
@@ -92,7 +96,7 @@ pub fn Lab(
     let scenario_title = player.watch_text(Session::title);
     let scenario_summary = player.watch_text(Session::summary);
     let share = move || {
-        let url_state = url_state_of(player, false);
+        let url_state = url_state_of(player, /* embed */ false);
         let text = url::absolute(&url_state);
         url::replace(&url_state);
         if export::copy_to_clipboard(&text) {
@@ -144,6 +148,7 @@ pub fn Lab(
         }
     });
     Effect::new(move || {
+        // Set when "run until" reaches the end of the run without finding the requested event.
         if let Some(text) = player.missed_breakpoint.get() {
             let text = format!("No later event matches “{text}”; the run has ended.");
             notice.set(Some(Notice::new(NoticeLevel::Info, text)));
@@ -191,8 +196,8 @@ pub fn Lab(
             "Statements scheduled after this time were removed. Undo restores them.",
         )));
     };
-    // Key lookup is hidden only if a lab in use simulates time (has time series) and none supports
-    // lookups. It is therefore available in an empty scenario.
+    // Offer key lookup if a lab in use supports it. Also offer it if no lab in use has time series,
+    // as in an empty scenario.
     let has_key_lookup = player.watch_text(move |session| {
         let mut active = player
             .labs

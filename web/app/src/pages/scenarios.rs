@@ -1,4 +1,7 @@
 //! The catalog of bundled scenarios: themes, search and learning paths.
+//!
+//! The *gallery* is the page that lists them. Scenarios are named after their files in
+//! `static/scenarios`.
 
 use shardlab_ui::url;
 
@@ -13,6 +16,7 @@ pub struct ScenarioHeader {
     tags: &'static str,
     /// Estimated time to watch and read.
     seconds: u32,
+    /// The scenario's source.
     text: &'static str,
 }
 
@@ -199,10 +203,13 @@ const PHRASE_SYNONYMS: [(&str, &str); 5] = [
     ("two phase", "two-phase"),
 ];
 
+/// Each word has a space on both sides, so that a substring search matches only whole words.
+
 const STOP_WORDS: &str = " a an and are data do does from happens how i in is it many much my of on or should the there to what when which why \
      with ";
 
-/// Whether `text` contains the word or its synonym. A number means "growth", as in `8 to 9`.
+/// Whether `text` contains the word or its synonym. Any number matches the tag `growth`, because a
+/// query such as `8 to 9` asks about adding nodes.
 fn matches_term(text: &str, word: &str) -> bool {
     let entry = SYNONYMS.iter().find(|(aliases, _)| aliases.split(' ').any(|alias| alias == word));
     let synonym =
@@ -370,8 +377,8 @@ mod tests {
         });
         assert!(levels.iter().all(|count| *count >= 15), "{levels:?}");
         assert_eq!(levels.iter().sum::<usize>(), HEADERS.len());
-        let counts = DURATION_FILTERS.map(|it| {
-            match_count(GalleryFilter { max_seconds: Some(it.0), ..GalleryFilter::default() })
+        let counts = DURATION_FILTERS.map(|(seconds, _)| {
+            match_count(GalleryFilter { max_seconds: Some(seconds), ..GalleryFilter::default() })
         });
         assert!(
             (15..HEADERS.len() / 2).contains(&counts[0]),

@@ -2,6 +2,7 @@
 //!
 //! The player controls playback; `inject` adds a scenario statement at the current time. The stage
 //! is the main drawing area, and a caption is narration that a scenario shows at a given time.
+//! `fork` saves the current scenario as a branch. Times are simulated microseconds.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -50,7 +51,7 @@ pub enum PageCommand {
     /// Copy a link.
     Share,
     FocusEditor,
-    /// Close the help and the notice.
+    /// Close the shortcut help and dismiss the page's notification.
     Close,
 }
 
@@ -89,11 +90,13 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         event.prevent_default();
         return None;
     }
+    // These keys activate a focused button or link.
     if matches!(key.as_str(), " " | "Enter") && targets_button(event) {
         return None;
     }
     let end = player.read(|session| session.end().0);
     let step = if event.shift_key() { end / 10 } else { end / 100 }.max(1);
+    // Start from the target of any unfinished seek, so that repeated key presses add up.
     let now = player.read(|session| session.seek_target().0);
     match key.as_str() {
         " " | "k" | "K" => player.toggle(),

@@ -20,7 +20,7 @@ use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
 /// Files are read in chunks to keep the page responsive.
 const CHUNK_BYTES: f64 = 2_097_152.0;
-/// Pasted keys become part of the scenario, and so must fit in its link.
+/// Pasted keys become part of the scenario, which is encoded in the URL when it is shared.
 const MAX_PASTED_BYTES: usize = 60_000;
 
 thread_local! {
@@ -134,7 +134,7 @@ impl KeyImport {
                     column.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
                 let mut rest = &chunk[..];
                 while key_count < MAX_FILE_KEYS
-                    && let Some(cell) = column.next(&mut rest, offset >= file.size())
+                    && let Some(cell) = column.next(&mut rest, /* is_last_chunk */ offset >= file.size())
                 {
                     non_utf8_count += usize::from(std::str::from_utf8(cell).is_err());
                     csv::push_row(
@@ -190,6 +190,7 @@ impl KeyImport {
                 );
             }
             store_file(&name, &column_csv).await;
+            // The player may have been closed while the file was being stored.
             if self.player.text.is_disposed() {
                 return;
             }
@@ -206,7 +207,7 @@ impl KeyImport {
     }
 }
 
-/// Attaches a file to the session and seeks back to the current time.
+/// Attaches a file to the session, which restarts the run, and restores the playback position.
 fn attach_file(player: Player, name: &str, bytes: &[u8]) {
     player.mutate(|session| {
         let now = session.seek_target();
@@ -233,7 +234,8 @@ pub async fn read_chunk(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
     Some(js_sys::Uint8Array::new(&buffer).to_vec())
 }
 
-/// Writes a file to browser storage, or reads it if `bytes` is null.
+/// Writes a file to browser storage, or reads it if `bytes` is null. Calls `shardlabFile`, which
+/// `static/load.mjs` defines.
 async fn access_stored_file(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
     let function =
         js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;
@@ -301,6 +303,7 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
         let Some(field) = list.get_untracked() else { return };
         let text = field.value();
         let keys: Vec<&str> = text.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
+        // In the scenario, each key is quoted and takes one more byte for a separator.
         let length = |key: &&str| Some(shardlab_ui::player::session::quoted(key)?.len() + 1);
         let Some(length) = keys.iter().map(length).sum::<Option<usize>>() else {
             let text =
@@ -377,12 +380,12 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
         player.revision.track();
         player.read(missing_inputs)
     });
-    // Try the advisor's table and browser storage first.
+    // Try the advisor's file and browser storage first.
     Effect::new(move || {
         for name in missing.get() {
-            let table = ADVISOR_TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
-            if let Some(table) = table {
-                import.open_file(table);
+            let advisor_file = ADVISOR_TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
+            if let Some(advisor_file) = advisor_file {
+                import.open_file(advisor_file);
                 continue;
             }
             spawn_local(async move {

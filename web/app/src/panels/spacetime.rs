@@ -1,4 +1,7 @@
 //! Space-time (Lamport) diagram: a horizontal lifeline per node and an arrow per message.
+//!
+//! Times are in microseconds, and `seq` is the sequence number of a trace event. The `false` passed
+//! to `player.select` replaces the selection instead of adding to it.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -84,6 +87,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
     let has_lifeline = |id: NodeId| lifelines.iter().any(|(node_id, _)| *node_id == id);
     let mut messages: Vec<MessageArrow> = Vec::new();
     for event in events.iter().rev().filter(|event| event.lane == TimelineLane::Network) {
+        // An arrival or loss is caused by its send event; other network events are skipped.
         let Some(send_event) = event.cause.and_then(by_seq) else { continue };
         let EventCategory::Sent(class) = send_event.category else { continue };
         if send_event.node == event.node
@@ -263,7 +267,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                                     scale,
                                     (message.sent_micros, y_of(diagram, message.sender)),
                                     (message.arrival_micros, y_of(diagram, message.receiver)),
-                                    // A lost message stops this far short of the receiver.
+                                    // A lost message stops half a row short of the receiver.
                                     if message.lost { lifeline_y(0, diagram.lifelines.len(), height()) } else { 0.0 },
                                 );
                                 let selected = player.is_selected(&SelectedItem::Event(message.seq));

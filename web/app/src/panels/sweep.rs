@@ -1,9 +1,9 @@
 //! Seed sweep: runs the scenario with many seeds and shows a grid of outcomes and failure counts.
 //!
 //! A seed is *untested* if its run never exercised an expected invariant, and *undecided*
-//! (`SeedStatus::Unknown`) if an expectation neither passed nor failed, as when the run stopped
-//! early. *Shrinking* reduces a failing scenario to a smaller one that still fails. The `Nemesis`
-//! control selects the random faults to inject.
+//! (`SeedStatus::Unknown`) if an expectation neither passed nor failed, as when the run was
+//! *truncated* (stopped early). *Shrinking* reduces a failing scenario to a smaller one that still
+//! fails. The `Nemesis` control selects the random faults to inject. Seeds run in a web worker.
 
 use std::rc::Rc;
 
@@ -321,7 +321,7 @@ fn move_focus(sweep: Sweep, event: &web_sys::KeyboardEvent) {
         "Home" => 0,
         "End" => last,
         "Enter" => {
-            // Let the browser follow the link without triggering the lab's shortcuts.
+            // Let the browser follow the link without triggering the page's keyboard shortcuts.
             event.stop_propagation();
             return ensure_link(sweep, event);
         }

@@ -2,6 +2,9 @@
 //!
 //! An expectation is an `expect` line of the scenario, and its evidence is a list of trace events.
 //! The simulation runs ahead of playback, so verdicts are masked until the playhead reaches them.
+//! A scenario with captions hides all of them until playback ends, so as not to spoil its outcome.
+//!
+//! An expectation is *untested* if the run never exercised it. A *truncated* run stopped early.
 
 use leptos::prelude::*;
 
@@ -16,7 +19,7 @@ pub fn outcome_style(outcome: Outcome) -> (&'static str, &'static str, &'static 
     match outcome {
         Outcome::Untested => ("waiting", "–", "untested"),
         Outcome::Undecided => ("waiting", "…", "undecided"),
-        // An expected violation is not styled as a success.
+        // The scenario expects this violation, but a ✓ would suggest that the invariant held.
         Outcome::ExpectedViolation => ("caught", "✗", "violated, as expected"),
         Outcome::Held => ("good", "✓", "holds"),
         Outcome::Failed => ("fault", "✗", "does not hold"),
@@ -126,7 +129,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
     }
 }
 
-/// Lists the parts of an invariant that the run never exercised.
+/// Lists the unexercised parts of a compound invariant, given as `(name, reason)` pairs.
 fn untested_notice(parts: &[(&str, &str)]) -> Option<String> {
     let parts: Vec<String> =
         parts.iter().map(|(invariant, reason)| format!("{invariant} ({reason})")).collect();

@@ -25,6 +25,7 @@ pub const UI: LabUi = LabUi {
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
     time_series: &["latency", "throughput", "failed"],
+    // Event names offered in the "Run until" field.
     run_until_suggestions: &[
         "in-doubt",
         "prepared",
@@ -33,6 +34,7 @@ pub const UI: LabUi = LabUi {
         "compensated",
         "audited",
     ],
+    // Show metrics as of the playback position, not for the whole run.
     has_live_metrics: true,
     comparison: Some(&comparison::TRANSFER_COMPARISON),
     starter_line: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
@@ -70,6 +72,9 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
     // `clock` names the timestamp source, if there is one.
     let title = bank.clock.iter().fold(title, |title, clock| format!("{title}, {clock}"));
     let accounts = || bank.shards.iter().flat_map(|shard| &shard.accounts);
+    // The summary's color. An account is in doubt while its shard has prepared a transfer but
+    // cannot learn the decision. `observed_total` is the sum seen by a reader that waits for locks,
+    // and should equal the initial `total`.
     let class = match () {
         () if accounts().any(|account| account.in_doubt) || bank.observed_total != bank.total => {
             "fault"
@@ -83,7 +88,8 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         () if accounts().any(|account| account.locked_for.is_some()) => "waiting",
         () => "good",
     };
-    // Nodes without accounts, such as coordinators: two per row, or one row per replica group.
+    // Control groups hold no accounts; a coordinator is one. Unreplicated ones are shown two per
+    // row, and replicated ones get a row each.
     let groups_per_row =
         if bank.control_groups.iter().any(|group| group.len() > 1) { 1 } else { 2 };
     let control_rows = bank.control_groups.chunks(groups_per_row).map(|row| {
@@ -112,7 +118,7 @@ fn node_button(player: Player, node: &BankNodeView) -> impl IntoView + use<> {
     let node_name = name.to_owned();
     let on_click = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
-        player.select(SelectedItem::Node(node_name.clone()), /* extend */ false);
+        player.select(SelectedItem::Node(node_name.clone()), /* extend_selection */ false);
     };
     view! {
         <button type="button" class="machine" class:off=!is_up data-role="bank-node" data-node=name.to_owned() on:click=on_click>
@@ -133,6 +139,7 @@ fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl 
         let text = format!("{} accounts", shard.accounts.len());
         view! { <small>{text}</small> }
     });
+    // Under Calvin, transfers queue for their locks.
     let queued = (shard.queued > 0).then(|| {
         let text = format!("{} queued", shard.queued);
         view! { <small>{text}</small> }

@@ -78,7 +78,8 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
             <ol class="bits" aria-hidden="true">
                 {decoded.fields.iter().enumerate().map(|(index, field)| view! {
                     <li class="bits-part" style=("flex-grow", field.bits.to_string()) style=("--hue", format!("var(--node-{})", index % 8 + 1))>
-                        // Omit the name if the field is too narrow: a letter needs 0.4 bits.
+                        // A field's width is proportional to its bit count. Show the name only if
+                        // the field has more than 0.4 bits per letter.
                         <span>{if field.bits * 5 > field.name.len() as u32 * 2 { field.name } else { "" }}</span>
                     </li>
                 }).collect_view()}

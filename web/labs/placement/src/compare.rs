@@ -31,13 +31,14 @@ struct SortOrder {
 }
 
 #[derive(Clone, Copy)]
+/// The reactive state of the table. `player` holds the scenario text and the playback position.
 struct Comparison {
     player: Player,
     rows: RwSignal<Vec<Row>>,
     placement_count: RwSignal<u32>,
     /// Percentage of keys placed.
     percent_placed: RwSignal<u32>,
-    /// The scenario and simulated time that the rows describe.
+    /// The scenario text and the simulated time, in microseconds, that the rows describe.
     measured_at: RwSignal<(String, u64)>,
     /// `None` keeps the scenario's order.
     sort: RwSignal<Option<SortOrder>>,
@@ -150,10 +151,11 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
-                        // Clusters declared with `place` are the precomputed ones.
+                        // `is_precomputed` (keys are placed before the run) marks `place` clusters.
                         let placements = session.scenario().stores().filter(|spec| spec.lab_spec.lab().is_precomputed);
                         placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
                     });
+                    // Rewrite the scenario to have one `place` statement per strategy.
                     player.rewrite(&Edit::Clusters { keyword: "place", declarations: place_arguments_per_strategy(nodes.unwrap_or(10)) });
                 } />
             </div>

@@ -5,6 +5,8 @@
 //!
 //! Each diagram shows an `AnalysisView`: where one strategy places the keys. The stage is the page
 //! area that holds the diagrams. Lengths are in pixels, and node shares in parts per million.
+//! A *token* (an element of `placement.points`) is a position on the hash ring that a node owns.
+//! A *flow* is the set of keys that moved from one node to another.
 
 use leptos::either::{Either, EitherOf4};
 use leptos::prelude::*;
@@ -30,7 +32,7 @@ const MAX_TOKEN_LABELS: usize = 60;
 const KEY_CHAR_WIDTH: f64 = 6.6;
 const NAME_CHAR_WIDTH: f64 = 7.4;
 
-/// Draws a placement's diagram without its nodes.
+/// Draws a placement's diagram without its nodes, which `node_shape` draws.
 pub(super) fn draw(
     stage_state: StageState,
     cluster: usize,
@@ -47,6 +49,7 @@ pub(super) fn draw(
         DiagramKind::Ranges(bars) => {
             EitherOf4::C(range_bars(stage_state, placement, bars, geometry))
         }
+        // A bar diagram consists only of its nodes.
         DiagramKind::Bars => EitherOf4::D(drop_target(geometry.frame)),
     }
 }
@@ -86,7 +89,7 @@ fn ring_diagram(
     let mut arcs = vec![String::new(); path_count];
     let mut start = slices.first().map_or(0.0, |slice| slice.start);
     for slice in &slices {
-        // With many nodes, slices that share a pixel are merged into the last one.
+        // With many nodes, skip slices until they add up to a pixel; the last one covers all.
         if merge_by_hue && (0.0..1.0).contains(&((slice.end - start) * radius)) {
             continue;
         }
@@ -184,6 +187,7 @@ fn ring_diagram(
                         (true, true) => "placement-dots moved fine",
                         (false, true) => "placement-dots fine",
                     };
+                    // The ID only selects the hue, modulo `HUES`; it does not name a real node.
                     node_path(class, NodeId(path_index as u32), path, String::new())
                 })
                 .collect_view()}

@@ -1,4 +1,7 @@
 //! Screen layout of the panel that shows how one strategy distributes keys over nodes.
+//!
+//! `AnalysisView` is the computed placement. Its `points` are the ring tokens, as (position, node),
+//! and are empty for strategies without a ring.
 
 use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::placement_analysis::{self as placement_layout, MAX_CELLS, RingZoom};
@@ -38,7 +41,7 @@ pub struct Geometry {
     /// The y coordinate on which node bars stand.
     pub baseline: f64,
     pub has_labels: bool,
-    /// Only the name and one metric fit.
+    /// The panel is too small for labels; only its title and one metric fit.
     pub compact: bool,
     /// Center and radius of the ring after zooming.
     pub ring: (Point, f64),

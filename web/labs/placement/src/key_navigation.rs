@@ -2,6 +2,7 @@
 //! position, owner and replicas.
 //!
 //! An `AnalysisView` describes how one placement strategy distributes the scenario's keys.
+//! `player.lookup_key` is the selected data key, or empty; `pressed` is a key on the keyboard.
 
 use leptos::prelude::*;
 use web_sys::{FocusEvent, KeyboardEvent};

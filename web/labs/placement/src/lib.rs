@@ -2,6 +2,8 @@
 //!
 //! A *placement* (`AnalysisView`) is a cluster that assigns keys to nodes by one strategy, without
 //! simulating them. The *stage* is the page's drawing area, in which each placement has a frame.
+//! A *compact* frame has room for only the placement's name and one metric. The `Player` holds the
+//! running scenario and its playback position.
 
 pub mod compare;
 pub mod diagram;
@@ -30,7 +32,7 @@ use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Chart;
 
-/// Placement is a static analysis: it takes no simulated time and sends no messages.
+/// This lab's hooks into the page. A placement takes no simulated time and sends no messages.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<placement::Process>,
     stage,
@@ -66,7 +68,8 @@ pub const UI: LabUi = LabUi {
 /// The placements at the current time, with their cluster indices.
 fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
     player.shared_memo(|player| {
-        // Rebuilding is expensive, so do it only when the text or these cheap hashes change.
+        // Building the views is expensive, so do it only when the scenario text or a placement's
+        // fingerprint (a cheap hash of its state) changes.
         let fingerprints = player.watch(view_model::fingerprints);
         player.watch_text(move |session| {
             let placements = fingerprints.with(|_| view_model::analyses(session));
@@ -125,7 +128,7 @@ fn stage(context: StageContext) -> StageLayers {
     }
 }
 
-/// Above this count, nodes are merged into one control.
+/// Above either limit, a placement's nodes are drawn together instead of as individual elements.
 const MAX_NODES_PER_PLACEMENT: usize = 128;
 const MAX_NODES_PER_STAGE: usize = 256;
 
@@ -223,6 +226,7 @@ pub fn PlacementDiagram(
     });
     let layout = Memo::new(move |_| {
         let placement = if is_deferred.get() { deferred.get() } else { current.get() };
+        // The deferred copy lags behind, so it may belong to a placement that no longer exists.
         let placement = placement.filter(|_| current.with_untracked(Option::is_some))?;
         let geometry = Geometry::new(
             &placement,
@@ -315,13 +319,13 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
     let mut caption = format!("moved {}", unit::percent(moved));
     if placement.total_expected > 0 {
         let with_expected = format!("{caption}, expected {}", unit::percent(expected));
-        // This line uses a larger font than `max_chars` assumes.
+        // This line's font is about 8 px per character, wider than `max_chars` assumes.
         if with_expected.chars().count() as f64 * 8.0 < geometry.frame.width {
             caption = with_expected;
         }
     }
     let load = format!("max/mean {}×", placement.balance.format());
-    // `fan_out` is in thousandths.
+    // `fan_out` is the number of nodes per range query, in thousandths.
     let fan_out = unit::significant(f64::from(placement.fan_out) / 1e3);
     let bytes = unit::bytes(placement.routing_bytes as f64);
     let cost_lines = [
@@ -331,6 +335,7 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         load,
     ];
     let last_change = &placement.change;
+    // `spread` is the coefficient of variation of the node loads.
     let change_lines = [
         format!("variation {} · {last_change}", placement.spread.format()),
         last_change.to_owned(),

@@ -1,7 +1,9 @@
 //! The interactive nodes of a placement: one shape each, or a single control if there are too many.
 //!
 //! An `AnalysisView` describes how one placement strategy distributes keys over nodes. The *stage*
-//! is the area of the page that holds the diagrams.
+//! is the area of the page that holds the diagrams. The `player` holds the running scenario and the
+//! selection. `derive_from_layout` computes a memo, and `redraw` a view, from the current
+//! `AnalysisView` and its `Geometry`.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -45,10 +47,11 @@ pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> 
 #[derive(Default, PartialEq)]
 struct NodeAppearance {
     name: String,
+    /// The name qualified by the placement, since a scenario may compare several.
     full_name: String,
     hue: String,
     summary: String,
-    /// The node gained keys in the last change and is large enough to show it.
+    /// The node gained keys in the last topology change, and its shape is wide enough to highlight.
     highlighted: bool,
 }
 
@@ -56,6 +59,7 @@ impl NodeAppearance {
     fn new(placement: &AnalysisView, geometry: &Geometry, index: usize) -> Option<Self> {
         let (node, frame) = (placement.nodes.get(index)?, geometry.node_bounds.get(index)?);
         let keys = unit::with_commas(u64::from(node.keys));
+        // `node.share` is in millionths.
         let share = unit::percent(f64::from(node.share) / 1e6);
         Some(Self {
             name: node.name.clone(),
@@ -106,6 +110,7 @@ fn NodeMark(
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
+        // Releasing a drag also fires a click, which must not select the node.
         if !drag_controller.take_just_dragged() {
             select_node(event.shift_key() || event.ctrl_key() || event.meta_key());
         }

@@ -9,7 +9,7 @@ pub enum ReplicaState {
     Crashed,
     Paused,
     Leader,
-    /// Lost its disk and has not been readmitted.
+    /// Lost its disk, and neither votes nor counts toward a quorum until the group readmits it.
     DiskLost,
     Learner,
     NonMember,
@@ -21,6 +21,7 @@ pub enum ReplicaState {
 impl ReplicaState {
     pub(super) fn of(node: &NodeSnapshot, replica: &ReplicaView) -> Self {
         match (node.power, replica.membership, replica.role) {
+            // A replica has no role while its node is down.
             (PowerState::Down, ..) | (.., None) => Self::Crashed,
             (PowerState::Paused, ..) => Self::Paused,
             (.., Some(RaftRole::Leader)) => Self::Leader,
@@ -56,6 +57,7 @@ impl ReplicaState {
         }
     }
 
+    /// The status color, from a palette shared by all labs. `moved` is the color of data transfer.
     pub(super) fn css_class(self) -> &'static str {
         match self {
             Self::Crashed | Self::DiskLost => "fault",
@@ -97,7 +99,8 @@ pub struct ReplicaAppearance {
     pub removed: bool,
 }
 
-/// Membership is taken from the configuration of `membership_source`.
+/// A removed replica may never learn of its removal, so `removed` is judged by the configuration
+/// that `membership_source` holds. It is false if there is no source.
 #[must_use]
 pub fn appearance(
     node: &NodeSnapshot,
@@ -150,6 +153,7 @@ pub fn outline(state: ReplicaState, radius: f64) -> String {
     use shardlab_layout::point::format_px;
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
+            // A diamond looks smaller, and a square larger, than a circle of the same radius.
             let r = format_px(radius * 1.22);
             format!("M0 -{r}L{r} 0L0 {r}L-{r} 0Z")
         }

@@ -1,6 +1,8 @@
 //! Views of the Raft lab: replicas, messages in flight and logs.
 //!
 //! The *stage* is the area in which clusters are drawn. Each cluster is one Raft group.
+//! The `Player` gives reactive access to the simulation at the playback position, and a `frame` is
+//! the rectangle of the stage that one cluster occupies.
 
 pub mod appearance;
 pub mod cell;
@@ -60,6 +62,7 @@ pub const UI: LabUi = LabUi {
                 .into_any()
         },
     }),
+    // Search terms offered by the "Run until" field, which plays up to the next matching event.
     run_until_suggestions: &[
         "leader",
         "crash",
@@ -74,10 +77,12 @@ pub const UI: LabUi = LabUi {
         "disk-lost",
         "refused",
     ],
+    // These terms match an event's kind only, since the text of unrelated events mentions them.
     event_kinds: &["leader", "candidate", "follower", "members"],
     overlay_svg: svg_export::logs_svg,
     inspect: inspector::log_entry_panel,
     node_details: inspector::node_details,
+    // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
     starter_line: "raft 5 nodes",
     ..LabUi::DEFAULT
@@ -166,6 +171,7 @@ pub fn GroupView(
             // `InnerNodes` draws the clients inside the circle of replicas.
             <InnerNodes player=player layout=layout thumbnail=is_thumbnail />
             <MessageMarks player=player layout=layout thumbnail=is_thumbnail />
+            // In this lab, the layout's storage nodes are the replicas.
             <For each=move || layout.with(|layout| layout.storage_ids.clone()) key=|id| *id let:id>
                 <node::ReplicaMark player=player layout=layout id=id is_thumbnail=is_thumbnail />
             </For>

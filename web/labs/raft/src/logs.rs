@@ -1,4 +1,7 @@
 //! The log grid: one row per replica, one column per index, colored by term.
+//!
+//! The grid shares a Raft group's area with the drawing of its nodes. This module also places the
+//! "Add a node" button on that drawing. `index` is a log index, and `id` is a node ID.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -51,7 +54,7 @@ struct CellPosition {
 pub fn Logs(
     player: Player,
     cluster: usize,
-    /// The frame of the whole group.
+    /// The area for both the drawing and the grid.
     #[prop(into)]
     frame: Signal<Rect>,
 ) -> impl IntoView {
@@ -118,8 +121,10 @@ pub fn Logs(
             })
         })
     });
-    // `split_frame` returns the areas of the group's drawing and of the log grid.
-    let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).1;
+    let grid_frame = move || {
+        let (_drawing, grid) = split_frame(frame.get(), ids.with(Vec::len));
+        grid
+    };
     let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
     let column_width = Memo::new(move |_| {
@@ -138,7 +143,10 @@ pub fn Logs(
             )
         })
     };
-    let group_frame = move || split_frame(frame.get(), ids.with(Vec::len)).0;
+    let group_frame = move || {
+        let (drawing, _grid) = split_frame(frame.get(), ids.with(Vec::len));
+        drawing
+    };
     let add_node = move |()| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         player.inject(&format!("join {name}"));
@@ -324,7 +332,8 @@ fn snapshot_block(snapshot: u64, first_index: u64) -> impl IntoView {
     })
 }
 
-/// The leader's view of a follower: a line up to `matchIndex` and a marker at `nextIndex`.
+/// The leader's view of a follower: a line up to `matchIndex`, and a marker at `nextIndex` unless
+/// that follows directly.
 fn progress_marks(match_index: u64, next_index: u64, first_index: u64) -> impl IntoView {
     let line = (match_index >= first_index).then(|| {
         view! { <i class="log-match-index" style:grid-column=columns_through(match_index, first_index) aria-hidden="true"></i> }

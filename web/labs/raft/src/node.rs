@@ -1,5 +1,9 @@
 //! The symbol ("mark") of a replica in the cluster drawing. Shape shows its role, hue its term, an
 //! arc its election timer and an arrow its vote.
+//!
+//! `Player` holds the playback state, and its `snapshot` is the simulation at the displayed time.
+//! `layout.storage_ids` lists the replicas in the order of `layout.geometry.nodes`. A `Gauge` shows
+//! the node's utilization and queue length.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -61,6 +65,7 @@ pub fn ReplicaMark(
             display.as_ref().map_or(ReplicaState::NonMember, |display| display.appearance.state)
         })
     });
+    // Whether the replica has been removed from the Raft group.
     let removed = Memo::new(move |_| {
         display.with(|display| display.as_ref().is_some_and(|display| display.appearance.removed))
     });

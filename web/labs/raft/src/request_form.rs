@@ -1,4 +1,6 @@
 //! A form that adds one client operation to the scenario at the current time.
+//!
+//! The `Player` runs the scenario. `inject` adds a statement such as `c1: put x 1` to its text.
 
 use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
@@ -12,6 +14,7 @@ const OPERATIONS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
 
 const MAX_EVENTS: usize = 6;
 const MAX_LISTED_CLIENTS: usize = 20;
+const SCAN_LIMIT: u32 = 10;
 
 #[component]
 pub fn RequestForm(player: Player) -> impl IntoView {
@@ -36,7 +39,8 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     let read_mode = RwSignal::new(String::new());
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        // The browser rejects visible fields that cannot be quoted; hidden fields are unused.
+        // Quoting fails only on a double quote. The inputs' `pattern` keeps that out of the visible
+        // fields, and the operation does not use the hidden ones.
         let quote = |field: RwSignal<String>| {
             shardlab_ui::player::session::quote_if_needed(&field.get_untracked())
         };
@@ -44,7 +48,7 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         let operation = match verb.get_untracked().as_str() {
             "cas" => format!("cas {key} {expected} {value}"),
             verb @ ("put" | "append") => format!("{verb} {key} {value}"),
-            "scan" => format!("scan {key} 10"),
+            "scan" => format!("scan {key} {SCAN_LIMIT}"),
             verb => format!("{verb} {key}"),
         };
         let mode = read_mode.get_untracked();
@@ -52,7 +56,7 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         let read_mode_clause = if has_mode { format!(" by {mode}") } else { String::new() };
         player.inject(&format!("{}: {operation}{read_mode_clause}", client.get_untracked()));
     };
-    // `watch_text` reruns only on scenario edits; `throttled_revision` adds playback progress.
+    // `watch_text` reruns on scenario edits. Tracking `throttled_revision` also follows playback.
     let client_state = player.watch_text(move |session| {
         player.throttled_revision.track();
         view_model::client(session, &client.read())
@@ -104,6 +108,7 @@ fn clients(session: &Session) -> Vec<String> {
     }
     names
 }
+/// The drop-down's options, starting with the empty one for the cluster's default.
 
 fn read_modes() -> Vec<String> {
     let keywords = raft::keywords::READ_MODES.iter().map(|(keyword, _)| match *keyword {
@@ -113,6 +118,7 @@ fn read_modes() -> Vec<String> {
     });
     std::iter::once(String::new()).chain(keywords).collect()
 }
+/// A labelled text input. Key presses stop here, so that they do not trigger the page's shortcuts.
 
 fn field(label: &'static str, data_role: &'static str, value: RwSignal<String>) -> impl IntoView {
     view! {

@@ -1,7 +1,10 @@
 //! Heat maps of load per shard or key range over time, with migrations and region boundaries.
 //!
 //! A region is a shard that holds a key range. Rows are shards or key ranges; columns are intervals
-//! of time. `Player::watch_text` memoizes a query that depends only on the scenario text.
+//! of time, `bucket_width` microseconds each. A row's `counts` are its cells, one per column.
+//!
+//! `Player::watch` memoizes a query of the running simulation, and `watch_text` one that depends only
+//! on the scenario text. The type `HeatMap` is the data; `<HeatMap>` is the generic chart component.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{HeatArea, HeatCell, HeatMap, HeatRow};
@@ -190,7 +193,8 @@ fn time_to_x(map: &HeatMap, at: Time) -> f64 {
     (at.0 as f64 - map.from.0 as f64) * CELL_WIDTH as f64 / map.bucket_width.0 as f64
 }
 
-/// A logarithmic scale: each shade doubles the previous one.
+/// A logarithmic scale: `max` gets the strongest shade, and each halving one shade less. Only zero
+/// gets shade 0.
 fn shade(count: u64, max: u64) -> u32 {
     match count {
         0 => 0,
@@ -254,6 +258,7 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
         return format!("No activity. Each column spans {column_duration}.");
     }
     let (name, busiest_total) = (&busiest.name, sum(busiest));
+    // Only range-sharded stores have boundaries. Their rows are named after their start keys.
     let subject = match (map.boundaries.is_empty(), metric) {
         (true, HeatMetric::Latency) => format!("{name} has the highest latency:"),
         (false, HeatMetric::Latency) => {

@@ -1,6 +1,9 @@
 //! User-visible text for the sharding lab.
 //!
 //! A *store* is one sharded cluster, and a *tile* is a shard as drawn inside one replica group.
+//! A *configuration* is the controller's assignment of shards to groups; the newest is listed
+//! first. A group `is_member` if it belongs to the newest one. Buttons issue scenario statements,
+//! in which a migration is called a *move*.
 
 use std::collections::BTreeSet;
 
@@ -196,7 +199,7 @@ pub fn qualified_group(store: &ShardedStoreView, group: &str) -> String {
     if store.name.is_empty() { group.to_owned() } else { format!("{}.{group}", store.name) }
 }
 
-/// The last active group cannot leave.
+/// The last member group cannot leave the store.
 #[must_use]
 pub fn may_leave(store: &ShardedStoreView, group: &ShardGroupView) -> bool {
     group.is_member && store.groups.iter().any(|it| it.is_member && it.name != group.name)
@@ -241,7 +244,8 @@ fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
     unavailability.max()
 }
 
-/// Explains which store had the shortest unavailability; `None` if all use the same strategy.
+/// Explains which store had the shortest unavailability. Returns `None` if all stores use the same
+/// strategy, or if one has not completed a migration yet.
 #[must_use]
 pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
     let mut times: Vec<(u64, &ShardedStoreView)> = Vec::new();

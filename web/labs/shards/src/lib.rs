@@ -2,6 +2,8 @@
 //!
 //! A cluster is rendered as a *sheet*, an HTML panel, with one *tile* per shard of each group.
 //! Buttons act through `Player::inject`, which adds a scenario statement at the current time.
+//! The `Player` controls playback of the simulation. With `is_thumbnail`, a sheet is drawn in a
+//! compact form without controls.
 
 pub mod heat;
 pub mod history;
@@ -47,6 +49,8 @@ pub const UI: LabUi = LabUi {
             view: |player, _| view! { <monitor::Monitor player /> }.into_any(),
         },
     ],
+    // Events offered in the "Run until" field, which plays until a matching event occurs. A region
+    // is a key-range shard, and "adopted" means that a group has applied a new configuration.
     run_until_suggestions: &[
         "configured",
         "shard-sent",
@@ -65,6 +69,7 @@ pub const UI: LabUi = LabUi {
     starter_line: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
     ..LabUi::DEFAULT
 };
+/// The metrics shown when clusters are compared side by side.
 
 const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
     primary: &[
@@ -292,7 +297,8 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
         let group = if machine.is_controller { "controller".to_owned() } else { replica.group.clone() };
         view! { <span class="replica" class:is-leader=replica.is_leader>{group}{replica.is_leader.then(|| view! { <span class="visually-hidden">" leader"</span> })}</span> }
     });
-    // `is_drained` is `None` if replicas cannot move, in which case there is no button.
+    // Draining moves all replicas off a machine. `is_drained` is `None` if the cluster does not
+    // support moving replicas, in which case there is no button.
     let drain = machine.is_drained.map(|is_drained| {
         let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
         let (command, accessible_label) = (format!("{command} {}", machine.name), format!("{label} {}", machine.name));

@@ -21,9 +21,11 @@ pub struct HeatSelection {
     player: Player,
     cluster: usize,
     map: Memo<Option<HeatMap>>,
+    /// The area that the map is zoomed to.
     zoom: RwSignal<Option<HeatArea>>,
+    /// The selected area.
     area: RwSignal<Option<HeatArea>>,
-    /// The anchor and cursor of the selection, each as column and row.
+    /// The selection's fixed corner (anchor) and moving corner (cursor), each as [column, row].
     corners: StoredValue<[[usize; 2]; 2]>,
 }
 
@@ -76,6 +78,7 @@ impl HeatSelection {
     fn on_key(self, event: &KeyboardEvent) {
         let has_selection = self.area.with_untracked(Option::is_some);
         let move_by = |delta: [isize; 2]| {
+            // Without a selection, the first key press selects the cursor's cell without moving.
             let step = |axis: usize, coordinate: usize, _| {
                 coordinate.saturating_add_signed(delta[axis] * isize::from(has_selection))
             };
@@ -126,7 +129,7 @@ pub(crate) fn SelectionFrame(selection: HeatSelection, children: Children) -> im
              zooms in and Escape zooms out."
             on:keydown=move |event| selection.on_key(&event)
             on:pointerdown=move |event| selection.on_pointer(&event, event.shift_key())
-            on:pointermove=move |event| if event.buttons() == PRIMARY_BUTTON { selection.on_pointer(&event, true) }>
+            on:pointermove=move |event| if event.buttons() == PRIMARY_BUTTON { selection.on_pointer(&event, /* extend */ true) }>
             {children()}{outline}
         </div>
     }

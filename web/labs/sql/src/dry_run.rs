@@ -1,8 +1,9 @@
 //! Dry runs of slow statements, with progress and cancellation.
 //!
 //! The simulation runs on the browser's main thread, where a statement cannot be interrupted, so a
-//! web worker executes a slow statement first. If the statement is already in the scenario, the
-//! simulation halts before it and the worker runs the whole scenario.
+//! web worker executes a slow statement first, on a copy. The user sees its cost and then decides
+//! whether to run it for real. If the statement is already in the scenario (the simulation's
+//! script), the simulation halts before it and the worker runs the whole scenario.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -14,6 +15,7 @@ use shardlab_ui::player::session::Session;
 use shardlab_worker::Worker;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
 
+/// SQL that the user has entered but that is not yet in the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqlSubmission {
     pub client: String,
@@ -56,7 +58,8 @@ fn describe(response: DryRunResponse) -> Option<String> {
 fn job(session: &Session, statement: Option<&SqlSubmission>) -> DryRunJob {
     DryRunJob {
         scenario: session.text().to_owned(),
-        // A new statement runs at the playback position, which `seek_target` returns.
+        // A new statement runs at the playback position (`seek_target`); otherwise use the halt
+        // time.
         at_micros: session
             .halted()
             .filter(|_| statement.is_none())
@@ -75,7 +78,8 @@ fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
     };
     let [done, limit] = [rows as f64, DEFAULT_WORK_LIMIT as f64].map(unit::count);
     let time = unit::time(elapsed_ms * 1000.0);
-    // The total is unknown, so the bar fills up to the per-node limit and then starts over.
+    // The final row count is unknown, so the bar is scaled to the most rows that one node may
+    // process. Several nodes together can exceed that, in which case the bar starts over.
     Either::Right(view! {
         <progress aria-label="Rows processed" max=DEFAULT_WORK_LIMIT value=rows % DEFAULT_WORK_LIMIT></progress>
         <p class="muted" data-role="sql-rows-processed">{format!("{done} rows processed in {time}. The limit is {limit} per node.")}</p>
@@ -119,6 +123,7 @@ pub fn panel(
             "Add to scenario",
         ),
     };
+    // For a halted scenario, declining undoes the last edit, so Cancel only stops the worker.
     let cancel = move |_| match halted_at {
         Some(_) => worker.stop(),
         None => on_decision.run(false),

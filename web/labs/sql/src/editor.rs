@@ -1,6 +1,9 @@
 //! The SQL editor. Running a statement adds it to the scenario at the current time and sends it to
 //! every SQL cluster, so that results can be compared. Schema dumps from other databases are
 //! imported.
+//!
+//! `Player` controls playback of the simulated run, a `Session` (unrelated to an SQL session).
+//! `EXECUTION_BUDGET` limits the wall-clock time for which a computation may block the page.
 
 use leptos::either::EitherOf3;
 use leptos::html;
@@ -21,8 +24,9 @@ pub const CLIENTS: [&str; 3] = ["you", "second", "third"];
 const MIN_REMAINING_MICROS: u64 = 1_000_000;
 const EXTENSION_MICROS: u64 = 10_000_000;
 
-/// Dry-runs the SQL on a copy of the shards to see whether it would block the page. Schema imports
-/// are all-or-nothing, so a failure in one is returned as an error.
+/// Dry-runs the SQL on a copy of the shards and returns whether it would block the page. An SQL
+/// error is returned only for a schema dump, so that none of its statements run. Other SQL is run
+/// anyway and reports its error as its result.
 fn is_slow(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
     EXECUTION_BUDGET.begin();
     let error = player.read(|session| {
@@ -43,11 +47,12 @@ fn is_slow(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
 
 /// A sample query on the first non-empty table.
 fn example(cluster_view: &SqlClusterView) -> Option<String> {
+    // `rows` holds the table's row count on each node.
     let table = cluster_view.tables.iter().find(|table| table.rows.iter().any(|rows| *rows > 0))?;
     Some(format!("select * from {} limit 5", table.name))
 }
 
-/// Runs SQL as `client` at the current time.
+/// Adds the SQL to the scenario as a statement of `client`, 1 µs after the playback position.
 pub fn run(player: Player, client: &str, text: &str) {
     let (now, end) = player.read(|session| (session.seek_target().0, session.end().0));
     if now + MIN_REMAINING_MICROS > end {
@@ -91,9 +96,9 @@ pub(crate) fn QueryForm(
     let client = RwSignal::new(CLIENTS[0].to_owned());
     let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
     let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission| {
-        // The player halts and asks for confirmation before an event that would block the page.
-        // That is needless if the rest of the scenario is already simulated, because the new
-        // statement has had its dry run.
+        // The player normally halts and asks for confirmation before an event that would block the
+        // page; `force_continue` disables that. If the whole run had already been simulated, only
+        // the new SQL could be slow, and its dry run was either fast or confirmed by the user.
         let is_complete = player.read(Session::is_complete);
         run(player, &client, &text);
         if is_complete {

@@ -18,8 +18,8 @@ fn cells(texts: &[String]) -> impl IntoView + use<> {
     texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()
 }
 
-/// The plan of a statement, optionally compared with another execution. The default baseline is the
-/// latest execution of the same query with a different plan.
+/// The plan of a statement, optionally compared with another execution, the *baseline*. The default
+/// baseline is the latest execution of the same query with a different plan.
 #[component]
 pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     // An execution is identified by the sequence number of its completion event in the trace.
@@ -27,7 +27,8 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
     let baselines = player.watch(move |session| {
         seq.get().map(|seq| view_model::baselines(session, seq)).unwrap_or_default()
     });
-    // The user's choice, and the statement for which it was made.
+    // The baseline that the user chose (`None` for no comparison), and the execution that was shown
+    // at the time. The choice lapses when another execution is shown.
     let (choice, chosen_for) = (RwSignal::new(None::<u32>), RwSignal::new(None));
     let baseline = Memo::new(move |_| {
         let choice = (chosen_for.get() == seq.get()).then(|| choice.get());
@@ -95,8 +96,8 @@ fn PlanTable(
     statement: Memo<Option<StatementView>>,
     other: Memo<Option<StatementView>>,
 ) -> impl IntoView {
-    // Either memo may derive from the other. An effect that reads the derived one first can miss
-    // an update, so both are read in a memo.
+    // One of `statement` and `other` is computed from the other one. A Leptos effect that reads the
+    // computed one first can miss an update, so the view reads both through this memo.
     let plans = Memo::new(move |_| Some((statement.get()?, other.get())));
     view! {
         <Table role="sql-plan" title columns=["Est. rows", "Rows", "Transferred", "Time"]>
@@ -124,7 +125,7 @@ fn plan_rows(
         let force_button = line.rejected.filter(|_| statement.is_rerunnable).map(|strategy| {
             let text = format!("set join_strategy = {strategy};\n{}", statement.text);
             let force = move |event: MouseEvent| {
-                // Move focus first, because this button is removed with its plan.
+                // Focus the enclosing panel first, because the new plan replaces this button.
                 let button = event.target().map(JsCast::unchecked_into::<Element>);
                 if let Some(sql_panel) = button.and_then(|it| it.closest(".sheet").ok()?) {
                     let _ = sql_panel.unchecked_into::<HtmlElement>().focus();
@@ -160,6 +161,7 @@ fn plan_rows(
     };
     statement.plan.iter().map(line).collect_view()
 }
+/// One shard's share of a plan step. Shard 0 is on node `n1`, and so on.
 
 fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
     let (scanned, returned, elapsed) = (
@@ -174,6 +176,7 @@ fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
 #[component]
 pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>) -> impl IntoView {
     let row = |costs: &CostComparison| {
+        // `before` and `after` hold one cost per table column, in the order of the headers below.
         let cell = |column: usize| {
             let (old, new) = (costs.before[column], costs.after[column]);
             let format_cost =

@@ -1,4 +1,7 @@
-//! Recent statements and their execution details.
+//! Recent SQL statements and their execution details.
+//!
+//! The `Player` controls playback of the simulation. A statement's `seq` is the sequence number of
+//! its completion event. A thumbnail is a small, non-interactive preview.
 
 use leptos::either::Either;
 use leptos::html;
@@ -53,6 +56,8 @@ pub(crate) fn Statements(
             .map(|it| statement_item(clicked, newest, it, Some(it.seq) == selected))
             .collect_view()
     };
+    // Submitting a statement sets a playback breakpoint at its completion, so a pending breakpoint
+    // is taken to mean that a statement is running.
     view! {
         {(!is_thumbnail).then(|| view! {
             <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"Statement running; earlier results are shown below"</p>
@@ -75,6 +80,8 @@ fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
     let rows = Signal::derive(move || change.get().map(|it| it.queries).unwrap_or_default());
     view! { <Show when=move || change.read().is_some()><CostTable title rows /></Show> }
 }
+/// The CSS class that colors a status; `waiting` is the warning color. A `Partial` result lacks the
+/// rows of unresponsive shards.
 
 fn status_class(status: CompletionStatus) -> &'static str {
     match status {
@@ -166,7 +173,7 @@ fn actions(
     }
 }
 
-/// The shard that all others waited for, if it took at least twice as long as any of them.
+/// A remark that names the slowest shard, if it took at least twice as long as every other.
 fn straggler(shards: &[ShardCostView]) -> Option<String> {
     let responding = shards.iter().filter(|shard| !shard.timed_out);
     let latency = |shard: &ShardCostView| shard.cost.map_or(0, |stats| stats.latency.0);
@@ -212,7 +219,7 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
             view! { <li class=class><b>{shard.name.clone()}</b><i><i style:width=width></i></i><span>{label}</span></li> },
         )
     };
-    // Labels that list several nodes need a wider column.
+    // A shard's name may list several nodes, and then needs a wider column than one like `n12`.
     let name_len = shards.iter().map(|shard| shard.name.len()).max().unwrap_or(0);
     let name_width = (name_len > 3).then(|| format!("{}ch", name_len + 1));
     view! { <ul class="sql-lanes" style=("--name-width", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(bar).collect_view()}</ul> }

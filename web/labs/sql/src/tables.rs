@@ -77,6 +77,7 @@ fn shard_key_buttons(
     cluster_view: &SqlClusterView,
     table: &TableView,
 ) -> impl IntoView + use<> {
+    // Run as the SQL editor's first client, qualified by the cluster's name if it has one.
     let client = match cluster_view.name.as_str() {
         "" => editor::CLIENTS[0].to_owned(),
         name => format!("{name}.{}", editor::CLIENTS[0]),

@@ -47,7 +47,7 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
         .enumerate()
         .map(|(index, step)| step_mark(db, step, index as u32, step_count));
     // The garbage-collection watermark: no snapshot needs versions superseded before this step.
-    let watermark = db.watermark.as_ref().map(|(_, step)| {
+    let watermark = db.watermark.as_ref().map(|(_oldest_session, step)| {
         let line = format!(
             "M{} {}V{height}",
             step_x(*step) - STEP_WIDTH / 2,
@@ -66,7 +66,7 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
     }
 }
 
-/// A scrollable container that keeps focus while the drawing in it changes.
+/// A scrollable, focusable container. It outlives redraws of its content, so focus is not lost.
 #[component]
 pub(crate) fn Diagram(label: &'static str, children: Children) -> impl IntoView {
     view! { <div class="versions" tabindex="0" role="group" aria-label=label>{children()}</div> }
@@ -83,6 +83,7 @@ fn status_class(txn_status: TransactionStatus) -> &'static str {
         TransactionStatus::Aborted => "removed",
     }
 }
+/// Draws a transaction as a rounded bar from its first step to its last.
 
 fn span_view(span: &TxnSpanView, step_count: u32) -> impl IntoView + use<> {
     let (from, until) =
@@ -156,7 +157,7 @@ fn step_mark(
     });
     let completed_x = step_x(step.completed_at.unwrap_or(index).max(index));
     let mut lines = String::new();
-    for (row, _) in step.reads.iter().chain(&step.writes) {
+    for (row, _version) in step.reads.iter().chain(&step.writes) {
         let to = lane_y(db.sessions.len() + row) - 10;
         let _ = write!(lines, "M{completed_x} {}V{to}", center_y + 9);
     }

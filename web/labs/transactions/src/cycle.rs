@@ -1,4 +1,7 @@
 //! Dependency graphs with anomaly cycles highlighted, and wait-for graphs of deadlocks.
+//!
+//! A *session* is a scripted connection, and a *step* is one of its statements. A *finding* is an
+//! anomaly that the checker found. Lengths are in pixels.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::explain::{Witness, dependencies, witnesses};
@@ -11,7 +14,10 @@ use super::chart::{self, Diagram};
 use super::labels;
 
 const NODE_WIDTH: usize = 64;
+/// The distance between the centers of adjacent nodes.
 const NODE_PITCH: usize = 140;
+const MAX_NAME_CHARS: f64 = 8.0;
+const MAX_LABEL_CHARS: f64 = 11.0;
 
 /// `from` and `to` index the graph's nodes.
 struct Edge {
@@ -21,8 +27,9 @@ struct Edge {
     highlighted: bool,
 }
 
-/// Explains each dependency with the statements and versions that witness it. An anti-dependency
-/// expands to its premises: the write-read and write-write edges from which it is derived.
+/// Explains each dependency by its two *witnesses*: the steps at its ends, each with the value that
+/// it read or wrote. An anti-dependency also lists its *premises*: the write-read and write-write
+/// edges from the writer of the version that was read and then overwritten.
 fn explanation(db: &DatabaseView, dependency_edges: &[DependencyEdge]) -> AnyView {
     let lines = dependency_edges.iter().map(|dependency| {
         let witness_item = |(index, value): Witness| {
@@ -92,6 +99,7 @@ fn deadlocks(db: &DatabaseView) -> impl Iterator<Item = &SessionStepView> {
 
 fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + use<> {
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
+    // Each session in the cycle waits for the next one's lock on `row`.
     for (from, (name, row)) in step.conflict.cycle.iter().enumerate() {
         nodes.push((&**name, db.sessions.iter().position(|it| it == name).unwrap_or(0)));
         let to = (from + 1) % step.conflict.cycle.len();
@@ -132,18 +140,20 @@ fn dependency_graph(
     graph("Dependencies", &nodes, &edges)
 }
 
-/// Draws (name, session) nodes in a row. Edges that do not lead to the next node are routed below.
+/// Draws nodes in a row. A node is a name and a session index, which selects its color. An edge to
+/// the next node is straight; every other edge detours below the row, at a depth of its own.
 fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl IntoView + use<> {
     let center_x = |index: usize| index * NODE_PITCH + NODE_WIDTH / 2 + 1;
     let boxes = nodes.iter().enumerate().map(|(index, (name, session))| {
         view! {
             <rect class="span" style=("--hue", chart::hue(*session)) x=center_x(index) - NODE_WIDTH / 2 y="9" width=NODE_WIDTH height="22" rx="11"></rect>
-            <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), 8.0)}</text>
+            <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}</text>
         }
     });
     let (mut detour_y, mut description) = (34_usize, title.to_owned());
     let arrows = edges.iter().map(|edge| {
         let (from, to) = (center_x(edge.from), center_x(edge.to));
+        // The part of each path from the lowercase `m` on draws the arrowhead.
         let (path, y) = if edge.to == edge.from + 1 {
             (format!("M{} 20H{}m-6-4l6 4l-6 4", from + NODE_WIDTH / 2, to - NODE_WIDTH / 2), 14)
         } else {
@@ -152,7 +162,7 @@ fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl I
         };
         description.extend(["; ", nodes[edge.from].0, " to ", nodes[edge.to].0, ", ", &edge.label]);
         let class = if edge.highlighted { "dependency highlighted" } else { "dependency" };
-        let (x, label) = (from.min(to) + NODE_PITCH / 2, unit::truncate(edge.label.clone(), 11.0));
+        let (x, label) = (from.min(to) + NODE_PITCH / 2, unit::truncate(edge.label.clone(), MAX_LABEL_CHARS));
         view! { <path class=class d=path></path><text text-anchor="middle" x=x y=y>{label}</text> }
     });
     let (arrows, width) =

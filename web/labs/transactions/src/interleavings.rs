@@ -22,7 +22,7 @@ struct Exploration {
     /// Number of interleavings to run. If less than `total`, they are a random sample.
     limit: u64,
     total: u64,
-    /// Outcome counts by database title.
+    /// The title and outcome counts of each database that the scenario declares.
     databases: Vec<(String, OutcomeTally)>,
     /// Each interleaving's link, and its outcome's CSS class in each database.
     runs: Vec<(String, Vec<&'static str>)>,
@@ -35,7 +35,7 @@ impl Exploration {
         let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
         session.seek(session.end());
         while !session.compute(EVENTS_PER_STEP) {}
-        // The scenario exceeded its execution budget, which the main view already reports.
+        // One event exceeded the wall-clock limit `EXECUTION_BUDGET`. The main view reports that.
         if session.halted().is_some() {
             self.limit = self.completed;
             return;

@@ -1,4 +1,7 @@
 //! User-visible text for the results of steps (a session's statements) and isolation checks.
+//!
+//! `findings` are the anomalies that the checker found. The CSS classes `good`, `waiting` and
+//! `fault` style a success, a warning and an error.
 
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
@@ -21,6 +24,7 @@ pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
     let anomalies: Vec<String> = db.findings.iter().map(AnomalyFinding::text).collect();
     match (anomalies.is_empty(), db.is_serializable) {
         (true, _) => match db.clients {
+            // The database also runs a generated workload.
             Some((clients, committed)) => (
                 "good",
                 format!("Serializable so far: {committed} transactions from {clients} clients"),
@@ -47,7 +51,7 @@ pub fn contention_summary(db: &DatabaseView) -> String {
         (!names.is_empty()).then(|| format!("{} {verb}", names.join(" and ")))
     };
     let has_failed = |step: &SessionStepView| match &step.result {
-        // Misplaced statements are not contention.
+        // These only mean that the statement does not fit the session's transaction state.
         StepResult::Failed(
             StepError::Aborted | StepError::NoTransaction | StepError::AlreadyInTransaction,
         ) => false,
@@ -129,6 +133,7 @@ pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
     let name = |index: u32| db.transactions.get(index as usize).map_or("?", |it| it.name.as_str());
     let (from, to, row) = (name(dependency.from), name(dependency.to), &dependency.key);
     let version = match dependency.value.as_str() {
+        // The row was absent or deleted.
         "" | "null" => row.clone(),
         value => format!("{row} = {value}"),
     };

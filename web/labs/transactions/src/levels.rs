@@ -1,5 +1,8 @@
 //! Runs Hermitage (Martin Kleppmann's isolation anomaly tests), or sessions pasted by the user, at
 //! every isolation level of every emulated database. Each table cell links to its scenario.
+//!
+//! A pasted "session" is one client's sequence of transaction steps. The type `Session` is
+//! unrelated: it is a simulation run.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -21,8 +24,10 @@ const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite 
 
 #[derive(Clone)]
 struct Cell {
+    /// The CSS class that colors the cell, such as `good`, `waiting` (a warning) or `fault`.
     class: &'static str,
     label: String,
+    /// Small print: Hermitage's published result, or which pasted sessions blocked or failed.
     note: String,
     href: String,
 }
@@ -31,6 +36,7 @@ struct Cell {
 struct Table {
     /// The pasted sessions; `None` for Hermitage.
     pasted_sessions: Option<String>,
+    /// One row for each entry of `LEVELS` computed so far.
     rows: Vec<Vec<Cell>>,
     error: String,
 }

@@ -1,4 +1,7 @@
 //! Computes the screen layout of a cluster from its topology.
+//!
+//! A *token* is a node's position on a hash ring. A *partition* is a fixed part of the key space,
+//! used by strategies without tokens. A *slice* is an arc of the drawn ring with one owner.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +21,7 @@ pub struct ClusterLayout {
     pub geometry: RingGeometry,
     /// IDs of storage nodes or replicas.
     pub storage_ids: Vec<u32>,
-    /// ID and position of each client or controller drawn individually. A ring has them inside it.
+    /// ID and position of each client or controller drawn individually (inside the ring, if any).
     pub inner_nodes: Vec<(u32, Point)>,
     /// IDs of the clients that are drawn as one symbol, and its position.
     pub client_group: Option<(Vec<u32>, Point)>,
@@ -28,7 +31,7 @@ pub struct ClusterLayout {
     pub tokens: Vec<Vec<u64>>,
     /// The nodes are replicas of one log, rather than owners of parts of a ring.
     pub is_replica_group: bool,
-    /// Ring positions at which partitions start.
+    /// Ring positions at which the slices of partitions start; empty without partitions.
     pub boundaries: Vec<u64>,
     /// Center and radius of each node's mark (its symbol in the drawing), by node ID.
     pub marks: BTreeMap<u32, (Point, f64)>,
@@ -134,7 +137,7 @@ impl ClusterLayout {
             false => TITLE_HEIGHT,
         };
         let geometry = if topology.is_replica_group {
-            // Part of the frame is reserved for one log row per replica.
+            // Part of the frame is reserved for drawing the Raft logs, one row per replica.
             let (drawing_frame, _) = replica_group::split_frame(
                 frame,
                 if thumbnail { 0 } else { topology.storage_ids.len() },
@@ -180,6 +183,7 @@ impl ClusterLayout {
         } else {
             ring_layout::inner_positions(geometry.center, geometry.radius, count)
         };
+        // Clients and controllers are drawn smaller than storage nodes, to fit inside the ring.
         let inner_radius = (geometry.node_radius * 0.72).min(geometry.radius * 0.2);
         let inner_nodes: Vec<(u32, Point)> =
             ungrouped.iter().copied().zip(positions.iter().copied()).collect();

@@ -24,7 +24,8 @@ const STATUS_CLASSES: [&str; 5] = ["good", "neutral", "waiting", "moved", "fault
 
 #[component]
 pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
-    // Throttled: load bars may lag slightly.
+    // Each node's status class and key count, scaled to `0..=BAR_LEVELS`. To save work, this
+    // follows `throttled_revision`, which changes only a few times a second, not every snapshot.
     let bars = Memo::new(move |_| {
         player.throttled_revision.track();
         let ids = layout.with(|layout| layout.storage_ids.clone());
@@ -85,7 +86,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
             };
             let distances =
                 layout.geometry.nodes.iter().map(|placement| distance(placement.angle)).enumerate();
-            distances.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(index, _)| index)
+            distances.min_by(|(_, a), (_, b)| a.total_cmp(b)).map(|(index, _)| index)
         });
         if let Some(nearest) = nearest {
             select(nearest, event.shift_key() || event.ctrl_key() || event.meta_key());
@@ -94,7 +95,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     let on_keydown = move |event: KeyboardEvent| {
         let count = layout.with_untracked(|layout| layout.storage_ids.len());
         if let Some(index) = navigate(&event, selected.get_untracked(), count) {
-            select(index, false);
+            select(index, /* extend_selection */ false);
         }
     };
     let description = move || {
@@ -126,6 +127,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
             ))
         })
     };
+    // The selected node's name, drawn inside the ring.
     let label = move || {
         let index = selected.get()?;
         let position = layout.with(|layout| {
@@ -195,6 +197,7 @@ fn bars_path(
     bars: &[(&str, u64)],
     include: impl Fn(usize) -> bool,
 ) -> String {
+    // Bars start 3 px outside the ring, which is drawn as a band of `band_width`.
     let start = layout.geometry.radius + layout.geometry.band_width / 2.0 + 3.0;
     let max_length = (outer_radius(layout) - start).max(4.0);
     let mut path = String::new();
@@ -217,6 +220,7 @@ fn bars_path(
             layout.geometry.center,
             placement.angle,
             start,
+            // Even a node without keys gets a short stub.
             start + max_length * fraction.max(0.08),
         );
     }

@@ -1,6 +1,9 @@
 //! Cluster drawing shared by the labs: the ring, nodes, clients, messages and partitions.
 //!
 //! The *stage* is the page's main drawing area, and a `frame` is one cluster's rectangle in it.
+//! The `Player` supplies the simulation state at the playback position. `Arcs` draws the ring's
+//! ownership, `Streams` the key transfers between nodes, and `InnerNodes` the nodes inside the
+//! ring, such as clients.
 
 pub mod arcs;
 pub mod clients;

@@ -1,5 +1,7 @@
 //! Fading message trails on a canvas under the SVG, which keep traffic visible when it is too fast
 //! or too dense for individual marks.
+//!
+//! A *mark* is the SVG symbol of a message or node. `Player` is the UI's handle to the simulation.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -19,6 +21,7 @@ const DIRECTION_OFFSET: f64 = 3.0;
 pub fn TrailCanvas(
     player: Player,
     cluster: usize,
+    /// The rectangle in which the cluster is drawn.
     frame: Memo<Rect>,
     thumbnail: bool,
 ) -> impl IntoView {
@@ -35,6 +38,7 @@ pub fn TrailCanvas(
             let client_group = layout.client_group.iter().map(|(_, position)| *position);
             let clients =
                 layout.inner_nodes.iter().map(|(_, position)| *position).chain(client_group);
+            // A ring encloses its clients. Only those of a replica group can lie farther out.
             let clients = clients.filter(|_| layout.is_replica_group);
             let endpoints = geometry.nodes.iter().map(|placement| placement.center).chain(clients);
             let radius = endpoints.map(extent).fold(geometry.radius, f64::max);
@@ -55,6 +59,7 @@ pub fn TrailCanvas(
             // Use dots in dense traffic, where lines would overlap.
             let dot = paths.len() > MAX_MESSAGE_MARKS || throttled;
             layout.with_untracked(|layout| {
+                // `fraction` is how far along its link a message is, or `None` once delivered.
                 let trail =
                     |from: NodeId, to: NodeId, class: MessageClass, fraction: Option<f64>| {
                         let &(source, source_radius) = layout.marks.get(&from.0)?;
@@ -89,7 +94,8 @@ pub fn TrailCanvas(
         });
         painter.try_update_value(|painter| {
             if let Some(painter) = painter {
-                // Trails would be stale after a seek.
+                // While paused, time changes by seeking, so the previous trails belong to another
+                // moment and are erased instead of faded.
                 let clear =
                     !player.playing.get_untracked() || player.reduced_motion.get_untracked();
                 painter.paint(&trails, thumbnail, clear);
@@ -122,6 +128,7 @@ impl Traffic {
         let resume_seq = StoredValue::new(0_u32);
         Memo::new(move |_| {
             let now = player.clock.get();
+            // Also recompute when the scenario's text is edited or throttling changes.
             player.text.track();
             player.throttled.track();
             let (mut deliveries, next_seq) = deliveries_since(player, resume_seq.get_value());
@@ -137,7 +144,7 @@ impl Traffic {
 const MAX_EVENTS_PER_FRAME: u32 = 160;
 
 /// Returns the deliveries since event `since` and the sequence number to resume from. Empty while
-/// paused or after a backward seek.
+/// paused, after a backward seek, and on the first frame, when `since` is 0.
 fn deliveries_since(player: Player, since: u32) -> (Vec<(NodeId, NodeId, MessageClass)>, u32) {
     player.read(|session| {
         let end = session.seq_after(session.now());

@@ -1,7 +1,8 @@
 //! Exports HTML tables, including bar tables, as rows of cells or as SVG.
 //!
 //! A *bar table* is a bar chart of one metric with a row per cluster. One cell of each row holds
-//! the bar, a line at the mean and a whisker for the range across seeds.
+//! the bar, a line at the mean of all clusters and a whisker for the range across seeds. That cell
+//! has the class `bar-track`.
 
 use std::fmt::Write as _;
 use wasm_bindgen::JsCast;
@@ -21,6 +22,7 @@ const ROW_SELECTOR: &str = "caption, tr";
 #[must_use]
 pub fn text_rows(root: &Element) -> Vec<Vec<String>> {
     let text = |element: &Element| {
+        // The arrows are the sort indicators of column headers.
         element
             .unchecked_ref::<HtmlElement>()
             .inner_text()
@@ -41,6 +43,7 @@ pub fn numeric_rows(root: &Element) -> Option<Vec<Vec<String>>> {
     let header = ["metric", "cluster", "value", "formatted", "min – median – max over seeds"];
     let mut rows = vec![header.map(String::from).to_vec()];
     for table in query_all(root, ".bar-table[data-metric]") {
+        // The first text row is the table's caption.
         for (row, cells) in
             query_all(&table, "tr[data-value]").iter().zip(text_rows(&table).into_iter().skip(1))
         {

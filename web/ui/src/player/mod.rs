@@ -3,8 +3,9 @@
 //! Views track the slowest signal that suffices: `clock` changes every frame, `revision` when
 //! events occur, and `throttled_revision` and `run_revision` a few times a second.
 //!
-//! The session simulates the run ahead of the playback position. A *verdict* is the result of an
-//! `expect` statement, and a *narrated* scenario is one with captions.
+//! A *session* is an open scenario and its run, which is simulated ahead of the playback position
+//! (the "current time"). A *verdict* is the result of an `expect` statement, and a *narrated*
+//! scenario is one with captions.
 
 pub mod playback;
 pub mod selection;
@@ -44,7 +45,8 @@ pub struct Player {
     pub clock: RwSignal<u64>,
     /// Changes a few times a second while the run is simulated ahead.
     pub run_revision: RwSignal<u64>,
-    /// Follows `revision` a few times a second during playback; for text and tables.
+    /// Follows `revision` a few times a second during playback, whether or not `throttled` is set.
+    /// For labels and tables, which need not update every frame.
     pub throttled_revision: RwSignal<u64>,
     /// Scenario source.
     pub text: RwSignal<String>,
@@ -57,7 +59,7 @@ pub struct Player {
     pub breakpoint: RwSignal<Option<playback::Breakpoint>>,
     /// A "run until" query that had not matched by the end of the run.
     pub missed_breakpoint: RwSignal<Option<String>>,
-    /// At most two items.
+    /// The nodes, events or other items that the user has selected; at most two.
     pub selection: RwSignal<Vec<SelectedItem>>,
     /// The diagram that the stage, the page's main drawing area, shows.
     pub stage_mode: RwSignal<StageMode>,
@@ -67,7 +69,8 @@ pub struct Player {
     pub lanes: Memo<TimelineLanes>,
     /// Progress of initial key placement or of a long seek.
     pub progress: RwSignal<Option<Progress>>,
-    /// Time of an event before which the run halts because it would block the page.
+    /// If simulation stopped because an event would exceed `EXECUTION_BUDGET` and freeze the page,
+    /// the time of that event.
     pub halted: RwSignal<Option<Time>>,
     /// The key whose location the user is inspecting.
     pub lookup_key: RwSignal<String>,
@@ -94,7 +97,7 @@ impl Player {
         Self::from_session(labs, Session::open_with_budget(labs.engines, text, &EXECUTION_BUDGET))
     }
 
-    /// Opens another scenario with this session's files.
+    /// Opens another scenario that can load the data files attached to this session.
     #[must_use]
     pub fn open_sibling(self, text: &str) -> Self {
         Self::from_session(self.labs, self.read(|session| session.open_sibling(text)))
@@ -162,7 +165,7 @@ impl Player {
         })
     }
 
-    /// Metrics over the part of the run simulated so far.
+    /// Metrics at the end of the run, or at the furthest point simulated while it is incomplete.
     #[must_use]
     pub fn final_metrics(self) -> Memo<Vec<session::MetricView>> {
         self.shared_memo(|player| player.watch_run(Session::final_metrics))
@@ -244,6 +247,7 @@ impl Player {
         if self.clock.get_untracked() != now {
             self.clock.set(now);
         }
+        // Both polls are wall-clock rate limiters. "Text" means textual views, not the scenario.
         let refresh_due = self.poll_refresh();
         if self.revision.get_untracked() != revision
             && (refresh_due || !self.throttled.get_untracked())
@@ -255,7 +259,7 @@ impl Player {
         if self.throttled_revision.get_untracked() != revision && text_refresh_due {
             self.throttled_revision.set(revision);
         }
-        // Either a step or look-ahead may have finished the pending work.
+        // Playback or simulating ahead may have finished the work that `progress` reports.
         self.sync_progress();
     }
 
@@ -278,6 +282,7 @@ impl Player {
 
     /// Replaces the scenario, keeping the current time.
     pub fn edit(self, text: &str) {
+        // Save the text first, so that the crash screen can offer it if the edit panics.
         crate::shell::save_scenario(text);
         self.mutate(|session| session.edit(text));
         self.sync_text();
@@ -333,11 +338,13 @@ impl Player {
 }
 
 impl Player {
-    /// Whether a narrated scenario's verdicts are hidden to avoid spoilers.
+    /// Whether all verdicts are hidden, even past ones, so as not to spoil a narrated scenario.
     pub fn hides_verdicts(self) -> bool {
         let has_captions = || self.lanes.with(|lanes| !lanes.captions.is_empty());
         self.verdicts_withheld() && has_captions()
     }
+
+    /// Whether verdicts ahead of the playback position are hidden, in any kind of scenario.
 
     fn verdicts_withheld(self) -> bool {
         !self.verdicts_revealed.get() && self.stage_mode.get() != StageMode::Results
@@ -365,7 +372,7 @@ impl Player {
         })
     }
 
-    /// Saves the current run as a branch.
+    /// Saves a copy of the current run, a *branch*, that the user can return to after editing.
     pub fn fork(self) {
         self.mutate(Session::fork);
         self.notify_run_changed();

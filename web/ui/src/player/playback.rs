@@ -2,8 +2,13 @@
 //!
 //! *Look-ahead* simulates the run beyond the displayed time. The *stage* is the cluster drawing.
 //! Playback is *throttled* when there are too many events to animate individually; views then
-//! refresh only a few times a second. A run *halts* before an event that would freeze the page.
-//! `seq` is the sequence number of a trace event.
+//! refresh only a few times a second. A run *halts* before an event that takes so long to simulate
+//! that it would freeze the page. `seq` is the sequence number of a trace event.
+//!
+//! A `Session` is the simulated run; it has *pending work* while it starts up or completes a seek.
+//! `Player::clock` is the displayed time in simulated microseconds, and `Player::speed` indexes
+//! `SPEEDS`, the ratios of simulated to wall-clock time. `sync_signals` notifies the views of the
+//! session's current state.
 
 use leptos::prelude::*;
 use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
@@ -20,7 +25,7 @@ const MAX_FRAME_DELTA_MS: f64 = 100.0;
 const LOOKAHEAD_PLAYING_MS: f64 = 5.0;
 /// Larger, because a late frame is not noticeable while paused.
 const LOOKAHEAD_PAUSED_MS: f64 = 12.0;
-/// Applies while nothing can be shown until the work finishes.
+/// The look-ahead budget during startup or a seek, when nothing can be shown until it finishes.
 const LOOKAHEAD_BLOCKED_MS: f64 = 24.0;
 /// A frame is late if it starts more than this long after the previous one.
 const LATE_FRAME_MS: f64 = 25.0;
@@ -28,6 +33,7 @@ const LATE_FRAME_MS: f64 = 25.0;
 const FIRST_FRAME_MS: f64 = 16.0;
 /// Per-frame budget for advancing the playhead, checked after each step.
 const ADVANCE_BUDGET_MS: f64 = 24.0;
+/// The number of steps into which one frame's advance is divided.
 const ADVANCE_STEPS: u64 = 8;
 const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
 const BREAKPOINT_BATCH_EVENTS: u32 = 512;
@@ -56,10 +62,12 @@ pub struct Breakpoint {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FrameState {
     last_frame_at: Option<f64>,
+    /// When views of the whole run were last updated.
     run_refreshed_at: f64,
     lookahead_done: bool,
     /// The fraction of a simulated microsecond carried over to the next frame.
     fractional_micros: f64,
+    /// When the stage and other views of the current state were last updated.
     refreshed_at: f64,
     /// Position in the trace at the last refresh, used to measure the event rate.
     refreshed_seq: u32,
@@ -120,8 +128,8 @@ impl Player {
         true
     }
 
-    /// Whether text views are due in throttled mode. They update between stage refreshes, because
-    /// both would not fit in one frame.
+    /// Whether textual views are due for an update in throttled mode. They update less often than
+    /// the stage and never right after it, because both updates would not fit in one frame.
     pub(crate) fn poll_text_refresh(self) -> bool {
         let (now, Some(state)) = (wall_clock_ms(), self.frame_state.try_get_value()) else {
             return false;
@@ -183,6 +191,7 @@ impl Player {
             }
         }
         let has_work = self.playing.get_untracked() || !state.lookahead_done;
+        // Write back only these fields: a refresh during this frame may have changed the others.
         self.frame_state.update_value(|stored| {
             stored.last_frame_at = state.last_frame_at;
             stored.run_refreshed_at = state.run_refreshed_at;
@@ -196,8 +205,9 @@ impl Player {
         }
     }
 
-    /// Simulates ahead for about `millis`; returns true once the whole run is computed. Usually
-    /// leaves the current state, and so its views, untouched.
+    /// Simulates ahead for about `millis` of wall-clock time; returns true once the whole run is
+    /// computed. Views of the current state are notified only if startup or a seek was in progress,
+    /// or if the halt changed.
     fn look_ahead(self, millis: f64) -> bool {
         let is_starting_or_seeking = self.read(Session::has_pending_work);
         let end =
@@ -219,6 +229,7 @@ impl Player {
         }
         done
     }
+    /// Publishes the progress of startup or of a seek, and the time at which the run halts, if any.
 
     pub(super) fn sync_progress(self) {
         let progress =
@@ -369,8 +380,8 @@ impl Player {
         self.request_frames();
     }
 
-    /// Plays until an event's line contains every term of `query`. A query listed in `kinds` must
-    /// equal the event's kind.
+    /// Plays until a trace event's node name, kind and text contain every word of `query`. If
+    /// `query` is one of the known event `kinds`, only an event of that kind matches.
     pub fn run_until(self, query: &str, kinds: &[&str]) {
         let query = query.trim();
         if query.is_empty() {

@@ -1,4 +1,7 @@
 //! Line charts and heat maps, with a mouse and keyboard cursor and an export menu.
+//!
+//! The *readout* is the line of text above a chart. The `Player` controls playback of the simulated
+//! run; the *playhead* marks its current time, whereas the *cursor* follows the pointer or keys.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -25,6 +28,10 @@ const LABEL_GAP: f64 = 15.0;
 const CHAR_WIDTH: f64 = 6.6;
 const MIN_X_TICK_GAP_PX: f64 = 74.0;
 const MIN_Y_TICK_GAP_PX: f64 = 32.0;
+/// Key presses that move the cursor across the whole chart, without and with Shift.
+const FINE_CURSOR_STEPS: f64 = 60.0;
+const COARSE_CURSOR_STEPS: f64 = 10.0;
+const VERTICAL_CURSOR_STEP_PX: f64 = 12.0;
 
 /// Further series reuse the colors with dashed lines.
 const PALETTE_SIZE: usize = 8;
@@ -34,8 +41,8 @@ fn line_class(color: usize) -> String {
     format!("chart-line hue-{}{dashed}", color % PALETTE_SIZE + 1)
 }
 
-/// Truncates a name to fit the margin. Keeps the last word, which distinguishes `baseline, seed 2`
-/// from `baseline`.
+/// Truncates a series name to fit the right margin. A name such as `baseline, seed 2` (a cluster
+/// and a variant of the run) becomes `baseline 2`, so that the variants stay distinguishable.
 fn series_label(name: &str) -> String {
     let (truncate, max_chars) =
         (shardlab_layout::history::truncate, ((MARGIN_RIGHT - 20.0) / CHAR_WIDTH) as usize);
@@ -52,6 +59,7 @@ fn series_label(name: &str) -> String {
 #[component]
 fn ExportMenu(
     #[prop(into)] title: Signal<String>,
+    /// The element to export, which contains either a chart or tables.
     drawing: NodeRef<html::Div>,
     /// Produces the rows of the CSV export.
     #[prop(into)]
@@ -156,12 +164,12 @@ fn ChartFrame(
     let on_keydown = move |event: KeyboardEvent| {
         let (from, to) = cursor_range.get_untracked();
         let (x, y) = cursor.get_untracked().unwrap_or((from, 0.0));
-        let step = (to - from) / if event.shift_key() { 10.0 } else { 60.0 };
-        let next = match event.key().as_str() {
+        let step = (to - from) / if event.shift_key() { COARSE_CURSOR_STEPS } else { FINE_CURSOR_STEPS };
+        let (next_x, next_y) = match event.key().as_str() {
             "ArrowRight" => (x + step, y),
             "ArrowLeft" => (x - step, y),
-            "ArrowDown" => (x, y + 12.0),
-            "ArrowUp" => (x, y - 12.0),
+            "ArrowDown" => (x, y + VERTICAL_CURSOR_STEP_PX),
+            "ArrowUp" => (x, y - VERTICAL_CURSOR_STEP_PX),
             "Home" => (from, y),
             "End" => (to, y),
             "Enter" => {
@@ -174,7 +182,7 @@ fn ChartFrame(
         event.prevent_default();
         event.stop_propagation();
         let max_y = (height.get_untracked() - 1.0).max(0.0);
-        cursor.set(Some((next.0.clamp(from, to), next.1.clamp(0.0, max_y))));
+        cursor.set(Some((next_x.clamp(from, to), next_y.clamp(0.0, max_y))));
     };
     view! {
         <figure class="chart">
@@ -194,7 +202,7 @@ fn ChartFrame(
                     aria-valuemax="100"
                     aria-valuenow=move || {
                         let (from, to) = cursor_range.get();
-                        let x = cursor.get().map_or(0.0, |cursor| cursor.0 - from);
+                        let x = cursor.get().map_or(0.0, |(x, _)| x - from);
                         format_px((x / (to - from).max(1.0) * 100.0).clamp(0.0, 100.0))
                     }
                     aria-valuetext=move || readout.get()
@@ -227,33 +235,35 @@ pub fn Chart(
             plot.axes(MARGIN_LEFT, width - MARGIN_RIGHT, MARGIN_TOP, HEIGHT - MARGIN_BOTTOM)
         })
     });
+    let x_axis = move || axes.with(|(x_axis, _)| *x_axis);
     let readout = Memo::new(move |_| {
         let Some((x, _)) = cursor.get() else {
             return plot.with(Plot::legend);
         };
-        let at = axes.get().0.to_value(x);
+        let at = x_axis().to_value(x);
         plot.with(|plot| plot.readout(at))
     });
     let seek_to_pixel = move |x: f64| {
         if time_axis {
             player.pause();
-            player.seek(axes.get_untracked().0.to_value(x) as u64);
+            let (x_axis, _) = axes.get_untracked();
+            player.seek(x_axis.to_value(x) as u64);
         }
     };
     let playhead = move || {
-        let at = axes.get().0.to_pixel(player.render_time() as f64);
+        let at = x_axis().to_pixel(player.render_time() as f64);
         time_axis.then(|| vertical_line("chart-now", at, HEIGHT))
     };
     view! {
         <ChartFrame title=Memo::new(move |_| plot.with(|plot| plot.title.clone())) readout=readout node=node
             height=HEIGHT cursor=cursor
-            cursor_range=Memo::new(move |_| (MARGIN_LEFT, axes.get().0.end_px)) on_pick=seek_to_pixel
+            cursor_range=Memo::new(move |_| (MARGIN_LEFT, x_axis().end_px)) on_pick=seek_to_pixel
             table=move |()| plot.with_untracked(Plot::table)
         >
             <svg width=move || format_px(size.get().0) height=format_px(HEIGHT) aria-hidden="true">
                 {move || plot.with(|plot| plot_body(plot, axes.get()))}
                 {playhead}
-                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.clamp(MARGIN_LEFT, axes.get().0.end_px), HEIGHT))}
+                {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.clamp(MARGIN_LEFT, x_axis().end_px), HEIGHT))}
             </svg>
         </ChartFrame>
     }
@@ -329,7 +339,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
             (x_axis.start_px, right + MARGIN_RIGHT),
         )
     } else {
-        let preferred: Vec<f64> = ends.iter().map(|end| end.1).collect();
+        let preferred: Vec<f64> = ends.iter().map(|(_, y)| *y).collect();
         let positions = spread_labels(&preferred, LABEL_GAP, MARGIN_TOP + 4.0, y_axis.start_px);
         positions.into_iter().map(|position| Some((right + 16.0, position))).collect()
     };
@@ -395,6 +405,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
     let cursor = RwSignal::new(None::<(f64, f64)>);
     let row_height = Memo::new(move |_| {
         let rows = heat.with(|heat| heat.rows.len()).max(1) as f64;
+        // Rows share a target height of 180 pixels, within limits that keep them legible.
         (180.0 / rows).clamp(3.0, 16.0)
     });
     let height = Memo::new(move |_| {
@@ -435,6 +446,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
     let table = move |()| {
         heat.with_untracked(|heat| {
             let mut lines = vec![vec!["time (us)".to_owned()]];
+            // The export holds each bucket's total rather than a rate.
             let unit = heat.scale.unit.trim_end_matches("/s");
             lines[0].extend(heat.row_names.iter().map(|name| format!("{name} ({unit})")));
             let columns = heat.rows.iter().map(Vec::len).max().unwrap_or(0);

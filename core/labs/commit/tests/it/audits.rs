@@ -2,10 +2,16 @@
 //!
 //! `transfers` declares a bank whose accounts start at 100. Node `c` runs the clients. An *audit*
 //! reads and sums all balances. `hybrid 2ms` selects hybrid logical clocks with that maximum error,
-//! and the *oracle* is the timestamp oracle.
+//! and the *oracle* is the timestamp oracle. `fresh-audits` requires an audit to see the transfers
+//! committed before it began. The metrics `audits` and `transferred` count successful audits and
+//! transfers.
+//!
+//! `single_transfer(options, shards, extra_lines)` builds a scenario with 1 ms links and the line
+//! `at 10ms pay 60 from 1 to ...`, which touches one account on each shard.
 //!
 //! Under `escrow` and `counters`, all shards withdraw from account 1. `stock-drift` is the largest
 //! withdrawn amount that some shard has not learned of, and `oversold` is the overdraft.
+//! Under `escrow`, each shard may spend only its *share*, and can *grant* part of it to another.
 
 use shardlab_base::Time;
 use shardlab_lab_commit::{Process, inspect};
@@ -23,8 +29,9 @@ const NO_VIOLATIONS: [String; 0] = [];
 #[test]
 fn parallel_commits_save_one_consensus_round() {
     for (shards, replicas) in [(2, 3), (5, 3), (3, 5)] {
-        // Columns: message delays and consensus rounds until the response, inter-group messages,
-        // forced rounds, total rounds.
+        // `delays` (between groups) and consensus `rounds` are those before the client's response.
+        // `messages` counts all messages between groups. `forced_rounds` counts forced log writes,
+        // and `total_rounds` all replicated writes (`None` skips that check).
         for (protocol, delays, rounds, messages, forced_rounds, total_rounds) in [
             ("two-phase", 4, 2, 4 * shards, 2 * shards + 1, Some(2 * shards + 2)),
             ("two-phase, client-coordinated", 2, 1, 4 * shards, 2 * shards + 1, Some(2 * shards)),
@@ -69,6 +76,8 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
         single_transfer(options, 2, &extra).replace("at 10ms pay 60", "at 30ms pay 40")
     };
     let baseline = events(&run(LABS, &build_scenario("")));
+    // Crash from the transfer's start at 30 ms. Options that set a short timeout get a longer
+    // window, which includes its expiry.
     let window_end_micros = if options.contains("timeout") { 90_000 } else { 60_000 };
     let window_events = baseline.iter().filter(|it| (30_000..window_end_micros).contains(&it.at.0));
     let mut crash_points: Vec<_> = window_events
@@ -80,7 +89,7 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
     let mut outcome_counts = [0, 0];
     for (node, at) in &crash_points {
         let is_replica = options.contains("replicas") && *node != "c";
-        // Restart quickly, or after a long outage; a replica instead stays down for good.
+        // Try a 2 ms outage and a long one. The long one lasts 900 ms, or forever for a replica.
         for restart_at in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
             let restart =
                 restart_at.map(|at| format!("at {at}us restart {node}\n")).unwrap_or_default();
@@ -158,8 +167,9 @@ fn commit_wait_costs_twice_the_clock_error_and_oracle_two_round_trips() {
     assert_eq!(latency("percolator"), hybrid + 4);
 }
 
-/// n1 serves an audit and crashes. The auditor's clock is ahead, so n1's own clock would put its
-/// vote below that read.
+/// n1 serves an audit at a timestamp from the auditor's clock, which is 1 s ahead, and then crashes.
+/// If n1 forgot that timestamp and voted by its own clock, the transfer would commit below it. The
+/// audit, which reaches n2 later, would then see the credit without the debit.
 #[test]
 fn vote_timestamp_exceeds_read_served_before_crash() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
@@ -200,6 +210,7 @@ fn in_doubt_shards_derive_same_parallel_commit_timestamp() {
         );
         let mut session = run(LABS, &scenario.replace("            ", ""));
         assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
+        // The fast clock puts the commit timestamp at about 3.1 s, so only the second audit sees it.
         for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
             session.seek(Time(at));
             let bank = session
@@ -211,8 +222,8 @@ fn in_doubt_shards_derive_same_parallel_commit_timestamp() {
     }
 }
 
-/// n1 is partitioned and has a slow clock, so it still acts as leader while its group commits a
-/// transfer. The auditor hears only from n1.
+/// n1, n3 and n4 replicate one shard. n1 is partitioned and has a slow clock, so it still acts as
+/// leader while the others commit a transfer. The auditor hears only from n1, so no audit completes.
 #[test]
 fn deposed_leader_does_not_serve_audit_reads() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, 3 replicas
@@ -236,7 +247,8 @@ fn duplicate_start_timestamp_is_not_used_for_commit() {
     assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
-/// The second transfer waits for account 1 and will drain account 3, which is unlocked meanwhile.
+/// The second transfer waits for account 1 and will then empty account 3. The last two must queue
+/// behind it, although account 3 is not locked yet, and so fail for lack of funds.
 #[test]
 fn calvin_does_not_overtake_blocked_transfer() {
     let scenario = "transfers 2 shards, 4 accounts, calvin
@@ -249,7 +261,8 @@ fn calvin_does_not_overtake_blocked_transfer() {
     assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
-/// The sequencer crashes before sequence number 1 is durable, then reassigns it.
+/// The sequencer (node `coordinator`) crashes before sequence number 1 is durable, then gives that
+/// number to another transfer. The first audit must not have been told to read at it.
 #[test]
 fn audit_reads_only_at_durable_sequence_numbers() {
     let scenario = "transfers 3 shards, 3 accounts, calvin, snapshot-reads
@@ -265,7 +278,8 @@ fn audit_reads_only_at_durable_sequence_numbers() {
     assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
-/// n1 crashes while logging a grant, then spends its entire share.
+/// n1 crashes while logging a grant to n2, forgets it, and spends its entire share. Had n2 already
+/// received the grant, the last payment would succeed and overdraw the account.
 #[test]
 fn escrow_grant_is_durable_before_it_is_sent() {
     let scenario = "transfers 2 shards, 3 accounts, escrow, timeout 20ms

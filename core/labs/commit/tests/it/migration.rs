@@ -3,6 +3,9 @@
 //! `relocate 1 to n2` migrates account 1 to the shard on node `n2`, and a `mover` does so in the
 //! background. Node `c` runs the clients. The metric `relocated` counts committed migrations, and
 //! `misrouted` counts transfer attempts sent to an account's former shard.
+//!
+//! `transfers` declares the bank, and its `until` ends the background workload. `transferred` counts
+//! committed transfers. Metrics are in millionths, so `2_000_000` is 2. Times are in microseconds.
 
 use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
@@ -103,6 +106,7 @@ fn concurrent_migration_and_transfer_both_commit() {
         ", lock-order",
         ", shard-coordinated",
         ", client-coordinated",
+        // Snapshot reads by hybrid logical clocks with this maximum error.
         ", hybrid 1ms",
     ] {
         for start_micros in (88_000..112_000).step_by(500) {
@@ -125,6 +129,8 @@ fn migration_is_atomic_at_every_crash_point() {
             format!("{BANK}{options}\nat 50ms pay 30 from 1 to 2\nat 100ms relocate 1 to n2\n");
         let baseline = run(LABS, &format!("{scenario}end 125ms"));
         let (mut stayed, mut moved) = (0, 0);
+        // Crash each node at each of its events since the migration began. `oracle` is the
+        // timestamp oracle.
         for node in ["n1", "n2", "coordinator", "oracle", "c"] {
             for at in crash_points(&baseline, node).into_iter().filter(|at| *at >= 100_000) {
                 for restart_at in [at + 20_000, at + 900_000] {
@@ -173,7 +179,7 @@ fn drained_shard_can_be_shut_down() {
     let script = "at 100ms relocate 1 to n2\nat 200ms crash n1\nat 300ms pay 5 from 1 to 3\nend 2s";
     let session = run_checked(&format!("{BANK}\n{script}"));
     assert_eq!(final_accounts(&session), [(1, 2, 95), (2, 2, 100), (3, 3, 105)]);
-    // Migration messages do not count toward transfer cost.
+    // The one transfer takes eight messages; those of the migration are not counted.
     assert_eq!(metric_millionths(&session, "transfer-messages"), 8_000_000);
 }
 
@@ -187,8 +193,8 @@ fn lost_forwarding_address_reports_missing_account() {
 }
 
 /// `resolve n2 commit` forces the source to commit a migration that the destination never prepared.
-/// The checker must notice the loss of the account although its balance is zero, and redirects must
-/// terminate.
+/// The checker must notice the loss of the account although its balance is zero. n1 and n2 now
+/// redirect to each other, so the client must give up after a bounded number of hops.
 #[test]
 fn heuristic_commit_at_source_loses_account() {
     let session = run(

@@ -5,11 +5,17 @@
 //! - `auditors` are clients that sum all balances; `movers` migrate accounts between shards.
 //! - `stock` is the balance of an account that every transfer debits. The `stock-drift` metric is
 //!   the amount withdrawn from it that some shard has not heard of.
-//! - `queued` is a saga with asynchronous credits.
+//! - `escrow` divides that shared account among the shards. With `counters`, each shard counts its
+//!   own withdrawals and gossips them, so the account can be overdrawn.
+//! - `queued` is a saga with asynchronous credits, and `parallel` is parallel commits.
+//! - `lock-wait` breaks deadlocks by timeout; `lock-order` avoids them by locking in shard order.
 //! - `hybrid 20ms` and `commit-wait 20ms` take snapshots from clocks with that error bound, so the
 //!   tests search for `20ms` to detect either.
 //!
-//! Node `c` hosts the clients.
+//! Node `c` hosts the clients, and `oracle` issues timestamps. The `nemesis` injects random faults.
+//! An *audit* is one sum of all balances. `consistent-audits` requires the correct total, and
+//! `fresh-audits` forbids stale balances. `bug NAME` plants a deliberate protocol bug, which an
+//! invariant must then detect.
 
 use shardlab_base::{Rng, Time};
 use shardlab_lab_commit::{Process, inspect};
@@ -42,8 +48,8 @@ const BANKS: [&str; 9] = [
     "transfers 3 shards, 12 accounts = 20, 6 clients, queued, until 7s",
 ];
 
-/// The length is coprime with the periods of `FAULT_MIXES` and `NETWORKS`, so consecutive seeds
-/// cover all combinations.
+/// Bank options for `audited_scenario`. The length is coprime with the 108 seeds after which
+/// `fault_scenario` repeats its choice of faults and network, so enough seeds cover every pairing.
 const AUDITED_OPTIONS: [&str; 23] = [
     "two-phase, snapshot-reads",
     "percolator, snapshot-reads",
@@ -88,6 +94,9 @@ const PARALLEL_SNAPSHOT_OPTIONS: [&str; 5] = [
     "3 replicas, parallel, hybrid 20ms, shard-coordinated",
 ];
 
+/// Fault kinds for the nemesis. `blackout` crashes all nodes, `one-way` is a one-way partition,
+/// `lose` drops messages, `tear` is a crash with torn writes, and `replay` delivers late
+/// duplicates. `mix` stands for a random subset of all kinds.
 const FAULT_MIXES: [&str; 4] = [
     "crash blackout pause partition one-way lose duplicate reorder slow tear replay",
     "mix",
@@ -144,8 +153,8 @@ fn fault_scenario(seed: u64, bank: &str, extra: &str) -> String {
     )
 }
 
-/// Adds audits and clock jumps within the bound. The `mix` nemesis exceeds the bound, so audits may
-/// then be stale, but never fractured.
+/// Adds audits and, if snapshots come from clocks, clock jumps within the 20 ms error bound. The
+/// `mix` nemesis can exceed that bound, so audits may then be stale, but never see half a transfer.
 fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
     let bank =
         format!("transfers 3 shards, 12 accounts = 20, 4 clients, 2 auditors, {options}, until 7s");
@@ -179,7 +188,8 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
 const FAULTS_END: Time = Time(7_000_000);
 
 /// On a slowed long-tail link, a rare message takes 20 s and blocks those behind it, like a
-/// partition. Returns the scenario with the recovery period counted from that message's arrival.
+/// partition. Returns the scenario with its end and final audits postponed by the time that the
+/// message outlasts `FAULTS_END`, or `None` if that is less than 3 s.
 fn extend_for_late_message(scenario: &str) -> Option<String> {
     let mut session = run_events(LABS, scenario, u32::MAX);
     session.seek(FAULTS_END);
@@ -195,8 +205,8 @@ fn extend_for_late_message(scenario: &str) -> Option<String> {
     ))
 }
 
-/// Whether nothing is partial or queued, every account exists once, and the last audit matches the
-/// final state.
+/// Whether the balances add up, no Calvin transfer waits for locks (`queued`), each of the 12
+/// accounts exists once, and the last audit matches the final state.
 fn has_recovered(session: &mut Session) -> bool {
     session.seek(session.end());
     let bank =
@@ -219,7 +229,7 @@ fn run_scenario(scenario: &str) -> (u64, Vec<String>) {
     let [committed] = counters(&session, ["transferred"]);
     let verdicts = session.verdicts().into_iter();
     // Heavy faults may leave an invariant untested. Serializability must be tested once transfers
-    // commit, unless an account is shared.
+    // commit, except under `escrow` and `counters`.
     let expects_serializability =
         committed > 10 && !scenario.contains("escrow") && !scenario.contains("counters");
     let must_be_tested =
@@ -251,6 +261,8 @@ fn run_and_diagnose(scenario: &str) -> (u64, Vec<String>) {
     (committed, failures)
 }
 
+/// The difference between the true total and the total that a reader would see at the end. The
+/// metric is derived from trace events, some of which a crashed or deposed leader never emits.
 fn final_imbalance(scenario: &str) -> Option<u64> {
     let session = run_events(LABS, scenario, u32::MAX);
     let view = session.final_views::<Process>().next()?;
@@ -325,17 +337,19 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
 }
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+#[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn planted_bugs_are_detected() {
+    // Indices into `BANKS`.
+    let (two_phase, percolator, saga, three_shard_saga) = (0, 1, 2, 4);
     for (bug_name, bank_index) in [
-        ("prepare-unlogged", 0),
-        ("commit-unlogged", 0),
-        ("forget-commit", 0),
-        ("unlock-at-prepare", 0),
-        ("skip-coordinator-recovery", 0),
-        ("skip-coordinator-recovery", 2),
-        ("primary-last", 1),
-        ("compensate-twice", 4),
+        ("prepare-unlogged", two_phase),
+        ("commit-unlogged", two_phase),
+        ("forget-commit", two_phase),
+        ("unlock-at-prepare", two_phase),
+        ("skip-coordinator-recovery", two_phase),
+        ("skip-coordinator-recovery", saga),
+        ("primary-last", percolator),
+        ("compensate-twice", three_shard_saga),
     ] {
         // A slow sync widens the window between sending and durability.
         let bug = format!("bug {bug_name}\ndisk sync 40ms\n");
@@ -344,13 +358,16 @@ fn planted_bugs_are_detected() {
         let failing_seed = (1..=60).find(fails);
         println!("{bug_name}: found with seed {failing_seed:?}");
         let seed = failing_seed.unwrap_or_else(|| panic!("{bug_name} was not found in 60 seeds"));
+        // Extended (soak) test runs also check that the failing scenario can be minimized.
         bugs::assert_shrinks_when_soaking(LABS, &fault_scenario(seed, BANKS[bank_index], &bug));
     }
 }
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+#[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn audit_anomalies_and_replicated_bugs_are_detected() {
+    // `extra` plants a bug, breaks the clock bound, or expects a guarantee that the options do not
+    // provide. Some seed must then violate `invariant`.
     for (options, extra, invariant) in [
         ("two-phase", "expect consistent-audits", "consistent-audits"),
         ("calvin", "expect consistent-audits", "consistent-audits"),

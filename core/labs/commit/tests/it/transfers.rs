@@ -8,6 +8,10 @@
 //! The metric `transferred` counts acknowledged commits; `transfer-messages` and `transfer-writes`
 //! count messages and forced log writes per commit. *Imbalance* is the difference between the sum
 //! of all balances and the initial total.
+//!
+//! `metric_millionths` returns a metric times 1,000,000, so durations are in microseconds. An
+//! imbalance series' `peaks` hold the largest imbalance in each time bucket. `c` is the client
+//! node, and `audit` makes it sum all balances.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{events, metric_millionths, run, violations};
@@ -213,7 +217,7 @@ pub(crate) fn bank_violations(scenario: &str) -> Vec<String> {
     violations(&run(LABS, &format!("{network}{}\nend 6s\n{INVARIANTS}", lines.join("\n"))))
 }
 
-/// `None` if the run is serializable.
+/// Describes the run's isolation anomaly; `None` if it is serializable.
 fn anomaly(scenario: &str) -> Option<String> {
     let session = run(LABS, &format!("{scenario}\nexpect serializable-transfers\n"));
     let verdict = session.verdicts().pop().expect("the scenario has an expectation");
@@ -262,6 +266,8 @@ fn cross_shard_anomalies_are_classified() {
 
 #[test]
 fn money_duplicated_by_migration_does_not_overflow() {
+    // These planted bugs migrate a locked account, or release locks at the vote. Both create money,
+    // which must violate `bank-total` instead of causing an arithmetic overflow.
     for bug in ["move-locked", "unlock-at-prepare"] {
         let session = run(
             LABS,
@@ -287,7 +293,8 @@ fn compensating_saga_never_resumes() {
     }
 }
 
-/// All client traffic is duplicated and delayed by up to 500 ms.
+/// A late duplicate of a request from before the coordinator's restart must not run the transfer
+/// again. All client traffic is duplicated and delayed by up to 500 ms.
 #[test]
 fn request_to_earlier_incarnation_is_not_restarted() {
     for protocol in ["two-phase", "percolator", "parallel"] {
@@ -331,7 +338,8 @@ fn step_rejection_is_durable_before_reply() {
     assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
-/// n3 is down, and account 2 has already spent its credit.
+/// n3 is down, and account 2 has already spent its credit, so taking the credit back would overdraw
+/// the account.
 #[test]
 fn saga_never_compensates_a_credit() {
     let scenario = "transfers 4 shards, 8 accounts = 10, saga
@@ -350,7 +358,7 @@ fn saga_never_compensates_a_credit() {
     assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
-/// The last debited shard has no funds.
+/// The second transfer's last debited shard has no funds, so it must not be acknowledged.
 #[test]
 fn queued_transfer_responds_after_last_debit() {
     let scenario = "transfers 3 shards, 6 accounts = 100, queued
@@ -424,6 +432,7 @@ fn resolve_warns_if_nothing_is_prepared() {
 }
 
 /// Account 2 receives 5 and prepares a debit of 9; n2 crashes while both records are being written.
+/// If the credit is lost but the later prepare survives, replaying it would overdraw the account.
 #[test]
 fn prepare_after_wal_gap_is_discarded() {
     for seed in 1..=40 {

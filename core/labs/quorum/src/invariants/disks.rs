@@ -3,6 +3,7 @@
 //! `Cells` holds a key's sibling values and causal context, and a *dot* identifies one write. A
 //! key's `holders` are the nodes that store it, and `replaced` covers its superseded writes. `seq`
 //! is the sequence number of the trace event being checked.
+//! `coverage` counts the situations that a run exercised, to show that the checks were not vacuous.
 
 use super::overlap::DiskCounts;
 use super::state::{
@@ -27,6 +28,7 @@ impl QuorumChecker {
             Some((_, cells)) => *cells = record.cells.clone(),
             None => state.holders.push((node, record.cells.clone())),
         }
+        // If `node` had lost any of these writes, that copy no longer counts as lost.
         state.mark_restored(node, &record.cells);
         self.check_durability(&record.key, seq);
         self.update_divergence(&record.key, at);
@@ -38,13 +40,18 @@ impl QuorumChecker {
         state.purged.join(record.cells.context());
         let purged_version = newest(&record.cells).map_or(Version(0), |cell| cell.version);
         state.max_purged_version = state.max_purged_version.max(purged_version);
+        // The delete and the writes that it superseded may now vanish from disk legitimately.
         let replaced = &state.replaced;
         state.acked.retain(|acked| !has_acked_write(&record.cells, acked, replaced));
         self.update_divergence(&record.key, at);
     }
 
-    /// Applies a destructive `change` to every key and counts the lost copies. `loss_detected` is true
-    /// for a wipe, which the node notices.
+    /// Applies a destructive `change` to every key, and records which copies of acknowledged and
+    /// pending writes it destroyed.
+    ///
+    /// `loss_detected` is true if the node knows that it lost data, as after a disk wipe. It then
+    /// refuses reads until it has rebuilt, so quorums still intersect while one copy survives. An
+    /// undetected loss instead shrinks the write's `quorum`, the copies that reads can rely on.
     fn apply_loss(&mut self, seq: u32, loss_detected: bool, change: impl Fn(&mut KeyState)) {
         let (mut lost_keys, mut lost_copies) = (Vec::new(), 0);
         let pending_disks_before = self.pending_write_disks();
@@ -121,7 +128,8 @@ impl QuorumChecker {
         }
     }
 
-    /// Reconciles the model with a node's disk at startup; anything missing counts as lost.
+    /// Reconciles the checker's state with the `records` and `hints` (each with its ID) that a node
+    /// found on its disk at startup. Anything missing counts as lost.
     pub(super) fn on_boot(
         &mut self,
         node: NodeId,

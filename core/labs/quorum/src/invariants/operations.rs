@@ -3,6 +3,10 @@
 //! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
 //! causal context. A write's `replaces` is the set of dots that it supersedes, or `None` under last
 //! write wins (`lww`). `seq` is the trace event at which a violation is reported.
+//!
+//! A *hint* is a write that another node holds for an unreachable replica. A key's `last_write` is
+//! its latest acknowledged write, provided that no other write overlapped or followed it. A read
+//! whose quorum intersects that write's quorum must return it.
 
 use super::overlap::WriteQuorum;
 use super::state::{
@@ -62,8 +66,9 @@ impl QuorumChecker {
             write;
         let pending = self.pending.get_mut(&(*client, *op));
         let pending = pending.filter(|pending| pending.write_version == Some(*version));
-        // A write that its client has abandoned counts as a new write, unless it is already on a
-        // disk.
+        // A *late* write takes effect after its client has stopped waiting. Reads may return it
+        // instead of `last_write`, so it is treated as a newly started write, unless the checks
+        // below show that it has been applied before.
         let mut is_late_write = pending.is_none();
         if let Some(pending) = pending {
             pending.attempts.push(WriteAttempt {
@@ -74,6 +79,8 @@ impl QuorumChecker {
         }
         let state = self.key_state(key);
         state.replicas = replicas.clone();
+        // A retry must not supersede more than the first attempt did, or it would erase concurrent
+        // writes.
         let mut context_grew = false;
         match replaces {
             Some(context) => {
@@ -90,14 +97,15 @@ impl QuorumChecker {
                 state.replaced.join(context);
                 state.replaced.observe(previous_dot);
             }
-            // Writes loaded before the run were recorded without knowing that the store uses LWW.
+            // The store uses LWW. Preloaded writes were recorded before the checker could know
+            // that, so mark them too.
             None => {
                 state.lww = true;
                 state.acked.iter_mut().for_each(|acked| acked.lww = true);
             }
         }
         is_late_write &= state.nodes_holding(|cells| cells.context().covers(*dot)).is_empty();
-        // A duplicate of an acknowledged write is not new and cannot excuse a stale read.
+        // A duplicate of an acknowledged write adds no value, so `last_write` stays valid.
         is_late_write &= !state.acked_dots.covers(*dot);
         if is_late_write {
             state.writes_started = state.writes_started.wrapping_add(1);
@@ -140,6 +148,7 @@ impl QuorumChecker {
             let surviving = required.saturating_sub(lost_locally(&replicas));
             (replicas, surviving)
         });
+        // Later reads are checked against at least the promised copies, less those already lost.
         let surviving_copies = copies.max(min_copies).saturating_sub(lost_on.len() as u32);
         let write_quorum = WriteQuorum::new(surviving_copies, local_quorum);
         let state = self.key_state(&pending.key);
@@ -164,7 +173,8 @@ impl QuorumChecker {
         disks.dedup();
         let (replica_copies, disks) = (replica_copies + lost_on.len(), disks.len());
         let purged = state.purged.covers(dot) || lww && state.max_purged_version >= version;
-        // No coordinator applies a write that a later write of the same client has overtaken.
+        // Coordinators skip a write that a later write of the same client has superseded. It then
+        // has no attempt, but counts as applied because `has_write` accepts the superseding write.
         let was_applied = !pending.attempts.is_empty() || disks > 0 || purged;
         let claim_holds = purged
             || local_quorum_met
@@ -196,7 +206,8 @@ impl QuorumChecker {
         let state = self.key_state(&pending.key);
         let Some(first) = pending.attempts.first() else { return };
         let (lww, is_delete) = (first.replaces.is_none(), first.is_delete);
-        // Retries of a delete may have superseded different values at different coordinators.
+        // Attempts at different coordinators may have superseded different values. A value must stay
+        // deleted only if every attempt superseded it, but may disappear if any did.
         let supersedes = |attempt: &WriteAttempt, acked: &AckedWrite| {
             let earlier = acked.dot.actor == dot.actor && acked.dot.counter < dot.counter;
             match &attempt.replaces {
@@ -247,14 +258,16 @@ impl QuorumChecker {
         seq: u32,
     ) {
         let Some(pending) = self.pending.remove(&op_id) else { return };
-        // Check against the level that the client requested, not the coordinator's claim.
+        // The client is owed the guarantee of the quorum size that it requested, even if the
+        // coordinator waited for fewer replicas.
         let copies = copies.max(pending.required_copies());
         let state = self.key_state(&pending.key);
         let replica_count = state.replicas.len();
         let intersects = |write_quorum: &WriteQuorum| {
             write_quorum.intersects_read(copies, pending.local_replicas.as_ref(), replica_count)
         };
-        // Use the current state: copies may have been lost during the read.
+        // Take the quorums from the key's current state, not from `pending`: they shrink when
+        // copies are lost during the read.
         let current_deletes: Vec<DeletedVersion> = state.deleted.clone();
         let no_new_writes = state.writes_started == pending.writes_at_start;
         let was_last_at_invocation = |last: &LastWrite| {

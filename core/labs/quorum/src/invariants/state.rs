@@ -2,6 +2,10 @@
 //!
 //! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
 //! causal context. A *hint* is a write that another node holds for an unreachable replica.
+//!
+//! A `Version` is the timestamp that the client gave a write; `lww` (last write wins) means that
+//! the greatest version replaces all others. A `WriteQuorum` counts the acknowledged copies of a
+//! write that survive, which tells the checker whether a later read quorum must intersect them.
 
 use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
@@ -20,7 +24,7 @@ pub(super) struct LastWrite {
     pub(super) is_delete: bool,
 }
 
-/// A deleted version, with the dot of the delete and the copies of the delete that still exist.
+/// A version that an acknowledged delete superseded. `quorum` counts the copies of the delete.
 #[derive(Clone, Debug)]
 pub(super) struct DeletedVersion {
     pub(super) version: Version,
@@ -41,7 +45,7 @@ pub(super) struct AckedWrite {
     pub(super) lost_on: Vec<NodeId>,
 }
 
-/// One coordinator's application of a write.
+/// One coordinator's application of a write. A write that the client retries may have several.
 #[derive(Clone, Debug)]
 pub(super) struct WriteAttempt {
     pub(super) dot: Dot,
@@ -73,6 +77,7 @@ pub(super) struct KeyState {
     /// Union of the causal contexts of purged tombstones.
     pub(super) purged: VersionVector,
     pub(super) max_purged_version: Version,
+    /// When the replicas began to disagree; `None` while they agree.
     pub(super) divergent_since: Option<Time>,
 }
 
@@ -91,9 +96,9 @@ pub(super) struct PendingOp {
     pub(super) required: u32,
     /// Whether hints count toward the quorum.
     pub(super) counts_hints: bool,
-    /// No other write was pending at invocation.
+    /// For a write, whether no other write of the key was pending at invocation.
     pub(super) uncontended: bool,
-    /// The key's `writes_started` at invocation.
+    /// The key's `writes_started` at invocation. A later change reveals a concurrent write.
     pub(super) writes_at_start: u32,
     /// For a read, the key's last write at invocation.
     pub(super) last_write: Option<LastWrite>,
@@ -158,7 +163,7 @@ impl KeyState {
         disks
     }
 
-    /// Clears `node` from the loss list of every write that `cells` contains.
+    /// Removes `node`, which now stores `cells`, from `lost_on` of every write that they contain.
     pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
         let replaced = &self.replaced;
         for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, replaced)) {
@@ -166,7 +171,7 @@ impl KeyState {
         }
     }
 
-    /// Treats a preloaded value as acknowledged by all replicas.
+    /// Treats a value that was loaded before the run started as acknowledged by all replicas.
     pub(super) fn register_preloaded(&mut self, replicas: &Rc<[NodeId]>, cells: &Cells) {
         let [(dot, cell)] = cells.values() else { return };
         if dot.actor != PRELOAD_ACTOR || is_tombstone(cells) {

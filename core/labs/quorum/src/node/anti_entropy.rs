@@ -4,8 +4,12 @@
 //! 2. The peer replies with `TreeDiff`: the differing leaves and a page of its records in them.
 //! 3. The node merges these and returns what the peer lacks in `MissingRecords`.
 //!
-//! Trees omit expired tombstones, so purging one does not cause a difference. Such a tombstone is
-//! sent only in response to a value that it shadows.
+//! A *record* is a key with its concurrent values (`cells`). Records are ordered by the key's hash,
+//! its ring *position*.
+//!
+//! A tombstone *expires* after `gc_grace`, and each node purges it in its own time. Trees omit
+//! expired tombstones, so that this causes no difference. `merge_from_peer` sends one only in reply
+//! to a value that it deletes.
 
 use super::Node;
 use crate::machine::ProcessContext;
@@ -81,7 +85,7 @@ impl Node {
             let tree = Rc::new(self.merkle_tree(*peer, ctx));
             ctx.send(*peer, Message::CompareTree { tree });
         }
-        self.schedule_anti_entropy(false, ctx);
+        self.schedule_anti_entropy(/* is_first_round */ false, ctx);
     }
 
     pub(super) fn on_compare_tree(
@@ -130,6 +134,7 @@ impl Node {
         (after, until): (u64, u64),
         ctx: &ProcessContext<'_>,
     ) -> impl Iterator<Item = &'n Record> {
+        // An empty tree, used only to map positions to leaves.
         let tree = MerkleTree::new(MERKLE_DEPTH);
         self.shared_records(peer, ctx).filter(move |record| {
             let position = record.key.position();

@@ -8,7 +8,14 @@
 //!
 //! A `Cell` is one version of a key, and `Cells` are its siblings with their causal context. `op`
 //! is the client's operation ID, and `token` is the coordinator's request ID (not a ring token). A
-//! *fence* delays later effects until the key's last write is durable.
+//! `Dot` identifies one write. A replica is *eligible* if it counts toward the consistency level,
+//! which for a local level means that it is in the coordinator's region.
+//!
+//! A *step* is the handling of one message or timer, and its *effects* are the sends, timers and
+//! disk writes issued through `ctx`. Effects that follow a disk write in the same step wait until
+//! that write is durable. A *fence* makes them wait in the same way for a write of an earlier step.
+//!
+//! A `Bug` is a deliberate defect that a scenario can enable to test the checkers.
 
 use super::Node;
 use crate::bugs::Bug;
@@ -65,7 +72,8 @@ pub(super) struct PendingPut {
     eligible_acks: u32,
     /// Unacknowledged replicas covered by a durable hint.
     hinted_replicas: Vec<NodeId>,
-    /// Prevents the coordinator's disk from counting twice.
+    /// The coordinator already counts as one copy, as a replica or through a hint, so a further
+    /// hint on its disk does not count.
     local_disk_counted: bool,
     replied: bool,
     /// The first timeout has fired and placed hints.
@@ -175,8 +183,9 @@ impl Node {
         let (client, op, key) = (pending.client, pending.op, pending.key.clone());
         let (copies, merged) = (pending.responses, should_reply.then(|| pending.quorum.merged()));
         if all_responded {
-            // Repair the local copy before fencing: a write behind the fence could be overtaken by
-            // a later step's write and be mistaken for durable.
+            // Repair the local copy before the fence below. The node tells which writes are durable
+            // by counting completions, so they must reach the disk in the order issued. If the
+            // fence held the repair back, a later step's write could complete in its place.
             ctx.cancel_timer(Timer::QuorumTimeout { token });
             self.finish_get(token, ctx);
         }
@@ -184,6 +193,7 @@ impl Node {
         if lww {
             resolve_lww(&mut cells);
         }
+        // The reply may include a local version that a crash could still lose.
         self.fence_if_unsynced(&key, ctx);
         let count =
             cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
@@ -211,6 +221,7 @@ impl Node {
         if !spec.read_repair || is_stale_operation {
             return;
         }
+        // This bug overwrites replicas with the first response instead of the merged versions.
         let has_blind_repair_bug = self.has_bug(Bug::BlindRepair);
         let mut cells = match &pending.first_response {
             Some(first_response) if has_blind_repair_bug => (**first_response).clone(),
@@ -294,6 +305,7 @@ impl Node {
         }
         let record = Record { key: key.clone(), cells };
         if !is_replica && !is_tombstone(&record.cells) {
+            // While this value may be in flight, purging the key's tombstone could resurrect it.
             self.value_forwarded_at.insert(key.position(), ctx.now);
         }
         self.puts.insert(
@@ -333,8 +345,9 @@ impl Node {
             // Set after the write, so the timer fires once it is durable.
             ctx.set_timer(Timer::LocalWriteDurable { token }, shardlab_base::Duration::ZERO);
         }
-        // Place hints after the local record write. A step's second disk write can be overtaken by
-        // a later step's, which is harmless for a hint but not for a record.
+        // Place hints after the local record write. A step's second disk write waits for its first,
+        // so a later step's write can overtake it. A record must not be overtaken, because fences
+        // infer its durability from the number of completed writes; a hint is never fenced on.
         if self.config.spec.sloppy {
             let suspected = |replica: &NodeId| self.suspects.contains(replica);
             let suspected: Vec<NodeId> =
@@ -355,7 +368,7 @@ impl Node {
     ) -> (Cells, VersionVector) {
         let mut cells = existing.clone();
         let lww = self.config.spec.lww;
-        // Last write wins compares versions only.
+        // Under last-write-wins, the higher version prevails and the causal context is unused.
         let context = if lww { VersionVector::default() } else { context };
         cells.apply(&context, dot, cell);
         if lww {
@@ -440,7 +453,8 @@ impl Node {
         let Some(put) = self.puts.get_mut(&token) else { return };
         if !put.hints_placed {
             put.hints_placed = true;
-            // After a long pause, a fresh hint would extend the life of an old write.
+            // After a long pause the write is old, but its hint would get a full lifetime and could
+            // deliver it long after it was overwritten or deleted.
             let is_stale_operation =
                 ctx.now.since(put.started_at).0 > STALE_AFTER_TIMEOUTS * timeout.0;
             let unresponsive = if is_stale_operation { Vec::new() } else { put.waiting.clone() };

@@ -4,9 +4,11 @@
 //! Hints are durable and age by the monotonic clock, so restarts and wall-clock jumps do not affect
 //! them. A hint that counts toward a quorum never expires, because it may be the only copy.
 //!
-//! Expiry therefore cannot prevent resurrection. Instead, tombstone collection asks every possible
-//! holder, which replaces shadowed hints with the tombstone and delivers that. Dropping the hint
-//! would be unsafe: the tombstone and the value that it shadows may each be on only one disk.
+//! An old hint could therefore resurrect a deleted value after its tombstone is purged. To prevent
+//! that, a node about to purge a tombstone first sends it to every node that may hold a hint. Each
+//! replaces the hinted values that the tombstone shadows with the tombstone, and delivers that.
+//! Dropping the hint would be unsafe: it may be the only copy of an acknowledged write, and the
+//! tombstone may be on only one disk too, so losing that disk would lose both.
 //!
 //! A record's `cells` are the versions of its key. A `token` is a request ID that pairs a message
 //! with its acknowledgement.
@@ -41,6 +43,7 @@ impl Node {
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
         if self.has_bug(Bug::DropHints) {
+            // This planted bug acknowledges a hint without storing it.
             return true;
         }
         self.expire_hints(ctx);
@@ -69,6 +72,8 @@ impl Node {
         record: Record,
         ctx: &mut ProcessContext<'_>,
     ) {
+        // Only sloppy quorums send hints to other nodes. Their hints never expire, so the
+        // `counts_for_quorum` argument makes no difference here.
         let stored = self.store_hint(replica, record, false, ctx);
         let reply =
             if stored { Message::ReplicateAck { token } } else { Message::HintStoreFull { token } };
@@ -89,7 +94,8 @@ impl Node {
     ) -> bool {
         let key_hints = self.hints.iter().filter(|hint| hint.payload.key == tombstone.key);
         let key_hints: Vec<Hint<Record>> = key_hints.cloned().collect();
-        // A recently sent value may still be in flight.
+        // A value sent within the tombstone grace period is assumed to be still in flight. Send
+        // times are indexed by the key's ring position.
         let grace = self.config.spec.gc_grace;
         let last_sent_at = self.value_forwarded_at.get(&tombstone.key.position());
         let none_in_flight = last_sent_at.is_none_or(|at| ctx.now.since(*at) > grace);
@@ -124,13 +130,14 @@ impl Node {
             return;
         }
         for hint_id in &hint_ids {
+            // `acknowledge` only removes the hint from the store.
             self.hints.acknowledge(*hint_id);
             self.persist(Write::RemoveHint { hint_id: *hint_id }, ctx);
         }
         ctx.trace(QuorumEvent::HintsExpired { hint_ids: hint_ids.into() });
     }
 
-    /// Sends each replica a batch of its hints, or a single probe if it is suspected.
+    /// Sends each replica a batch of its hints, or just one hint if it is suspected to be down.
     pub(super) fn deliver_hints(&mut self, ctx: &mut ProcessContext<'_>) {
         self.expire_hints(ctx);
         let mut replicas: Vec<NodeId> = self.hints.iter().map(|hint| hint.target).collect();
@@ -153,6 +160,7 @@ impl Node {
                 if !is_tombstone(&record.cells) {
                     self.value_forwarded_at.insert(record.key.position(), ctx.now);
                 }
+                // The receiver is the intended replica, so it has no one to hold a hint for.
                 let (reason, hint_target) = (ReplicationReason::Handoff, NO_HINT_TARGET);
                 let record = Box::new(record);
                 ctx.send(replica, Message::Replicate { token, record, reason, hint_target });

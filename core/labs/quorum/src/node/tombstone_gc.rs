@@ -1,16 +1,19 @@
 //! Tombstone garbage collection.
 //!
-//! A replica purges an expired tombstone once every replica confirms having held it for the grace
-//! period, so that no older value is stored or in flight. With hints enabled, every node must also
-//! confirm that it holds no hint for the key and sent none during the grace period, because an
-//! `ANY` write can pass through any node. Batches rotate so that an unconfirmed tombstone cannot
-//! block others. Repair never copies an expired tombstone to a node without the key. Cassandra
-//! instead relies on operators repairing within the grace period; a longer outage can resurrect
-//! data there.
+//! A tombstone is *expired* once its version is older than the grace period. A replica purges it
+//! when every replica also confirms having held it for that long, so that no older value is stored
+//! or in flight. Cassandra instead relies on operators repairing within the grace period; a longer
+//! outage can resurrect data there.
+//!
+//! With hinted handoff, every node must also confirm that it holds no hint for the key and sent
+//! none during the grace period, because a write at consistency level `ANY` can leave a hint on any
+//! node. Each GC round takes the next batch of keys, so that an unconfirmed tombstone cannot block
+//! others. Repair never copies an expired tombstone to a node without the key, which would undo
+//! that node's purge.
 //!
 //! Tombstones accumulate while a node is down or takes longer than a GC interval to reply, since
-//! stale confirmations are discarded. The grace period must exceed the maximum message delay: a
-//! duplicate put that arrives after the purge is accepted and violates the invariants.
+//! each round discards the confirmations of the last. The grace period must exceed the maximum
+//! message delay: a duplicate put that arrives after the purge would resurrect the deleted value.
 
 use super::Node;
 use crate::machine::ProcessContext;
@@ -47,8 +50,9 @@ impl Node {
         let (grace, wall) = (self.config.spec.gc_grace, ctx.wall);
         let tombstones = self.records.iter().filter(|record| is_tombstone(&record.cells));
         let positions: Vec<u64> = tombstones.map(|record| record.key.position()).collect();
-        // Records iterate in ring order, so `positions` is sorted.
+        // A position is a key's hash. Records iterate in hash order, so `positions` is sorted.
         self.tombstone_since.retain(|position, _| positions.binary_search(position).is_ok());
+        // A value forwarded more than a grace period ago is no longer in flight.
         self.value_forwarded_at.retain(|_, at| ctx.now.since(*at) <= grace);
         for position in positions {
             self.tombstone_since.entry(position).or_insert(ctx.now);
@@ -64,6 +68,7 @@ impl Node {
         let expired: Vec<Record> = wrapped.filter(is_due).take(GC_BATCH_SIZE).cloned().collect();
         self.gc_cursor = expired.last().map(|record| record.key.clone());
         for record in expired {
+            // `supersede_hints` replaces the hints that the tombstone shadows.
             if !self.supersede_hints(&record, ctx) {
                 // A hint for the key is still stored or may be in flight, so the purge must wait.
                 continue;
@@ -73,6 +78,7 @@ impl Node {
                 false => self.config.layout.preference_list(&record.key).replicas,
             };
             waiting.retain(|peer| *peer != ctx.id);
+            // The token is a request ID, which the confirmations echo.
             let token = self.next_token();
             for &peer in &waiting {
                 let (record, reason, hint_target) =
@@ -84,7 +90,8 @@ impl Node {
             self.pending_purges.insert(token, PendingPurge { record, waiting });
             if has_no_peers {
                 // Stop after one purge. A step (the handling of one input) may write only one
-                // record, because a second write could be overtaken by that of a later step.
+                // record: a second write is deferred until the first is durable, so it could reach
+                // the disk after a later step's write to the same key and undo it.
                 self.purge(token, ctx);
                 return;
             }
@@ -110,8 +117,9 @@ impl Node {
             return false;
         }
         let is_replica = self.config.layout.preference_list(&record.key).replicas.contains(&ctx.id);
-        // If the merge changes the record, this node has only just learned of the tombstone. That
-        // is the step's one record write, and it must precede any hint writes.
+        // If the merge changes the record, this node has only just learned of the tombstone. The
+        // merge comes before `supersede_hints`, whose disk writes would defer the record's write
+        // (see `collect_tombstones`).
         if is_replica && self.merge_record(record, ReplicationReason::Repair, ctx) {
             return false;
         }
@@ -123,7 +131,7 @@ impl Node {
         }
         match self.records.get(&record.key) {
             None => record.is_expired_tombstone(self.config.spec.gc_grace, ctx.wall),
-            // A value that survived the merge is not shadowed by the tombstone.
+            // A value that survived the merge is newer or concurrent, so a purge cannot revive it.
             Some(local) => !is_tombstone(&local.cells) || self.held_for_grace_period(local, ctx),
         }
     }

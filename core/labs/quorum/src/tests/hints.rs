@@ -2,7 +2,9 @@
 //!
 //! `TestCluster::new` takes a seed, a node count, the store's options and the bugs to plant. The
 //! first argument of `put`, `get` and `delete` is a client index. A level of `None` uses the
-//! store's configured quorum. A *strict* store is one without sloppy quorums.
+//! store's configured quorum. A *strict* store is one without sloppy quorums. `Outcome::Unknown` is
+//! a timeout. `Bug::DropHints` acknowledges hints without storing them, and
+//! `Bug::HintsCountAsReplicas` reports a stored hint as a replica's acknowledgement.
 
 use super::*;
 
@@ -24,6 +26,7 @@ fn only_sloppy_quorum_accepts_write_with_two_replicas_down() {
             cluster.count_events(|event| matches!(event, QuorumEvent::QuorumFailed { .. })) > 0
                 || sloppy
         );
+        // Even the write that missed its quorum left hints, so it becomes visible in both cases.
         cluster.start(replicas[0]);
         cluster.start(replicas[1]);
         cluster.run(Duration::seconds(2));
@@ -103,6 +106,8 @@ fn read_after_sloppy_write(bugs: &[Bug]) -> TestCluster {
 
 #[test]
 fn counting_hints_as_replica_acks_causes_stale_read() {
+    // Both runs read the old value. That is allowed after a write that relied on hints, but the bug
+    // claims that a quorum of real replicas has the write.
     let correct = read_after_sloppy_write(&[]);
     assert!(correct.checker.holds(QuorumInvariant::ReadsLatestWrite));
     assert!(
@@ -120,7 +125,7 @@ fn replica_that_also_holds_hints_counts_once() {
     cluster.crash(replicas[2]);
     assert_eq!(cluster.put_with_level(0, "x", "one", None), Outcome::Unknown);
     assert!(cluster.count_events(|event| matches!(event, QuorumEvent::HintStored { .. })) > 0);
-    // A second disk is enough.
+    // A second running node completes the write quorum of two.
     cluster.start(replicas[1]);
     cluster.put(0, "x", "two");
 }
@@ -148,7 +153,8 @@ fn quorum_hints_neither_expire_nor_resurrect() {
     }
     cluster.run(Duration::seconds(2));
     assert_eq!(cluster.get(1, "x").as_deref(), Some("one"));
-    // An undelivered hint blocks the purge, regardless of its holder's clock.
+    // A tombstone is normally purged after `gc_grace`. An undelivered hint could then bring the old
+    // value back, so it blocks the purge, regardless of its holder's clock.
     cluster.isolate(replicas[0]);
     cluster.put(0, "x", "two");
     let has_hints = |cluster: &TestCluster, node: &NodeId| match cluster.world.machine(*node) {

@@ -3,6 +3,10 @@
 //! A `Dot` (actor and counter) identifies a write, and a write's *context* (`replaces`) lists the
 //! writes that it supersedes. `Cells` holds the concurrent values (siblings) of a key. An invariant
 //! is *untested* if nothing happened that could have violated it.
+//!
+//! A lost write is *excused*, and so no violation, if disk faults destroyed its copies. In
+//! `ReadCompleted`, `copies` counts the replicas that answered and `live_count` the versions that
+//! are not tombstones.
 
 use super::*;
 
@@ -140,6 +144,7 @@ impl CheckerFixture {
     }
 }
 
+/// A retry with a larger context would supersede a write that the original attempt did not.
 #[test]
 fn retry_with_larger_context_is_violation() {
     for (context_grows, holds) in [(false, true), (true, false)] {
@@ -246,6 +251,7 @@ fn preloaded_records_are_checked() {
     boot(&mut checker, 0, 0, true);
     boot(&mut checker, 1, 0, true);
     assert!(checker.holds(QuorumInvariant::Converged));
+    // Node 1 restarts with a wiped disk, so one key diverges until it is repaired.
     boot(&mut checker, 1, 1_000_000, false);
     assert_eq!((checker.holds(QuorumInvariant::Converged), checker.divergent_count()), (false, 1));
     assert_eq!(checker.untested_reason(QuorumInvariant::Durability), None);
@@ -276,7 +282,8 @@ fn requested_quorum_overrides_coordinator_claim() {
         fixture.acknowledge(copies, hints);
         assert_eq!(fixture.is_durable(), holds, "{copies} {hints} {quorum:?}");
     }
-    // A read that requested two replicas must see the write, even if the coordinator reports one.
+    // With N = 3 and W = 2, a read that requested R = 2 must see the write, even if the coordinator
+    // waited for only one replica. At R = 1 the quorums need not overlap.
     for required in [1, 2] {
         let mut fixture = CheckerFixture::with_quorum(strict(2));
         fixture.store_record(0);
@@ -321,7 +328,8 @@ fn client_crash_clears_pending_writes() {
             THIRD_CLIENT,
             &QuorumEvent::ReadCompleted { op: 1, versions, live_count: 1, copies: 2 },
         );
-        // The read is checked only if the crash has cleared the other client's pending write.
+        // A concurrent write makes the latest value ambiguous, so the read is checked only if the
+        // crash has cleared the other client's pending write.
         assert_eq!(
             fixture.checker.untested_reason(QuorumInvariant::ReadsLatestWrite).is_none(),
             crashes
@@ -337,7 +345,7 @@ fn sibling_dropped_without_successor_is_lost() {
     let mut other = Cells::default();
     let cell = Cell { version: Version::at(9), value: Value::Text("w".into()) };
     other.apply(fixture.cells.context(), Dot { actor: Actor(6), counter: 1 }, cell);
-    // No traced write superseded the original.
+    // The new value's context covers the original, but no coordinator reported such a write.
     fixture.cells = Rc::new(other);
     (0..2).for_each(|node| fixture.store_record(node));
     assert!(!fixture.is_durable());
@@ -360,6 +368,8 @@ fn read_empty(fixture: &mut CheckerFixture) {
     );
 }
 
+/// All replicas purge the record, and the write is then coordinated again. The checker must still
+/// recognize its dot as acknowledged, and so report the empty read as stale.
 #[test]
 fn duplicate_of_acked_write_is_not_new() {
     for is_duplicate in [true, false] {
@@ -413,7 +423,8 @@ fn local_quorums_intersect_within_region() {
             (stale_reads, stale_reads)
         );
     }
-    // Node 3 restarts empty without reporting a wiped disk, so reads need not see the write.
+    // Node 3 restarts empty, which leaves one copy among three local replicas. A read of two need
+    // not include that copy, so it is not checked.
     let mut fixture = local_quorum_write(3..5);
     let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
     fixture.emit(

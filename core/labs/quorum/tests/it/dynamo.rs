@@ -164,6 +164,7 @@ fn run_workload(workload: CartWorkload) -> TestCluster {
 #[test]
 #[ignore = "full tier: the estimate needs 100,000 operations"]
 fn siblings_come_from_concurrent_writers_not_failures() {
+    // 600 ppm is the 0.06 % of reads for which the paper saw more than one version.
     let robots = run_workload(CartWorkload { rounds: 100_000, robots_ppm: 600, failures: false });
     let failures = run_workload(CartWorkload { rounds: 4_000, robots_ppm: 0, failures: true });
     let percent_of_reads = |cluster: &TestCluster, count: usize| {
@@ -186,6 +187,7 @@ fn siblings_come_from_concurrent_writers_not_failures() {
     assert!(
         robots.reads_by_version_count.keys().all(|count| (1..=CLIENTS as usize).contains(count))
     );
+    // At least three distinct version counts occur, so some round had several robots.
     assert!(robots.reads_by_version_count.len() > 2, "{:?}", robots.reads_by_version_count);
     assert_eq!(robots.failed_ops, 0);
     assert!(failures.failed_ops > 100, "{}", failures.failed_ops);

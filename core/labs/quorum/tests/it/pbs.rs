@@ -31,6 +31,7 @@ struct LatencyModel {
 impl LatencyModel {
     #[expect(clippy::disallowed_methods, reason = "results are compared with a tolerance")]
     fn sample(&self, rng: &mut Rng) -> Duration {
+        // 53 random bits give a float strictly between 0 and 1.
         let mut uniform = || ((rng.next_u64() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
         let millis = match uniform() < self.pareto_share {
             true => self.pareto_min / uniform().powf(1.0 / self.pareto_shape),
@@ -86,6 +87,7 @@ struct TestCluster {
     network: NetworkModel,
     now: Time,
     queue: BinaryHeap<Delivery>,
+    /// Every message sent, with its sender; `None` once delivered.
     in_flight: Vec<Option<(NodeId, Message)>>,
     replies: Vec<(Time, Message)>,
     layout: Rc<Layout>,
@@ -141,6 +143,7 @@ impl TestCluster {
                     Effect::Send { message: Message::Replicate { .. } | Message::Read { .. }, .. }
                 )
             };
+            // Under `RandomReplica`, only the request with this index is delivered.
             let chosen_request = self
                 .rng
                 .below(effects.iter().filter(|it| is_replica_request(it)).count().max(1) as u64);
@@ -149,6 +152,7 @@ impl TestCluster {
                 let to_replica = is_replica_request(&effect);
                 match effect {
                     Effect::Persist(_) => self.durable_writes[node.index()] += 1,
+                    // Disks are instant, so this timer fires at once. All other timers are ignored.
                     Effect::SetTimer { timer: timer @ Timer::LocalWriteDurable { .. }, .. } => {
                         inputs.push(Input::Timer(timer));
                     }
@@ -206,6 +210,7 @@ impl TestCluster {
             value: Value::Filler { stamp: version as u32, bytes: 8 },
         };
         let (op, key, context) = (version as u32, key.clone(), VersionVector::default());
+        // A dot uniquely identifies a write. `level: None` uses the configured quorum.
         let dot = Dot { actor: Actor(1), counter: version };
         let put = PutRequest { op, key, cell, dot, context, level: None };
         let (acked_at, _) = self.execute(coordinator, Message::Put(Box::new(put)));
@@ -254,6 +259,7 @@ fn k_staleness(versions: u64, trials: u64) -> f64 {
         let mut cluster = TestCluster::new(trial, 1, 1, NetworkModel::RandomReplica);
         let key = Key::new("k");
         let non_replicas = cluster.layout.preference_list(&key).fallbacks;
+        // Write a few more versions than count as fresh, so that a read can return an older one.
         let write_count = versions + 3;
         for version in 1..=write_count {
             cluster.put(non_replicas[0], &key, version);

@@ -10,6 +10,16 @@
 //!   concurrent. `checked-reads` counts the reads to which this applies.
 //! - `durable`: the highest acknowledged version of each key survives.
 //! - `failed`: the number of client operations that timed out or were refused.
+//! - `no-lost-writes`: a write survives as long as fewer disks fail than acknowledged it.
+//! - `no-resurrection`: a deleted value does not reappear.
+//! - `converged`: the replicas of each key end up equal.
+//! - `siblings = 0`: no read returns concurrent values.
+//!
+//! `partition a | b` blocks both directions and `partition a -> b` only one. `skew` shifts a wall
+//! clock, `lose` drops messages, `full` fills a disk, and `tear` is a crash with torn writes.
+//! `tombstones keep` sets the grace period after which tombstones may be purged. `timeout` and
+//! `deadline` are a client's limits per attempt and per operation. Puts that contain `warm` are
+//! warm-up writes to a key that is never read.
 
 use shardlab_testkit::{assert_holds, run_headless};
 

@@ -4,6 +4,11 @@
 //! that no read misses a write acknowledged before it began. `wipe` erases a node's disk, after
 //! which it *rebuilds* its data from the other replicas, page by page. `tear` makes the next crash
 //! tear unsynced writes.
+//!
+//! `quorum-intersection` requires a read to see the latest acknowledged write if their quorums
+//! overlap, and `no-resurrection` requires the same for deletes. The metric `siblings` is the most
+//! concurrent values that one read returned. `tombstones keep` sets the grace period after which a
+//! tombstone *expires* and may be purged. `n1` is a node and `c1` a client.
 
 use std::fs;
 
@@ -20,6 +25,7 @@ fn session_at(name: &str, micros: u64) -> Session {
     let file = files::root().join("static/scenarios/quorum").join(name);
     let scenario = fs::read_to_string(file).expect("the gallery scenario should be readable");
     let mut session = Session::open(LABS, &scenario);
+    // Simulate 1,000 events at a time until the run ends.
     while !session.compute(1_000) {}
     session.seek(Time(micros));
     session
@@ -54,6 +60,7 @@ fn key_view_shows_stale_replica_and_hint_holder() {
     let key = most_divergent_key(session.cluster_nodes(0)).expect("a key should have been written");
     let key_view = key_replicas(session.cluster_nodes(0), &key)
         .expect("the cluster should have storage nodes");
+    // Only the key's replicas have a rank in its preference list; other hint holders do not.
     let replicas: Vec<_> =
         key_view.copies.iter().filter(|copy| copy.preference_rank.is_some()).collect();
     assert_eq!(
@@ -127,7 +134,7 @@ fn merkle_diffs_identify_stale_node() {
     );
 }
 
-/// Runs a scenario and returns its failed expectations, ignoring untested invariants.
+/// Runs a scenario and returns its failed expectations, except those that the run never exercised.
 fn violations(scenario: &str) -> Vec<String> {
     let mut session = Session::open(LABS, scenario);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
@@ -160,6 +167,7 @@ fn delayed_delete_preserves_later_write() {
     }
 }
 
+/// In a sloppy quorum, a *fallback* node stands in for a replica that is down.
 #[test]
 fn delete_via_fallback_fails_or_takes_effect() {
     let mut scenario = String::from(
@@ -174,6 +182,7 @@ fn delete_via_fallback_fails_or_takes_effect() {
     assert_eq!(violations(&scenario), [""; 0]);
 }
 
+/// c2 never reads `milk`, so the causal context of its second put must supersede only `eggs`.
 #[test]
 fn ack_does_not_add_unread_values_to_context() {
     let scenario = "seed 1\nend 6s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas\n\
@@ -198,6 +207,8 @@ fn rebuild_includes_expired_tombstones() {
     assert_eq!(violations(scenario), [""; 0]);
 }
 
+/// A page requested after n1's first wipe is delayed until after its second. The page predates `x`,
+/// so it must not count toward the second rebuild.
 #[test]
 fn rebuild_ignores_pages_for_earlier_incarnation() {
     let scenario = "seed 1\nend 10s\nnetwork latency 1ms\n\
@@ -263,6 +274,8 @@ fn hint_for_write_at_level_any_never_expires() {
     assert_eq!(violations(&scenario), [""; 0]);
 }
 
+/// The partitioned n6 stores the puts as hints, and its slow clock keeps them beyond the grace
+/// period of the later deletes. Delivering the hints must not bring the values back.
 #[test]
 fn write_at_level_any_via_non_replica_does_not_resurrect() {
     let mut scenario = String::from(
@@ -278,6 +291,8 @@ fn write_at_level_any_via_non_replica_does_not_resurrect() {
     assert_eq!(violations(&scenario), [""; 0]);
 }
 
+/// A tombstone is purged only once all its replicas confirm it. The crashed n5 confirms none, which
+/// must not hold up the keys that it does not replicate.
 #[test]
 fn unconfirmed_tombstones_do_not_block_gc() {
     let scenario = "seed 1\nend 100s\nnetwork latency 1ms\n\

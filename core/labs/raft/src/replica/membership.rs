@@ -1,7 +1,8 @@
 //! Join and leave requests, and execution of admin commands on the leader.
 //!
-//! A pending command is stored with the time at which it was received. `Time::NEVER` instead marks
-//! a command derived from a node's leave request, which does not expire.
+//! An *admin command* (`LeaderCommand`) changes the membership or transfers leadership. A pending
+//! command is stored with the time at which it was received. `Time::NEVER` instead marks a command
+//! derived from a node's leave request, which does not expire.
 
 use super::LeaderCommand;
 use crate::machine::ProcessContext;
@@ -104,10 +105,11 @@ impl super::Replica {
                     && same_nodes(&members.learners, learners)
             }
         };
-        // A message from an already crashed leader may have been in flight when the command
-        // arrived.
+        // Contact with a leader shows that it was alive to receive the command, but only after a
+        // grace period: an earlier message may come from a leader that had already crashed.
         let (min_election_timeout, _) = self.config.raft.election_timeout;
-        // A leaving node retries, so the next leader recreates its command.
+        // A command derived from a leave request (`Time::NEVER`) can always be dropped: the leaving
+        // node repeats its request, so the next leader recreates the command.
         if is_complete
             || *received_at == Time::NEVER
             || self.raft().has_leader_contact_since(*received_at + min_election_timeout)
@@ -153,8 +155,8 @@ impl super::Replica {
         }
         let mut voters = members.voters.clone();
         let mut learners = members.learners.clone();
-        // Do not displace another joining node that is still catching up, unless it is
-        // unresponsive.
+        // A *pending voter* catches up as a learner before its promotion. A new reconfiguration
+        // would cancel that promotion, so wait for it, unless that node is unresponsive.
         let (min_election_timeout, _) = self.config.raft.election_timeout;
         let other_is_catching_up = self.raft().progress().iter().any(|(node, progress)| {
             let is_alive =

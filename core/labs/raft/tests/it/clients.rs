@@ -3,6 +3,10 @@
 //! In the scenarios, `agreement` stands for all of Raft's safety invariants. The metric `idle` is
 //! the time since the last commit, `truncated` counts log truncations, and `log` is the peak log
 //! length in entries.
+//!
+//! A client retries after `timeout` and gives up after `deadline`. A `nemesis` line injects random
+//! faults: `one-way` is an asymmetric partition, and `lose`, `duplicate` and `reorder` affect
+//! messages.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{assert_holds, metric, run_strict};

@@ -95,13 +95,14 @@ impl TestApp for Kv {
     }
 }
 
-/// Counts the situations that the sweep must exercise.
+/// Counts the situations that the seeds, taken together, must exercise.
 #[derive(Clone, Copy, Debug, Default)]
 struct Coverage {
     quiesced: u32,
     woken_by_request: u32,
     woken_by_message: u32,
     woken_by_lost_peer: u32,
+    /// A quiesced follower learned that its leader is no longer quiesced.
     woken_by_active_leader: u32,
     torn_writes: u32,
     replicas_destroyed: u32,
@@ -118,7 +119,8 @@ struct FaultRun<A: TestApp> {
     checkers: Vec<RaftChecker>,
     coverage: Coverage,
     host_count: u32,
-    /// A disk or replica was lost. A group of three tolerates only one such loss.
+    /// A disk or replica was lost. A replica without its data counts toward no quorum until the
+    /// other two readmit it, so a run allows only one such loss.
     has_lost_data: bool,
     next_command: u32,
 }
@@ -210,6 +212,7 @@ impl<A: TestApp> FaultRun<A> {
                 },
                 SimEventKind::Traced(HostEvent::Destroyed(group, _)) => {
                     self.coverage.replicas_destroyed += 1;
+                    // To the group's checker, this is a disk wipe followed by a restart.
                     self.checkers[group.0 as usize].on_wiped(node);
                     self.checkers[group.0 as usize].on_started(node);
                 }
@@ -307,7 +310,8 @@ impl<A: TestApp> FaultRun<A> {
                 }
             }
             17 => {
-                // Shrink a group only if no data has been lost: two voters tolerate no loss.
+                // Restore all three voters, or sometimes remove one. After data loss none is
+                // removed: if one of two voters has lost its data, the group has no quorum.
                 let mut voters = self.replica_hosts(group);
                 if self.rng.below(3) == 0 && !self.has_lost_data {
                     voters.retain(|it| *it != host);
@@ -450,7 +454,7 @@ impl<A: TestApp> FaultRun<A> {
 fn groups_stay_safe_under_faults_and_quiesce() {
     let mut total = Coverage::default();
     let mut failed_runs = Vec::new();
-    // A quick run samples 8 of these seeds.
+    // The default test run samples 8 of these seeds; the full suite runs them all.
     for seed in scale::seeds(8, 0..=99) {
         let (coverage, failures) = match seed % 2 {
             0 => FaultRun::<ChecksumApp>::new(seed).run_and_check(),
@@ -491,7 +495,7 @@ fn groups_stay_safe_under_faults_and_quiesce() {
         ("a membership changed", total.membership_changes),
         ("a log was compacted", total.compactions),
     ];
-    // A replay runs a single seed, which cannot cover every situation.
+    // When a developer replays one failing seed, it cannot cover every situation.
     for (label, count) in counts {
         assert!(scale::is_replay() || count > 0, "not covered by any seed: {label}");
     }

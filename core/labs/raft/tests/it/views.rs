@@ -1,4 +1,7 @@
-//! View models of Raft replicas, checked against real runs.
+//! View models of Raft replicas and the timeline, checked against real runs.
+//!
+//! A `Session` simulates the whole run with `compute`; `seek` then moves the playback position that
+//! most views describe. `lanes` returns the timeline's markers. `Time` is in microseconds.
 
 use shardlab_lab_raft::entry_history;
 use shardlab_lab_raft::view_model::{clients, replicas};
@@ -67,6 +70,7 @@ fn entry_history_covers_proposal_to_apply() {
 
 #[test]
 fn stale_read_explanation_names_missed_write() {
+    // A read `by local` uses one replica's state without checking that it is current.
     let text = "seed 3\nend 3s\nraft 3 nodes\nat 500ms c1: put x 1\nat 1s partition n1 | n2 n3\n\
                 at 1100ms c1: put x 2\nevery 20ms from 2s until 2300ms c2: get x by local\n\
                 every 20ms from 2s until 2300ms c3: get x by local\n\
@@ -223,6 +227,8 @@ fn series_match_final_metrics() {
 
 #[test]
 fn completed_transfer_is_not_replayed() {
+    // Every replica receives the transfer command. A follower that kept it would run it again on
+    // being elected after the partition. Each seed should have that one election and no transfer.
     let text = "end 4s\nraft 3 nodes\nat 500ms transfer leader to n1\nat 2s partition n1 | n2 n3\n";
     let (mut elections_won, mut transfers) = (0, 0);
     for seed in ["1", "2", "3", "4", "5", "6", "7", "8"] {
@@ -238,6 +244,8 @@ fn completed_transfer_is_not_replayed() {
 
 #[test]
 fn wiped_replica_is_excluded_until_readmitted() {
+    // `campaign` starts an election. `wipe` erases n3's disk, so after restarting, n3 may neither
+    // vote nor count toward a quorum until the group readmits it.
     let text = "seed 2\nend 6s\nnetwork latency 1ms\nraft 3 nodes\nat 100ms campaign n1\n\
                 at 1s c1: put x 1\nat 2s wipe n3\nat 3s restart n3\n";
     let mut session = run_to_end(text);

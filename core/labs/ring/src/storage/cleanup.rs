@@ -4,8 +4,11 @@
 //! lists as missing, and offers again until none are.
 //!
 //! Invariant: a key is dropped only after every owner, serving or not, confirms that at least this
-//! version is durable. The map alone is not enough: this node may have been down during the
-//! migration, and the owners may have copied a staler replica.
+//! version is durable. That the cluster map assigns the key elsewhere is not enough: this node may
+//! have been down during the migration, and the owners may have copied a staler replica.
+//!
+//! The cluster map, whose version is its *epoch*, lists each key's *owners* (its replicas) and
+//! which nodes are *serving*, that is, available for client requests.
 
 use super::migration::BATCH_BYTES;
 use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
@@ -63,12 +66,14 @@ impl Storage {
     /// epoch.
     pub(super) fn start_cleanup(&mut self, ctx: &mut ProcessContext<'_>) {
         self.cleanup.clear();
+        // Cleanup waits until no migration is under way.
         if !matches!(self.cluster_map.phase, MigrationPhase::Idle | MigrationPhase::Settled) {
             return;
         }
         let (me, map) = (ctx.id, &self.cluster_map.ownership);
-        // Other owners may lack what this node wrote while it was suspected or they were declared
-        // lost.
+        // After an outage, the other owners may lack versions that this node stored while it or
+        // they were considered down. `reconcile_from` is the time from which that is possible, so
+        // newer versions are offered even for keys that this node still owns.
         let since = self.reconcile_from.filter(|_| self.serves(me)).map(Version::at);
         let mut by_owners: BTreeMap<Vec<NodeId>, KeyVersions> = BTreeMap::new();
         for item in self.items.iter() {

@@ -1,7 +1,15 @@
 //! Streams keys to their next owners during a topology change.
 //!
-//! The cluster map's `version_floor` is a lower bound on the versions written under that map. A
-//! member that was suspected of failure uses it to catch up on only the writes that it missed.
+//! In the `Streaming` phase, the current (*serving*) owners copy keys to the next owners. The
+//! controller then activates the new map (*cutover*). In the `Draining` phase that follows, each
+//! node confirms that it has adopted that map.
+//!
+//! Versions derive from wall-clock time. A member that was suspected of failure *catches up* by
+//! receiving only the versions from its `synced_until` time on. The cluster map's `version_floor` is
+//! a lower bound on the versions written under that map, so that none falls before that time.
+//!
+//! Two planted bugs apply here: `NoForward` keeps new writes from the next owners, and `DropEarly`
+//! deletes keys as soon as they are sent.
 
 use super::stream::{InFlightBatch, Stream};
 use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
@@ -23,7 +31,8 @@ const MAX_BATCH_ITEMS: usize = 128;
 /// Per stream.
 const MAX_IN_FLIGHT_BATCHES: usize = 4;
 
-/// Catch-up starts this much earlier than necessary, in case the disk lied about syncing.
+/// Catch-up also resends the writes from this long before `synced_until`, in case the member's disk
+/// lost writes that it had reported as durable.
 const CATCH_UP_MARGIN: Duration = Duration::seconds(2);
 
 impl Storage {
@@ -59,8 +68,9 @@ impl Storage {
             let mut request_id = request_id;
             let mut awaits_local_write = write.awaiting_acks.contains(&me);
             if write.item.version < version_floor {
-                // Catch-up of a newly suspected member would skip a version below the floor, so
-                // assign a new one.
+                // A member that the new map suspects will miss this write, and its catch-up would
+                // skip a version below the floor. Assign a new version, and a new request ID so that
+                // acknowledgements of the old version do not count.
                 write.item = self.assign_version(me, &write.item, ctx.wall);
                 self.put_if_newer(&write.item);
                 reversioned.push((*write.item).clone());
@@ -83,14 +93,16 @@ impl Storage {
             for item in stored {
                 ctx.trace(RingEvent::Stored(item));
             }
+            // These acknowledgements to itself are sent only once the batch above is durable.
             for request_id in local_request_ids {
                 ctx.send(me, Message::ReplicateAck { request_id });
             }
         }
     }
 
-    /// Streams the keys for which this node is the source or, if it is joining, all keys left from
-    /// an earlier membership.
+    /// Streams the keys for which this node is the source, normally as their first serving owner. A
+    /// joining node instead sends any keys left from its earlier time in the cluster to their next
+    /// owners. A node that restarted since the map was published (a new incarnation) sends nothing.
     pub(super) fn start_streams(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         self.streams.clear();
         if !self.is_incarnation_in_map(me) {
@@ -133,6 +145,7 @@ impl Storage {
             self.streams.insert(to, Stream::new(items, ctx.now));
         }
     }
+    /// Sends batches to `to` until `MAX_IN_FLIGHT_BATCHES` are unacknowledged or no items remain.
 
     pub(super) fn fill_window(&mut self, me: NodeId, to: NodeId, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
@@ -165,8 +178,9 @@ impl Storage {
         }
     }
 
-    /// Reports a completed phase once. A node that restarted since the map was published must not
-    /// report `Streamed`: the data may have been on another disk.
+    /// Reports a completed phase to the controller, once per epoch. A node that restarted since the
+    /// map was published must not report `Streamed`: it may have lost its disk, and with it the keys
+    /// that the controller expects it to send.
     pub(super) fn report_phase_done(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         if self.reported_epoch == self.cluster_map.epoch {
             return;

@@ -1,4 +1,8 @@
 //! Random faults lose no key while fewer nodes are down than the key has replicas.
+//!
+//! `wipe` crashes a node and erases its disk. The metric `lost` counts acknowledged keys with no
+//! copy left, and `durable` requires that each key's highest acknowledged version is still stored.
+//! `scale::seeds(n, range)` yields `n` seeds in a quick test run and the whole range in a full one.
 
 mod faults;
 
@@ -14,6 +18,7 @@ use crate::LABS;
 /// Number of crash schedules at full scale.
 const SEEDS: u64 = 192;
 
+/// Placement strategies, each written as the start of a scenario line that declares a cluster.
 const STRATEGIES: [&str; 12] = [
     "ring 32 vnodes,",
     "modulo",
@@ -128,7 +133,8 @@ fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
         .filter(|verdict| verdict.holds != Some(true))
         .map(|verdict| format!("{} ({})", verdict.text, verdict.measured))
         .collect();
-    // All faults have healed, so every key must be available.
+    // All faults have healed, so every key must be available, unless the schedule was free to
+    // destroy all copies of a key.
     if metric(&session, "unavailable-now") > 0
         && schedule.disk_loss_mode != DiskLossMode::Unconstrained
     {
@@ -157,12 +163,12 @@ fn guarantees_hold_under_random_faults() {
         println!("{count:>6} of {runs} schedules include {kind}");
         uncovered.extend((count == 0).then_some(kind));
     }
-    for guarantee in
+    for mode in
         [DiskLossMode::NoDiskLoss, DiskLossMode::BoundedDiskLoss, DiskLossMode::Unconstrained]
     {
         let matching =
-            results.iter().filter(|(schedule, _)| schedule.disk_loss_mode == guarantee).count();
-        println!("{matching:>6} of {runs} schedules have guarantee {guarantee:?}");
+            results.iter().filter(|(schedule, _)| schedule.disk_loss_mode == mode).count();
+        println!("{matching:>6} of {runs} schedules have disk loss mode {mode:?}");
     }
     let overlapping_crashes: u32 =
         results.iter().map(|(schedule, _)| schedule.overlapping_crashes).sum();
@@ -183,7 +189,7 @@ fn guarantees_hold_under_random_faults() {
     let first_failure = failures.first().map_or(String::new(), |(schedule, _)| schedule.scenario());
     assert!(
         failures.is_empty(),
-        "{} of {runs} schedules violate their guarantee; the first is:\n{first_failure}",
+        "{} of {runs} schedules fail their expectations; the first is:\n{first_failure}",
         failures.len()
     );
     // The coverage checks below need the whole sweep, not a replay of selected seeds.
@@ -223,8 +229,9 @@ fn nemesis_wipes_stay_within_fault_tolerance() {
     );
 }
 
-/// Regression: the last serving owner lost its disk while the others were catching up, causing a
-/// stale read. `mix` picks fault kinds by seed, and the `fresh` invariant forbids stale reads.
+/// Regression: the only replica that still served a key lost its disk while the others were
+/// catching up, causing a stale read. `nemesis mix` picks fault kinds by seed, and the `fresh`
+/// invariant forbids stale reads.
 #[test]
 fn nemesis_mix_causes_no_stale_reads() {
     let (mut event_count, mut failing_seeds) = (0, Vec::new());

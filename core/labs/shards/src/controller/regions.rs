@@ -1,4 +1,7 @@
 //! Split, merge and balancing commands. A *region* is a shard that covers a contiguous key range.
+//!
+//! The controller publishes numbered configurations (the number is the *epoch*) that assign each
+//! region to a replica group.
 
 use super::{Controller, ControllerCommand, ControllerError};
 use crate::configuration::{ConfigChange, Configuration, MAX_SHARDS, ShardId};
@@ -17,6 +20,7 @@ impl Configuration {
         let shard = |key: &Rc<str>| self.shard(&Key::new(key));
         match command {
             ControllerCommand::MoveKey(key, to) => ControllerCommand::Move(shard(key), *to),
+            // These commands act on a region's migration. Their own shard ID is a placeholder.
             ControllerCommand::ForKey(key, command) => match &**command {
                 ControllerCommand::Cancel(_) => ControllerCommand::Cancel(shard(key)),
                 ControllerCommand::Pause(_) => ControllerCommand::Pause(shard(key)),
@@ -168,12 +172,12 @@ mod tests {
             Rc::new(ControllerCommand::Split { key: "c".into(), cause: SplitCause::Manual }),
         );
         assert_eq!(controller.execute(9, &stale), Err(ControllerError::StaleEpoch));
-        // The migrated region has been merged away.
+        // Region 1 has been merged away, so it has no migration left to cancel.
         assert_eq!(
             controller.execute(7, &ControllerCommand::Cancel(ShardId(1))),
             Err(ControllerError::NoMigration)
         );
-        // Rebalancing assigns live regions only.
+        // When group 1 leaves, region 0 is reassigned; the merged-away region 1 stays unowned.
         let after_leave = controller
             .execute(8, &ControllerCommand::Leave(super::super::GroupSelector::Group(GroupId(1))));
         assert_eq!(
@@ -187,6 +191,7 @@ mod tests {
         let mut controller = Controller::default();
         controller.bootstrap(&Rc::new(initial_config())).expect("bootstrap should succeed");
         let split = ControllerCommand::Split { key: "m".into(), cause: SplitCause::Manual };
+        // The merge fails because it overtook the split, but it still supersedes that split.
         assert_eq!(
             controller.execute(20, &ControllerCommand::Merge("m".into())),
             Err(ControllerError::InvalidBoundary)

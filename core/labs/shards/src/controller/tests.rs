@@ -104,6 +104,8 @@ fn removing_unready_group_rebalances() {
             .execute(id.into(), &join(GroupSelector::Group(GroupId(id))))
             .expect("join should succeed");
     }
+    // g2 first gets a third of the 12 shards, since a third is set aside for the unready g3. Once
+    // g3 leaves, g2 gets half.
     let g2_shard_count =
         |it: &Configuration| it.owners.iter().filter(|it| **it == Some(GroupId(2))).count();
     assert_eq!(
@@ -125,7 +127,7 @@ fn new_group_uses_least_loaded_nodes() {
         .execute(1, &join(GroupSelector::FoundedBy(NodeId(2))))
         .expect("join should succeed");
     let group = next.group(GroupId(3)).expect("g3 should be a member");
-    // Node 2 created the group; nodes 0 and 4 are the first that hold no replica yet.
+    // The group is created for the joining node 2. Nodes 0 and 4 are the first without a replica.
     assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
     // A returning group keeps its ID and placement.
     controller

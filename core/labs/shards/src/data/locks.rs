@@ -1,17 +1,20 @@
 //! Two-key transactions after Percolator (Peng and Dabek, 2010).
 //!
-//! The client prewrites the primary, then the secondary; committing the primary is the commit
-//! point. A lock holds the new value and blocks other requests. Releasing it leaves a record, which
-//! makes late or duplicate steps harmless. Locks and records follow their keys through splits,
-//! merges and migrations.
+//! The client prewrites (locks) the primary key, then the secondary; committing the primary is the
+//! commit point. A lock holds the new value and blocks other requests. Releasing it leaves a
+//! *record* of the outcome, which makes late or duplicate steps harmless. Locks and records follow
+//! their keys through splits, merges and migrations. A Raft leader resolves an abandoned lock by
+//! checking the status of its primary.
 //!
-//! A client runs one transaction at a time, so a prewrite fences off its earlier transactions and
-//! drops their records, except those it lists as unresolved. State therefore grows with clients,
-//! not transactions.
+//! A client runs one transaction at a time, so a prewrite bars its earlier transactions from
+//! locking and drops their records. The exceptions are those that the client lists as *unresolved*:
+//! their secondary may still be locked, and resolving it needs the primary's record. State
+//! therefore grows with clients, not transactions.
 //!
-//! The commit timestamp is the larger `min_commit_ts` of the two locks. Migration needs versions to
-//! increase within a region (key range), so unlike in TiKV a write may get a version later than its
-//! commit timestamp. It is then backdated: made visible from the commit timestamp (see `mvcc`).
+//! The commit timestamp is the larger `min_commit_ts` of the two locks. A write's *version* is also
+//! a timestamp, but migration needs the versions of a region (key range) to increase in write
+//! order. If the region took other writes since the prewrite, the version is thus later than the
+//! commit timestamp, and the write is *backdated*: made visible from the commit timestamp.
 //!
 //! **Invariant:** `min_commit_ts` is ordered after all earlier reads and writes in the region.
 //!
@@ -40,7 +43,8 @@ pub enum TxnStep {
         unresolved: Rc<[u32]>,
     },
     Commit(MvccTimestamp),
-    /// Sent by a leader about the primary, or by the client about the secondary.
+    /// Asks for the key's status. A leader asks about the primary to resolve a locked secondary.
+    /// The client asks about the secondary to learn whether the transaction is still unresolved.
     CheckStatus,
     /// A leader commits the secondary at the primary's commit timestamp.
     RollForward(MvccTimestamp),
@@ -112,7 +116,7 @@ struct TxnRecord {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct ClientTxns {
-    /// Latest prewritten transaction. Earlier ones cannot lock any more.
+    /// Sequence number of the latest prewritten transaction. Earlier ones cannot lock any more.
     latest_prewrite_op: u32,
     records: Vec<TxnRecord>,
 }
@@ -150,7 +154,7 @@ impl LockTable {
         self.clients.retain(|client, _| keep(*client));
     }
 
-    /// Status of a key that the transaction has not locked; `None` if it may still do so.
+    /// Status of a key on which the transaction holds no lock; `None` if it may still acquire one.
     fn final_status(&self, (client, op): TxnId, key: &Key) -> Option<TxnStatus> {
         let client_txns = self.clients.get(&client)?;
         let record = client_txns.records.iter().find(|it| it.op == op && it.key == *key);
@@ -170,6 +174,7 @@ impl ShardData {
     pub fn lock(&self, key: &Key) -> Option<&Rc<TxnLock>> {
         self.locks().iter().find(|it| it.key == *key)
     }
+    /// Drops all locks. This implements a deliberately planted bug in which a split loses them.
 
     #[must_use]
     pub fn without_locks(mut self) -> Self {
@@ -238,9 +243,11 @@ impl ShardData {
                 }
                 TxnStatus::Committed(*commit_ts, version)
             }
-            // Nothing to commit without a lock. The rollback record rejects a late prewrite.
+            // This is a `RollBack`, or another step that found neither a lock nor a record. The
+            // record written below rejects a prewrite that arrives late.
             _ => TxnStatus::RolledBack,
         };
+        // The digest is a running hash of the changes applied to the shard.
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
         locks.locks.retain(|it| it.txn_id != txn_id || it.key != *key);
@@ -265,6 +272,7 @@ impl ShardData {
             txn_id: (request.client, request.op),
             key: request.operation.key.clone(),
             primary: primary.clone(),
+            // The operation is a blind write, so its result does not depend on a current value.
             value: request.operation.new_value(None).unwrap_or(Value::Tombstone),
             min_commit_ts,
         });

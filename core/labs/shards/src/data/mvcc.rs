@@ -5,11 +5,13 @@
 //! skew. This is CockroachDB's timestamp cache with one entry per region. The `ReadWindow` survives
 //! splits, merges and migrations.
 //!
-//! A region is a shard that holds a key range.
+//! A region is a shard that holds a key range. An `Item` is one version of a key. `ShardData` keeps
+//! each key's newest item in `items`, and the superseded ones in `mvcc`.
 //!
-//! Transactional writes are *backdated*: a `BackdatedVersion` makes them visible from their commit
-//! timestamp, like Percolator's write column. It migrates in the same chunk as its version and is
-//! dropped once the GC horizon passes the version.
+//! A transactional write gets its version when it is applied, which can be later than its commit
+//! timestamp. The write is then *backdated*: a `BackdatedVersion` record makes it visible from the
+//! commit timestamp, like Percolator's write column. A migration copies that record together with
+//! its item, and the record is dropped once the GC horizon passes the version.
 //!
 //! **Invariant:** of a key's versions at or below the GC horizon, only the newest is retained.
 
@@ -49,7 +51,8 @@ impl MvccTimestamp {
     }
 }
 
-/// Whether no write lies in `from..version`. That holds if `version` has the same write counter as
+/// Whether `version` belongs to the write that directly follows version `from - 1`. Each write
+/// increments the counter but may also advance the timestamp, so the next write has the counter of
 /// `from` and the same or a later timestamp.
 #[must_use]
 pub fn is_next_version(from: u64, version: u64) -> bool {
@@ -82,7 +85,7 @@ struct VersionChain {
     key: Key,
     /// Superseded versions, oldest first.
     items: Vec<Item>,
-    /// Oldest first; may include the newest version.
+    /// Oldest first. Unlike `items`, this may also have an entry for the key's current version.
     backdated: Vec<BackdatedVersion>,
 }
 
@@ -136,7 +139,8 @@ impl ShardData {
             .collect()
     }
 
-    /// Records a commit timestamp, unless no read could observe the difference.
+    /// Records a commit timestamp. Only a read between that timestamp and the version's own needs
+    /// it, so nothing is recorded if that interval is empty or lies below the GC horizon.
     pub(super) fn backdate(&mut self, new: &BackdatedVersion) {
         if MvccTimestamp::from_version(new.version) <= new.commit_ts.max(self.window.gc_horizon) {
             return;
@@ -171,13 +175,13 @@ impl ShardData {
         self.window
     }
 
-    /// A copy that has lost its old versions, for a planted bug.
+    /// A copy that has lost its old versions, to simulate a bug that the checkers must detect.
     #[must_use]
     pub fn without_history(&self) -> Self {
         Self { mvcc: None, ..self.clone() }
     }
 
-    /// A copy that has forgotten its reads, for planted bugs.
+    /// A copy that has forgotten its highest read timestamp, likewise to simulate bugs.
     #[must_use]
     pub fn without_read_ts(&self) -> Self {
         Self {
@@ -186,6 +190,7 @@ impl ShardData {
         }
     }
 
+    /// The version for a write at `now`: above the last write (`self.version`) and every read.
     pub(super) fn next_version(&self, now: MvccTimestamp) -> u64 {
         let (next, timestamp_ms) = (self.version + 1, now.0.max(self.window.max_read_ts.0 + 1));
         next.max(timestamp_ms * LOGICAL_RANGE + next % LOGICAL_RANGE)
@@ -203,6 +208,7 @@ impl ShardData {
     pub(super) fn gc_key(&mut self, key: &Key) {
         let Some(newest) = self.item(key) else { return };
         let is_expired = |version| MvccTimestamp::from_version(version) <= self.window.gc_horizon;
+        // The newest version at or below the horizon stays, because a read at the horizon sees it.
         let obsolete =
             self.versions(newest).take_while(|it| is_expired(it.version)).count().saturating_sub(1);
         let expired_backdated = self.backdated_of(key).partition_point(|it| is_expired(it.version));
@@ -228,6 +234,7 @@ impl ShardData {
             max_read_ts: self.window.max_read_ts.max(other.max_read_ts).max(horizon),
         };
         if core::mem::replace(&mut self.window, window) != window {
+            // `digest` is a running hash of the applied changes, by which replicas are compared.
             self.digest = StableHasher::of(&(self.digest, horizon));
         }
         let (count_before, _) = self.history_size();
@@ -241,7 +248,7 @@ impl ShardData {
         count_before - count_after
     }
 
-    /// Returns `None` if `at` is below the GC horizon.
+    /// Raises `max_read_ts` to `at`, or returns `None` if `at` is below the GC horizon.
     fn record_read(&mut self, at: MvccTimestamp) -> Option<()> {
         (at >= self.window.gc_horizon)
             .then(|| self.window.max_read_ts = self.window.max_read_ts.max(at))
@@ -320,6 +327,7 @@ mod tests {
         let mut data = three_versions();
         let found = [9, 10, 29, 30].map(|at| get(&mut data, "x", at));
         assert_eq!(found, ["nothing", "a", "b", "c"].map(|it| Some(it.into())));
+        // GC drops version "a" of both keys; "b" is still visible at the horizon.
         assert_eq!(
             data.advance_read_window(ReadWindow {
                 gc_horizon: MvccTimestamp(25),
@@ -344,12 +352,15 @@ mod tests {
     fn versions_survive_split_merge_and_copy() {
         let data = three_versions();
         let (mut left, right) = data.split_at("y");
-        assert_eq!((left.history_size().0, right.history_size().0), (2, 2));
+        let ((left_old_versions, _), (right_old_versions, _)) =
+            (left.history_size(), right.history_size());
+        assert_eq!((left_old_versions, right_old_versions), (2, 2));
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.covers(&left) {
             let (mut items, next_cursor) =
                 left.next_batch(&cursor, 1).expect("cursor should not be ahead of the data");
+            // The copy must not depend on the order in which versions arrive.
             items.reverse();
             let keep_versions = true;
             copy.ingest(&items, &[], keep_versions);

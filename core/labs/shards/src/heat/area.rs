@@ -35,17 +35,18 @@ impl RowRange {
     fn contains(&self, key: &Key, config: &Configuration) -> bool {
         match self {
             Self::Shards(shards) => shards.contains(&config.shard(key).index()),
-            Self::Keys { start: first, end } => {
-                key.text() >= &**first && end.as_ref().is_none_or(|end| key.text() < &**end)
+            Self::Keys { start, end } => {
+                key.text() >= &**start && end.as_ref().is_none_or(|end| key.text() < &**end)
             }
         }
     }
+    /// Whether this range ends before `other` starts. Ranges of different kinds never overlap.
 
     fn is_before(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Shards(range), Self::Shards(other)) => range.end <= other.start,
-            (Self::Keys { end, .. }, Self::Keys { start: first, .. }) => {
-                end.as_ref().is_some_and(|end| end <= first)
+            (Self::Keys { end, .. }, Self::Keys { start, .. }) => {
+                end.as_ref().is_some_and(|end| end <= start)
             }
             _ => true,
         }
@@ -69,10 +70,9 @@ impl HeatMap {
     /// The area between two corners, each given as column and row.
     #[must_use]
     pub fn area(&self, corner: [usize; 2], opposite: [usize; 2]) -> Option<HeatArea> {
-        let (first, last) = (
-            self.rows.get(corner[1].min(opposite[1]))?,
-            self.rows.get(corner[1].max(opposite[1]))?,
-        );
+        let ([column, row], [opposite_column, opposite_row]) = (corner, opposite);
+        let first = self.rows.get(row.min(opposite_row))?;
+        let last = self.rows.get(row.max(opposite_row))?;
         let range = match (&first.range, &last.range) {
             (RowRange::Shards(first), RowRange::Shards(last)) => {
                 RowRange::Shards(first.start..last.end)
@@ -85,8 +85,8 @@ impl HeatMap {
         let column_start = |column: usize| Time(self.from.0 + column as u64 * self.bucket_width.0);
         Some(HeatArea {
             range,
-            from: column_start(corner[0].min(opposite[0])),
-            until: column_start(corner[0].max(opposite[0]) + 1),
+            from: column_start(column.min(opposite_column)),
+            until: column_start(column.max(opposite_column) + 1),
         })
     }
 
@@ -101,7 +101,9 @@ impl HeatMap {
     }
 }
 
-/// Counts the operations that overlap `area` so far and lists the `limit` slowest.
+/// Counts the operations that overlap `area` so far and lists the `limit` slowest, each as a line
+/// of text linked to a trace event. An operation that the client rejected without starting it
+/// counts with zero latency.
 #[must_use]
 pub fn operations(
     history: TraceView<'_>,

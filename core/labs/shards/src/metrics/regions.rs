@@ -1,7 +1,8 @@
 //! Region and load balance metrics.
 //!
 //! A *region* is a shard under range sharding. Each Raft group adopts the cluster's configurations
-//! at its own pace; epoch `n` is `configurations[n - 1]`. *Heat* is access counts over time.
+//! at its own pace; `configurations[n - 1]` holds the time and configuration of epoch `n`. `heat`
+//! and `key_heat` count accesses over time, per shard and per key.
 
 use super::{GroupStatus, MigrationRecord, ShardMetrics};
 use crate::configuration::{ConfigChange, ShardId};
@@ -48,12 +49,14 @@ impl ShardMetrics {
         self.latest_config().is_some_and(|config| config.regions.is_some())
     }
 
+    /// Whether the controller runs a planner, which splits, merges or moves shards unprompted.
     #[must_use]
     pub fn is_auto_balanced(&self) -> bool {
         self.is_range_sharded() || self.has_planner
     }
 
-    /// True if the group serves the region's parent because it has not adopted the split.
+    /// Whether `group`, in the epoch that it has adopted, serves the region that contains the start
+    /// key of `shard`. That region is the parent of `shard` until the group adopts the split.
     pub(super) fn serves_before_split(&self, group: &GroupStatus, shard: ShardId) -> bool {
         let table = self.latest_config().and_then(|config| config.regions.as_ref());
         let Some((start_key, _)) = table.and_then(|table| table.bounds(shard)) else {
@@ -64,8 +67,9 @@ impl ShardMetrics {
         region.is_some_and(|region| group.serving.contains_key(&region))
     }
 
-    /// True if a migrated key has since returned to the source, possibly in another region or as
-    /// part of a later outgoing shard.
+    /// Whether the group that gave away `outgoing` has since received `key` back and still stores
+    /// it. The group either serves the key, possibly in another region, or is giving it away again
+    /// and has not yet deleted its copy.
     pub(super) fn has_reacquired(&self, outgoing: &OutgoingShard, key: &Key) -> bool {
         let shard_at = |epoch: u32| {
             let config = self.configurations.get((epoch as usize).checked_sub(1)?);
@@ -84,7 +88,7 @@ impl ShardMetrics {
         }) || self.migrations.iter().any(|it| it.epoch > outgoing.epoch && is_retained(it))
     }
 
-    /// A miss carries no key, so it counts towards the region's start key.
+    /// An outcome without a key, as for an absent one, counts towards the region's start key.
     pub(super) fn record_key_access(&mut self, shard: ShardId, outcome: &Outcome, at: Time) {
         let Some(regions) = self.latest_config().and_then(|config| config.regions.as_ref()) else {
             return;
@@ -131,7 +135,7 @@ mod tests {
     fn metrics_after_right_half_returns() -> ShardMetrics {
         let (g1, g2) = (Some(GroupId(1)), Some(GroupId(2)));
         let whole = RegionTable::evenly_split(Vec::new(), 1);
-        let split = whole.split("m", ShardId(1)).expect("key should not be a boundary yet").0;
+        let (split, ..) = whole.split("m", ShardId(1)).expect("key should not be a boundary yet");
         let (old, new) = (ShardId(0), ShardId(1));
         let steps: [(ConfigChange, &[Option<GroupId>], &RegionTable); 4] = [
             (ConfigChange::Initial, &[g1], &whole),

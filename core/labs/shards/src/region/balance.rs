@@ -16,7 +16,7 @@ pub struct RegionLoad<R, S> {
     pub id: R,
     /// Load on the owner, such as operations per second.
     pub load: u64,
-    /// Load on every replica, including the owner.
+    /// A second measure, balanced separately: the load on every replica, including the owner.
     pub replica_load: u64,
     pub owner: S,
     pub followers: Vec<S>,
@@ -154,12 +154,14 @@ fn shed_load<R: Copy + Ord, S: Copy + Ord>(
         for (to, target_load) in loads.iter().filter(|_| on_source && load > 0) {
             let on_target = *to == region.owner || region.followers.contains(to);
             let step = BalanceStep { region: region.id, from: *from, to: *to, moves_data: true };
+            // A target that has a replica can take over ownership, but cannot take a second
+            // replica.
             let is_allowed = if on_target { balance_owners } else { allow_move(step) };
             if !is_allowed || target_load + load + rules.min_gain >= *max {
                 continue;
             }
-            // Rank by no data movement, then by gain, then by ID for determinism.
-            // The gain is half of the reduction in the sum of squared loads.
+            // The lowest rank wins: prefer moving no data, then the largest drop in the sum of
+            // squared loads (half of which is computed here), then the lowest IDs for determinism.
             let gain = u128::from(load) * u128::from(max - target_load - load);
             let rank = (!on_target, u128::MAX - gain, region.id, *to);
             if best.is_none_or(|best_rank| rank < best_rank) {

@@ -2,13 +2,16 @@
 //! CockroachDB.
 //!
 //! A region is a shard that covers a key range. A group's `capacity` is its weight in percent, and
-//! is 0 until the group has started. Colocation counts the peers in a replica's failure domains.
+//! is 0 until the group has started; its `machines` are the nodes of its replicas. A replica's
+//! *colocation* counts the group's other replicas in the same failure domain (geographic area, then
+//! rack); lower is better. A *drained* node is marked to give up its leaders and replicas.
 //!
 //! After a split a new group joins and receives one half; after a merge the empty group leaves. An
 //! overloaded node sheds leadership first, then replicas.
 //!
-//! Unlike in those systems, a split copies data: the new group starts on lightly loaded nodes,
-//! which reuses the separately tested split and migration protocols.
+//! Unlike in those systems, a split copies data: the region is split within its group, and one half
+//! then migrates to a new group on lightly loaded nodes. No protocol is thus needed beyond the
+//! ordinary split and migration.
 
 use super::balance::{BalanceRules, BalanceStep, LoadStats, NoMove, RegionLoad, balance_where};
 use super::plan::{HoldReason, IMBALANCE_THRESHOLD_PERCENT, ShardSummary};
@@ -25,11 +28,12 @@ pub enum MoveCause {
     Load(LoadStats),
     NodeDown,
     Drained,
-    /// The replica needlessly shares a geographic region or rack with a peer.
+    /// The replica needlessly shares a geographic area or rack with a peer.
     SharedDomain,
 }
 
-/// `NodeDown` hashes as zero load, to keep trace hashes stable.
+/// Tests pin the hashes of simulation traces, which include this value. A derived implementation
+/// would change them, as they were recorded with `NodeDown` hashing like an all-zero `Load`.
 impl Hash for MoveCause {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
@@ -44,6 +48,7 @@ impl Hash for MoveCause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlacementAction {
     Command(ControllerCommand),
+    /// Each group has one region, so the step's `region` field holds the group's ID.
     TransferLeader(BalanceStep<GroupId, NodeId>, MoveCause),
     /// Take no action, for the given reason.
     Hold(HoldReason),
@@ -51,7 +56,7 @@ pub enum PlacementAction {
 
 #[derive(Clone, Copy)]
 pub struct NodeHealth<'h> {
-    /// A group's leader, if recently reported at the latest epoch.
+    /// A group's leader, if it reported recently and has adopted the latest configuration.
     pub leader: &'h dyn Fn(GroupId) -> Option<NodeId>,
     /// True if the group last reported no migration in progress.
     pub is_settled: &'h dyn Fn(GroupId) -> bool,
@@ -84,6 +89,7 @@ pub fn next_action(
         return None;
     }
     let shards_of = |group: GroupId| shards.iter().filter(move |it| it.group == group);
+    // Restore one region per group: a split leaves a group with two, and a merge leaves one empty.
     let surplus_shard = config.groups.iter().find_map(|group| shards_of(group.id).nth(1));
     let empty = config.groups.iter().find(|group| shards_of(group.id).next().is_none());
     let command = match (surplus_shard, empty) {
@@ -186,7 +192,8 @@ fn diversify(
     })
 }
 
-/// Reuses a removed group if its nodes are live.
+/// Adds a group under the lowest free ID. A former group returns to its old nodes, so its ID is
+/// free only if they are all live.
 fn add_group(
     controller: &Controller,
     config: &Configuration,
@@ -207,8 +214,8 @@ fn add_group(
     })
 }
 
-/// Balances leader load, then replica load. Reads go through the log, so every replica carries the
-/// full load.
+/// Balances leader load, then replica load. Both use a group's total operation rate: reads go
+/// through the Raft log like writes, so every replica processes every operation.
 fn balance_nodes(
     config: &Configuration,
     health: &NodeHealth<'_>,
@@ -238,7 +245,8 @@ fn balance_nodes(
             .map(|it| it.load + it.replica_load * (it.followers.len() as u64 + 1))
             .sum();
         let mean = total_load / machines.len().max(1) as u64;
-        // Ignore gains below 25% of the mean, or within two standard deviations of Poisson noise.
+        // A move must improve the balance by 25% of the mean load, and by more than random noise:
+        // two standard deviations of a Poisson count, each the square root of the mean.
         let min_gain = (mean / 4).max(2 * mean.isqrt());
         match balance_where(
             &regions,

@@ -26,7 +26,8 @@ pub enum BalanceMode {
     Load = 2,
     /// By bytes, as in MongoDB.
     Size = 3,
-    /// Balances leaders and replicas across nodes (`placement_driver`).
+    /// Each shard has a group of its own, so shards never move. Instead, the `placement_driver`
+    /// module balances the groups' leaders and replicas across nodes.
     GroupPerShard = 4,
 }
 
@@ -47,7 +48,7 @@ pub struct PlannerPolicy {
 /// Tolerated excess over the mean load, in percent.
 pub(super) const IMBALANCE_THRESHOLD_PERCENT: u64 = 20;
 
-/// After this long without changes, a move needs a larger gain.
+/// Once no region has split or moved for this long, a move must also outweigh random load noise.
 const STABLE_AFTER: Duration = Duration::seconds(5);
 
 /// Tolerated size difference between groups, in maximum-size regions.
@@ -61,6 +62,7 @@ pub enum SplitCause {
     /// Operations per second.
     Load(u64),
 }
+// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 
 tagged!(SplitCause { 0 Manual, 1 Size(payload), 2 Load(payload) });
 
@@ -70,6 +72,7 @@ pub struct ShardReport {
     pub bytes: u64,
     /// Recent mean and peak operations per second; `None` until measured.
     pub load: Option<(u64, u64)>,
+    /// The key at which a split would divide the load, or why there is none.
     pub load_split: SplitDecision<Rc<str>>,
     /// Set if the region is large enough to be split.
     pub size_split_key: Option<Rc<str>>,
@@ -78,6 +81,7 @@ pub struct ShardReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupReport {
     pub group: GroupId,
+    /// The version of the shard configuration that the group has adopted.
     pub epoch: u32,
     /// No migration is in progress.
     pub is_settled: bool,
@@ -111,7 +115,7 @@ pub enum HoldReason {
     NodeBalance {
         is_balanced: bool,
     },
-    /// No node can take this group's replica.
+    /// A node is being emptied, but no other node can take its replica of this group.
     DrainBlocked(GroupId),
 }
 
@@ -176,16 +180,19 @@ fn plan_splits(shards: &[ShardSummary], limits: &RegionLimits, plan: &mut Rebala
     }
 }
 
-/// Merges the first eligible colocated pair; otherwise moves the smaller region of an eligible
-/// pair. Moves wait for all load measurements, or a region that just arrived would be sent to its
-/// other neighbour.
+/// Merges the first mergeable pair of adjacent regions that one group owns. Failing that, it
+/// *colocates* a mergeable pair: the smaller region moves to the other's group.
+///
+/// A region that just moved has no load measurement, so its pair is skipped for now. Colocation
+/// waits until all regions are measured, or its partner could be moved away to another neighbour.
 fn plan_merge(
     config: &Configuration,
     shards: &[ShardSummary],
     limits: &RegionLimits,
     plan: &mut RebalancePlan,
 ) {
-    // Under high load, keep regions small enough to be useful for balancing.
+    // `check_merge` allows a merged region half of `split_load`. Under high load, lower that limit,
+    // so that regions stay small enough, relative to a group's mean load, to balance with.
     let total_load: u64 = shards.iter().map(|it| it.stats.load).sum();
     let half_group_load = total_load / (config.groups.len() as u64).max(1) / 2;
     let capped_split_load = if total_load < limits.split_load {
@@ -264,8 +271,9 @@ fn plan_balance(
         }));
     }
     let total_load: u64 = regions.iter().map(|it| it.load).sum();
-    // A move must gain a tenth of the mean load. A stable cluster has had time to show larger random
-    // outliers, so there it must also gain three standard deviations of a Poisson count.
+    // A move must improve the balance by a tenth of the mean load. The longer a cluster stays
+    // unchanged, the likelier some measurement is a random outlier, so then the improvement must
+    // also reach three standard deviations of a Poisson count.
     let mean = total_load / groups.len().max(1) as u64;
     let is_stable = shards.iter().all(|it| it.stats.since_change > STABLE_AFTER);
     let noise = if is_stable { 3 * mean.isqrt() } else { 0 };
@@ -295,7 +303,7 @@ mod tests {
     use crate::region::table::RegionTable;
     use shardlab_base::Duration;
 
-    /// Two groups and one region per owner, split at "b" and "c".
+    /// Groups 1 and 2, and one region per entry of `owners`, a group ID. Splits are at "b" and "c".
     fn config_with_owners(owners: &[u32]) -> Configuration {
         let group = |id| ReplicaGroup {
             id: GroupId(id),

@@ -2,12 +2,17 @@
 //!
 //! As in Percolator, a prewrite locks each key, and committing the primary key decides the outcome.
 //! The smaller key is the primary and is locked first, which prevents deadlock. The secondary's
-//! commit is sent once and not awaited; if it is lost, a leader resolves the lock.
+//! commit is sent once and not awaited; if it is lost, the leader of the secondary's replica group
+//! looks up the outcome at the primary and resolves the lock.
 //!
-//! A transaction is *unresolved* from sending the primary's commit until the client learns that the
+//! The primary's shard must therefore keep a record of the outcome while the secondary is locked. A
+//! transaction is *unresolved* from sending the primary's commit until the client learns that the
 //! secondary is unlocked, which it checks when starting later transactions. Each prewrite lists the
-//! unresolved transactions so that the shard can drop its records of the outcomes of the client's
-//! other transactions. A transaction is identified by `ClientRequest::op`, a sequence number.
+//! client's unresolved transactions, and the shard drops its records of the client's earlier ones
+//! that are not listed.
+//!
+//! A transaction is identified by `ClientRequest::op`, a sequence number. A request's `region` is
+//! the shard that holds its key under range sharding.
 
 use super::ShardRouter;
 use crate::data::{ClientRequest, MvccTimestamp, TxnStatus, TxnStep};
@@ -151,7 +156,7 @@ impl ShardRouter {
                 pending.primary_lock_ts = timestamp;
                 step_request(secondary.clone(), self.prewrite(primary))
             }
-            // The secondary is locked too.
+            // Both keys are locked. Each lock gives a minimum commit timestamp; use the larger.
             TxnStatus::Locked(timestamp) => {
                 let status_request =
                     step_request(Op { value: None, ..secondary.clone() }, TxnStep::CheckStatus);
@@ -169,7 +174,8 @@ impl ShardRouter {
                     Outcome::RolledBack,
                 ]))));
             }
-            // Records of the active transaction are never dropped.
+            // `Forgotten` means that the shard dropped its record. Only a later transaction's
+            // prewrite causes that, so it cannot be the current transaction's status.
             TxnStatus::Forgotten => return None,
             TxnStatus::Committed(timestamp, version) => {
                 let request = commit(secondary, timestamp);
@@ -178,12 +184,14 @@ impl ShardRouter {
                 }
                 let value = primary.new_value(None).unwrap_or(Value::Tombstone);
                 let item = Item { key: primary.key.clone(), version, value };
+                // The secondary has no version yet, because its commit is not awaited.
                 let mut outcomes = [Outcome::Written(Rc::new(item)), Outcome::Committed];
                 // Restore the order in which the operations were submitted.
                 outcomes.swap(0, usize::from(ops[0].key != primary.key));
                 return Some(ResponseAction::Complete(OneOrTwo::Two(Box::new(outcomes))));
             }
         };
+        // The rejections were of the previous step's request.
         pending.rejections.clear();
         Some(ResponseAction::Continue)
     }

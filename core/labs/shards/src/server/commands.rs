@@ -1,11 +1,12 @@
 //! Delivery of controller commands, and recovery from disk loss.
 //!
-//! Every controller retains the commands it receives and followers relay them, since the leader may
-//! have been down.
+//! The *controller* is the Raft group (`CONTROLLER`) that decides the cluster configuration. Commands
+//! are sent to all of its replicas. Each keeps a command until it is processed, and followers relay
+//! it, because the leader may have been down when it was sent.
 //!
 //! A wiped node has forgotten its votes and even its groups. It picks a new disk ID, which the
 //! controller records in a new configuration (numbered by *epoch*). The node cannot have voted in
-//! groups created after that epoch; in older ones it may vote only after readmission
+//! groups created after that epoch; in older ones it may vote only once the leader readmits it
 //! (`raft::readmit`). `disk_id` is `None` on a node that was never wiped.
 
 use super::{RETRY_INTERVAL, Server, Task};
@@ -30,6 +31,7 @@ impl Server {
         if !self.pending_commands.iter().any(|(pending_id, _)| *pending_id == id) {
             self.pending_commands.push((id, command));
         }
+        // If this node leads the controller group, this proposes the pending commands.
         self.reconcile(CONTROLLER, ctx);
     }
 
@@ -88,7 +90,8 @@ impl Server {
     /// The epoch of the configuration that registered this disk, if there is one yet.
     fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
         let change = ConfigChange::NewDisk { node: self_id, disk_id };
-        // Controllers do not poll; they read their own state.
+        // `self.configurations` is filled by polling the controller. A controller replica does not
+        // poll, so also search its own state.
         let own_configs =
             self.host.replica(CONTROLLER).map(|it| it.state().controller.configs_after(0));
         let own_log = own_configs.unwrap_or_default().iter().rev();
@@ -96,7 +99,7 @@ impl Server {
         configs.find(|it| it.reason == change).map(|it| it.epoch)
     }
 
-    /// Creates the replicas that configurations not yet processed place on this node.
+    /// Processes each new configuration and creates the replicas that it places on this node.
     pub(super) fn create_replicas(&mut self, self_id: NodeId) {
         // Groups older than this epoch may have had a replica on the lost disk.
         let wipe_epoch = match self.disk_id {
@@ -109,7 +112,7 @@ impl Server {
         };
         for config in &self.configurations[self.replicas_created_epoch..] {
             let (id, initial_voters) = match config.reason {
-                // A no-op for a returning group, which still has its replicas.
+                // A group joins the cluster. If it is rejoining, its replicas exist and are kept.
                 ConfigChange::Join(id) => {
                     match config.group(id).filter(|it| it.machines.contains(&self_id)) {
                         Some(group) => (id, group.machines.to_vec()),
@@ -120,7 +123,7 @@ impl Server {
                 ConfigChange::MoveReplica(id, [_from, to], _) if to == self_id => (id, Vec::new()),
                 _ => continue,
             };
-            // History is replayed after a restart; do not recreate removed replicas.
+            // A restart processes all configurations again; do not recreate removed replicas.
             if self.host.has_destroyed(id) && self.has_group_left_node(id, self_id) {
                 continue;
             }

@@ -7,8 +7,9 @@
 //! while the target is down. Once the source stops serving, unacknowledged writes travel with the
 //! final chunk and their clients are answered.
 //!
-//! With `atomic-slot`, writes are streamed to the target asynchronously. Before the cutover they
-//! pause while that stream drains; reads continue.
+//! With the `atomic-slot` strategy, modelled on Redis 8, writes are streamed to the target
+//! asynchronously. Before the *cutover*, when the source stops serving the shard, writes pause so
+//! that the stream can drain; reads continue.
 
 use super::{RETRY_INTERVAL, Server, Task};
 use crate::app::ApplyResult;
@@ -73,6 +74,8 @@ impl Server {
         }
         let Some(replica) = self.local_leader(group) else { return false };
         let store = &replica.state().store;
+        // `transfers` holds the outgoing migrations. The source still serves this shard, so its
+        // migration belongs to the next epoch.
         let (epoch, data) = (store.epoch() + 1, store.shard(*shard).map(|it| it.data.clone()));
         let (Some(data), true) = (data, self.transfers.contains_key(&(*shard, epoch))) else {
             return false;
@@ -97,6 +100,7 @@ impl Server {
         // Epochs start at 1, so this is the configuration of `epoch` itself.
         let next_config = self.configurations.get(epoch as usize - 1);
         let Some(to) = next_config.and_then(|next| next.owner(shard)) else { return false };
+        // A dual write is not part of the background copy, so it covers no range of copy positions.
         let (start, end, items) =
             (CopyCursor::default(), CopyCursor::default(), [(**item).clone()].into());
         let chunk = Rc::new(MigrationChunk {
@@ -107,6 +111,7 @@ impl Server {
             start,
             end,
             items,
+            // An item written by a transaction is backdated to that transaction's commit timestamp.
             txn_commit_timestamps: data.backdated(core::slice::from_ref(item)),
             clients: None,
             handoff: None,
@@ -119,6 +124,7 @@ impl Server {
         if let Some(target) = self.presumed_leader(to, ctx.id) {
             self.send_or_loopback(target, Message::Chunk(chunk.clone()), ctx);
         }
+        // This planted bug answers the client without waiting for the target.
         if self.config.bugs.contains(Bug::EarlyDualWriteAck) {
             return false;
         }
@@ -132,9 +138,12 @@ impl Server {
         true
     }
 
+    /// The oldest version in flight as a dual write. The background copy uses it to tell which
+    /// writes are already on their way to the target.
     pub(super) fn first_unacked_version(&self, migration: (ShardId, u32)) -> Option<u64> {
         if self.config.bugs.contains(Bug::EarlyDualWriteAck) {
-            // This planted bug tracks no acknowledgements, so all versions count as dual-written.
+            // This planted bug tracks no acknowledgements. Version 0 claims that every write is
+            // already on its way.
             return Some(0);
         }
         let unacked = self
@@ -144,6 +153,8 @@ impl Server {
         unacked.map(PendingDualWrite::version).min()
     }
 
+    /// The target has committed the write of `version`, and its copy of the shard has reached
+    /// `cursor`.
     pub(super) fn on_dual_write_ack(
         &mut self,
         migration: (ShardId, u32),
@@ -157,7 +168,8 @@ impl Server {
         transfer.advance_cursor(cursor);
     }
 
-    /// Releases the group's pending dual writes and paused writes.
+    /// Answers the group's pending dual writes up to `epoch` and resumes its paused writes. Called
+    /// when the group moves to `epoch` or gives up the migration.
     pub(super) fn end_pause(&mut self, group: GroupId, epoch: u32, ctx: &mut ProcessContext<'_>) {
         self.complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
         self.pauses.retain(|(paused_group, _), _| *paused_group != group);
@@ -221,7 +233,8 @@ impl Server {
 
     // --- Paused writes ---------------------------------------------------------------------------
 
-    /// Has no effect within `PAUSE_INTERVAL` of the previous pause.
+    /// Starts a pause, unless one began within `PAUSE_INTERVAL`. To enforce that, a pause's start
+    /// time stays in `pauses` after its writes have resumed.
     pub(super) fn pause_writes(&mut self, group: GroupId, shard: ShardId, now: Time) {
         self.pauses.entry((group, shard)).or_insert(now);
     }

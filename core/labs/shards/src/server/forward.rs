@@ -1,12 +1,16 @@
-//! Request forwarding during migration, enabled by the scenario option `forward`. The target holds
-//! requests until the shard arrives and the source forwards late ones. Responses go directly to the
-//! client.
+//! Request forwarding while a shard migrates between Raft groups, enabled by the scenario option
+//! `forward`. The target holds (queues) requests until the shard arrives, and the source forwards
+//! those that come after it has handed the shard off. Responses go directly to the client.
 //!
-//! A forwarded request is as safe as a delayed or duplicated one. It carries the sender's epoch and
-//! a lagging group holds it, which prevents loops.
+//! Configurations assign shards to groups and are numbered by *epoch*. A shard's *owner* is the
+//! group so assigned; its *holder* is the group that has its data, which may be a previous owner.
 //!
-//! A previous owner may still serve the shard of a held request, so a copy goes there too;
-//! deduplication suppresses the second execution.
+//! Forwarding is safe because the network may delay or duplicate any request anyway. A forwarded
+//! request carries the sender's epoch. A group with an older configuration might send it back, so
+//! it holds the request until it reaches that epoch.
+//!
+//! A previous owner that lags behind may still serve the shard, so a copy of the request *searches*
+//! for it. If both execute, the shard's deduplication table suppresses the second execution.
 
 use super::{Server, Task};
 use crate::configuration::{CONFIG_BATCH_SIZE, Configuration, ReplicaGroup, ShardId};
@@ -37,8 +41,9 @@ impl Server {
         Message::NotServed { op: request.op, epoch, hint }
     }
 
-    /// The shard's likely holder and the first epoch at which it may hand off: the source if the
-    /// shard is awaited, else the group it was recently sent to, else its owner.
+    /// The shard's likely holder, and the earliest epoch whose adoption could make it give the shard
+    /// up. That is the migration's source if `group` awaits the shard, else the group to which
+    /// `group` recently sent it, else its owner.
     fn likely_holder(
         &self,
         group: GroupId,
@@ -47,7 +52,7 @@ impl Server {
     ) -> Option<(ReplicaGroup, u32)> {
         let store = &self.host.replica(group)?.state().store;
         let config = store.configuration()?;
-        // The key's region ID may differ between epochs.
+        // Range shards (regions) split and merge, so look up the key's shard in each epoch.
         let owner =
             |it: &Configuration| it.owner(if it.regions.is_some() { it.shard(key) } else { shard });
         let owned_before_change = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
@@ -67,7 +72,7 @@ impl Server {
         Some((holder.clone(), handoff_epoch))
     }
 
-    /// Scans are never forwarded, because the client tracks which group covers which shard.
+    /// Scans are never forwarded, because the client must know which group answered for each shard.
     pub(super) fn should_forward(&self, request: &ClientRequest) -> bool {
         self.config.features.forward_requests && !matches!(request.operation.kind, OpKind::Scan(_))
     }
@@ -110,7 +115,7 @@ impl Server {
             let sender = forwarded_by.map_or(group, |(sender, _)| sender);
             return self.search_previous_owner(&forward, (shard, sender), MAX_SEARCH_HOPS, ctx);
         };
-        // The shard may still be at an intermediate owner.
+        // If the shard was reassigned repeatedly, its data may not have reached `owner` yet.
         self.search_previous_owner(
             &ForwardedRequest { via: owner, ..forward.clone() },
             (shard, owner),
@@ -122,6 +127,8 @@ impl Server {
         // Update the client's routing.
         ctx.send(client, Message::Configurations([config].into()));
     }
+    /// Sends a copy to the shard's likely holder, unless that is `visited`, a group that already
+    /// gets the request. A copy's `via` names the group that holds the original.
 
     fn search_previous_owner(
         &self,
@@ -161,6 +168,7 @@ impl Server {
         let ForwardedRequest { client, group, ref request, epoch, may_redirect, via, hops_left } =
             *forwarded;
         let Some(replica) = self.local_leader(group) else {
+            // A follower relays the request to its leader, but only once.
             if let Some(leader) = self.remote_leader(group, ctx.id).filter(|_| may_redirect) {
                 let relayed = ForwardedRequest { may_redirect: false, ..forwarded.clone() };
                 ctx.send(leader, Message::Forward(Box::new(relayed)));

@@ -7,6 +7,9 @@
 //! that it issues has a new epoch. In `group_per_shard` mode, every shard has its own Raft group,
 //! and the planner also places replicas and leaders on nodes. A group is settled if no migration or
 //! membership change is in progress.
+//!
+//! A region is a shard that covers a key range. "Machine", "node" and "server" are synonyms here. A
+//! drained node is one from which replicas and leaders are to be moved away.
 
 use super::Server;
 use super::replica::pending_membership;
@@ -37,7 +40,7 @@ const REPORT_TTL: Duration = Duration::seconds(1);
 /// Wait after a change before balancing by load again.
 const REMEASURE_TIME: Duration = Duration::seconds(2);
 
-/// A node that is silent for this long loses its replicas, if replicas can move.
+/// In `group_per_shard` mode, a node that is silent for this long has its replicas moved away.
 const NODE_DOWN_AFTER: Duration = Duration::seconds(5);
 /// A node that failed a leadership transfer is not a target for this long.
 const EXCLUSION_TIME: Duration = Duration::seconds(20);
@@ -55,8 +58,10 @@ pub(super) struct Planner {
     /// The node that last failed to take over leadership, and when that was noticed.
     excluded: Option<(NodeId, Time)>,
     polled_at: Time,
+    /// The latest configuration that `observe_changes` has processed.
     observed_epoch: u32,
     changed_at: BTreeMap<ShardId, Time>,
+    /// When a shard, replica or leader last moved or a shard split, which outdates measured loads.
     last_change: Time,
     /// The most recently traced reasons for taking no action.
     hold_reasons: Rc<[HoldReason]>,
@@ -100,7 +105,8 @@ impl Planner {
         }
     }
 
-    /// Starts cooldowns for changed shards. A new leader treats all history as recent.
+    /// Records when shards moved or split, so that the planner leaves them alone for a while. A new
+    /// leader does not know when past changes happened, so it dates them all to `now`.
     fn observe_changes(&mut self, controller: &Controller, now: Time) {
         let from = self.observed_epoch.saturating_sub(1);
         let configs = controller.configs_after(from);
@@ -109,7 +115,8 @@ impl Planner {
             let mut changed_shards: Vec<ShardId> = moves.iter().map(|(shard, ..)| *shard).collect();
             match pair[1].reason {
                 ConfigChange::Split { left, right, .. } => changed_shards.extend([left, right]),
-                // Colocation must not delay the merge that it prepares.
+                // `Colocate` moves a shard to its neighbor's group so that the two can merge.
+                // Recording that move as a change would delay the merge.
                 ConfigChange::Colocate(..) => changed_shards.clear(),
                 ConfigChange::MoveReplica(..) => self.last_change = now,
                 _ => {}
@@ -119,8 +126,9 @@ impl Planner {
                 self.last_change = now;
             }
         }
-        if self.observed_epoch as usize != controller.configs_after(0).len() {
-            // The reasons may be outdated.
+        let latest_epoch = controller.configs_after(0).len();
+        if self.observed_epoch as usize != latest_epoch {
+            // Forget the traced reasons, so that those that still apply are traced again.
             self.hold_reasons = Rc::default();
         }
         self.observed_epoch = controller.latest_config().map_or(0, |config| config.epoch);
@@ -182,7 +190,7 @@ impl Planner {
                             .pending_transfer
                             .is_none_or(|(group, to)| leader(group) == Some(to)) =>
             {
-                // The balancer's unit, `step.region`, is a Raft group here.
+                // Each shard has its own group in this mode, and `step.region` is that group's ID.
                 (self.last_change, self.pending_transfer) = (now, Some((step.region, step.to)));
                 ctx.trace(ShardEvent::LeaderTransfer(Box::new((step, cause))));
                 ctx.send(step.from, Message::TransferLeader(step.region, step.to));
@@ -244,7 +252,7 @@ impl Server {
         let led_groups = self.host.replicas().map(|(group, _)| group);
         let led_groups: Vec<GroupId> =
             led_groups.filter(|it| *it != CONTROLLER && self.local_leader(*it).is_some()).collect();
-        // Start afresh if leadership returns.
+        // Drop the measurements of groups that this server no longer leads; they would go stale.
         self.load_trackers.retain(|(group, _), _| led_groups.contains(group));
         if led_groups.is_empty() && self.group_per_shard() {
             ctx.send(from, Message::NoLoadReport);
@@ -349,9 +357,11 @@ impl Server {
         let is_in_flight = command_epoch == config.epoch && ctx.now.since(at) < REPORT_TTL;
         if !awaits_measurement && !is_in_flight {
             self.planner.last_command = (config.epoch, ctx.now);
+            // Each command creates one epoch, so it applies only directly after its predecessor.
             for (epoch, command) in (config.epoch..).zip(plan.commands).take(count) {
                 let command = ControllerCommand::IfEpoch(epoch, Rc::new(command));
-                self.on_command(StableHasher::of(&(ctx.now, &command)), Rc::new(command), ctx);
+                let command_id = StableHasher::of(&(ctx.now, &command));
+                self.on_command(command_id, Rc::new(command), ctx);
             }
         }
     }

@@ -2,6 +2,10 @@
 //!
 //! The controller, itself the Raft group `CONTROLLER`, publishes configurations that assign shards
 //! to groups. Their epochs count from 1, so `configurations[epoch]` is the one after `epoch`.
+//!
+//! A group *adopts* configurations one at a time through its log. A shard that changes owner is
+//! *outgoing* at the old group, which sends it in *chunks*; `pending_chunks` holds those received
+//! but not yet applied. A group's `capacity` is its weight in the assignment of shards.
 
 use super::{CONFIG_BATCH_SIZE, Proposal, RETRY_INTERVAL, Server, Task};
 use crate::app::ShardCommand;
@@ -47,6 +51,7 @@ impl Server {
             return;
         }
         let state = replica.state().clone();
+        // The group has work to do, so the next `poll` must check on it again.
         self.needs_reconcile = true;
         if group != CONTROLLER {
             return self.reconcile_store(group, &state.store, ctx);
@@ -61,6 +66,7 @@ impl Server {
         self.propose_commands(&state.controller, ctx.now);
     }
 
+    /// Whether the group has nothing to do. Transaction locks count as work, since they may expire.
     fn is_reconciled(&self, group: GroupId, store: &GroupStore) -> bool {
         store.epoch() as usize >= self.configurations.len()
             && store.outgoing_shards().next().is_none()
@@ -87,7 +93,8 @@ impl Server {
             let bootstrap = self.group_bootstrap(group);
             return self.propose(group, ShardCommand::Bootstrap(bootstrap), ctx.now);
         }
-        // The next configuration must wait until all incoming shards have arrived.
+        // The next configuration must wait until all incoming shards have arrived (`is_settled`),
+        // and until any pre-copy of the shards that it takes away is done (`prepare_cutover`).
         if store.is_settled()
             && let Some(next) = self.next_config(store.epoch())
             && self.prepare_cutover(group, store, &next, ctx)
@@ -107,6 +114,7 @@ impl Server {
             return;
         }
         self.ready_announced_at.insert(group, ctx.now);
+        // The epoch serves as a nonce, which tells this command from earlier identical ones.
         self.submit(store.epoch(), &Rc::new(ControllerCommand::Ready(group)), ctx);
     }
 
@@ -115,7 +123,7 @@ impl Server {
         let initial = self.config.bootstraps.iter().find(|it| it.group == group);
         initial.cloned().unwrap_or_else(|| {
             let (initial_config, bugs) = (self.config.initial_config.clone(), self.config.bugs);
-            // The group has no preloaded keys to attribute to a node, so use the pseudo-node.
+            // The group has no preloaded keys to attribute to a node; `WORLD` stands for no node.
             let preload_node = NodeId::WORLD;
             let features = self.config.features;
             Rc::new(GroupBootstrap {
@@ -130,6 +138,7 @@ impl Server {
     }
 
     fn next_config(&self, epoch: u32) -> Option<Rc<Configuration>> {
+        // This planted bug jumps to the latest configuration, skipping the migrations in between.
         let next = match self.config.bugs.contains(Bug::SkipConfiguration) {
             true => self.configurations.last(),
             false => self.configurations.get(epoch as usize),
@@ -161,6 +170,7 @@ impl Server {
         let known_count = self.configurations.len();
         for next in configs {
             if next.epoch as usize == self.configurations.len() + 1 {
+                // A configuration may pause or cancel a shard's latest migration.
                 let history = &self.configurations;
                 self.migration_control.apply(next, |shard| Some(last_move(history, shard)?.epoch));
                 self.configurations.push(next.clone());
@@ -193,11 +203,14 @@ impl Server {
         proposed.retain(|_, it| self.is_in_flight(it, now));
         self.proposed = proposed;
         self.request_configurations(ctx);
+        // Pass unprocessed controller commands on to the controller's leader.
         self.relay_commands(ctx);
+        // The next four calls maintain migrations. A pause is a brief hold on a shard's writes.
         self.prune_pending_chunks();
         self.retry_fetches(ctx);
         self.retry_dual_writes(ctx);
         self.expire_pauses(now);
+        // Tell the controller if this node has a new disk that it does not know of yet.
         self.announce_disk(ctx);
         self.reconcile_membership(ctx);
         self.propose_gc(ctx);
@@ -213,9 +226,11 @@ impl Server {
         }
     }
 
-    /// Advances the GC horizon in steps of a quarter of the retention time.
+    /// Advances the horizon below which old MVCC versions are discarded, in steps of a quarter of
+    /// the retention time.
     fn propose_gc(&mut self, ctx: &ProcessContext<'_>) {
         let Some(retention) = self.config.features.version_retention else { return };
+        // MVCC timestamps are in milliseconds, and `retention` is in microseconds.
         let (oldest_ms, step_ms) =
             (MvccTimestamp::before(ctx.wall, retention).0, (retention.0 / 4_000).max(1));
         let horizon = MvccTimestamp(oldest_ms - oldest_ms % step_ms);

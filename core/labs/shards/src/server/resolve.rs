@@ -1,7 +1,8 @@
 //! Resolution of the locks of abandoned Percolator-style transactions.
 //!
-//! When a secondary lock blocks a request or expires, the leader checks the primary and rolls the
-//! lock forward or back. A primary lock is rolled back only on expiry.
+//! A transaction locks two keys; the commit of its *primary* key decides the outcome. When the lock
+//! on the other, *secondary* key blocks a request or expires, the leader of its Raft group checks
+//! the primary and rolls the lock forward or back. A primary lock is rolled back only on expiry.
 //!
 //! In TiKV, clients and GC resolve locks; here leaders do, using ordinary requests. The TTL runs
 //! from when the leader first saw the lock, so clocks need not be synchronized.
@@ -19,6 +20,8 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::{Op, OpKind, Outcome};
 use shardlab_storage::Key;
 
+/// Minimum time between checks of a lock that blocks requests. Otherwise `RETRY_INTERVAL` applies.
+
 const MIN_CHECK_INTERVAL: Duration = Duration::millis(50);
 
 #[derive(Clone, Debug)]
@@ -27,6 +30,8 @@ pub(super) struct WatchedLock {
     since: Time,
     last_attempt: Option<Time>,
 }
+
+/// A request on behalf of the lock's transaction. Its operation is a `Put` without a value.
 
 fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
     let operation = Op { kind: OpKind::Put, ..Op::get(key.clone()) };
@@ -63,8 +68,9 @@ impl Server {
     ) {
         match (result, waiter) {
             (ApplyResult::TxnStep(step), _) => {
-                // If the shard is migrating, forward the write to its new owner. There is no need
-                // to wait, because the migration's final handoff carries the transaction record.
+                // If the shard is migrating, forward the write to its new owner. The reply need not
+                // wait for that: the new owner receives the shard's locks and transaction outcomes
+                // with the migration's final handoff.
                 if let Some((item, _)) = step.written() {
                     let outcome = Outcome::Written(Rc::new(item));
                     let executed =
@@ -122,7 +128,9 @@ impl Server {
             let rollback = step_request(lock, &lock.key, TxnStep::RollBack);
             return self.tasks.push_back(Task::Client(ctx.id, group, rollback));
         }
-        // The primary's leader is unknown, and any previous owner may still serve its shard.
+        // Ask every replica, because the primary's leader is unknown. A retry also asks all
+        // previous owners of its shard, since one of them may still serve it until a migration
+        // finishes.
         let check = step_request(lock, &lock.primary, TxnStep::CheckStatus);
         let owners =
             self.configurations.iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));

@@ -1,14 +1,18 @@
 //! The source side of a migration.
 //!
 //! Each shard is sent stop-and-wait, with adaptive chunk sizes and exponential backoff. Bytes in
-//! flight per node are bounded because heartbeats share the links. The source deletes a shard only
-//! after the target has committed all of it.
+//! flight per node are bounded, so that chunks do not delay Raft heartbeats on the same links. The
+//! source deletes (*releases*) a shard only after the target has committed all of it.
 //!
 //! A migration is identified by a `key`: its shard and the *epoch* (configuration number) that
 //! moves it. Copying proceeds in *rounds*, each of which sends the versions written since the
 //! previous one; a cursor without a `last_key` is between rounds. A *pre-copy* runs while the
 //! source still serves the shard, and its *tail* is what remains when the source stops. The
 //! *handoff* is the state other than keys that the target needs to start serving.
+//!
+//! The *cursor* is the position that the target's copy has reached. At the *cutover*, the source
+//! stops serving. Some strategies send new writes during the pre-copy, either one by one (*dual
+//! writes*) or from a queue (the *stream*). The *throttle* is the optional migration rate limit.
 
 use super::{RETRY_INTERVAL, Server};
 use crate::app::ShardCommand;
@@ -41,8 +45,9 @@ pub(super) struct Transfer {
     target_ready: bool,
     /// Send time and size of the unacknowledged chunk.
     in_flight: Option<(Time, u64)>,
-    /// Recipient of the latest chunk.
+    /// Recipient of the latest chunk, until an acknowledgement clears it.
     to: Option<(GroupId, NodeId)>,
+    /// Overrides the presumed leader for the next chunk; see `on_redirect`.
     leader_hint: Option<NodeId>,
     /// Retransmission timeout; doubles on each retry.
     retry_backoff: Duration,
@@ -79,7 +84,7 @@ impl Default for Transfer {
 }
 
 impl Transfer {
-    /// Adapts the chunk size and timeout to the measured round trip. `scaled` takes a percentage.
+    /// Adapts the chunk size and timeout to the measured round trip. `scaled(200)` means 200 %.
     fn after_ack(&self, cursor: CopyCursor, now: Time) -> Self {
         let Self { chunk_bytes: mut bytes, mut min_rtt, mut base_timeout, probed_at, .. } = *self;
         let elapsed = self.in_flight.map_or(MAX_RETRY_BACKOFF, |(at, _)| now.since(at));
@@ -88,6 +93,7 @@ impl Transfer {
             // Karn's algorithm: an acknowledgement after a retransmission gives no RTT sample.
             min_rtt = MAX_RETRY_BACKOFF;
             if bytes == MIN_CHUNK_BYTES {
+                // Chunks cannot shrink further, so allow them more time instead.
                 base_timeout = base_timeout.scaled(200).min(RETRY_INTERVAL.scaled(400));
             }
         } else if cursor != self.cursor {
@@ -110,7 +116,7 @@ impl Transfer {
         }
     }
 
-    /// Accounts for acknowledged dual writes.
+    /// Adopts the target's cursor if dual writes have advanced it between two rounds.
     pub(super) fn advance_cursor(&mut self, cursor: CopyCursor) {
         if cursor.round == self.cursor.round
             && cursor.last_key.is_none()
@@ -165,8 +171,8 @@ impl Server {
                 continue;
             }
             let transfer = self.transfers.entry(key).or_default();
-            // A target that also loses shards counts as ready, or groups that exchange shards would
-            // wait for each other forever.
+            // A target is ready once it adopts `next`. If it also loses shards, it first waits here
+            // for its own targets, so count it as ready: groups that swap shards would deadlock.
             let target_ready =
                 transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (strategy, cursor) = (self.config.strategy.protocol(), transfer.cursor.clone());
@@ -185,7 +191,8 @@ impl Server {
             );
         }
         if !may_stop_serving && may_pause_writes {
-            // All shards of an epoch cut over together.
+            // Pause writes so that the copies can catch up. Adopting `next` cuts over all these
+            // shards together, so the pause starts only when every unfinished copy asks for it.
             for (shard, ..) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
                 self.pause_writes(group, *shard, ctx.now);
             }
@@ -209,15 +216,18 @@ impl Server {
             transfer.retry_backoff = Duration(transfer.retry_backoff.0 * 2).min(MAX_RETRY_BACKOFF);
             transfer.chunk_bytes = (transfer.chunk_bytes / 4).max(MIN_CHUNK_BYTES);
             (transfer.in_flight, transfer.timed_out) = (None, true);
-            // Rotate once for all transfers to that node, or three transfers over three replicas
-            // would each retry the same node.
+            // Transfers to a group share one leader guess. Advance it only if it still names the
+            // silent node; otherwise three timeouts would cycle through three replicas back to it.
             if self.presumed_leader(outgoing.to, ctx.id) == transfer.to.map(|(_, node)| node) {
                 self.guess_next_leader(outgoing.to);
             }
         }
+        // On-demand migration sends the handoff in round 0, then backfills the serving target.
         let is_backfill =
             self.config.strategy == MigrationStrategy::OnDemand && transfer.cursor.round > 0;
-        // The tail of a pre-copy is never throttled. Stop-and-copy is, which extends its downtime.
+        // Background copying is throttled. A tail or handoff is not, because the shard is
+        // unavailable until it arrives. Stop-and-copy (`copies_offline`) sends the whole shard
+        // while stopped and is throttled all the same.
         let is_throttled =
             !source_stopped || is_backfill || self.config.strategy.protocol().copies_offline();
         let budget = match is_throttled {
@@ -248,6 +258,7 @@ impl Server {
         {
             let shard_checksum = (self.config.verify_checksums && batch.is_final)
                 .then(|| checksum(outgoing.data.all_versions()));
+            // The handoff's client state (deduplication table and locks) may need several chunks.
             let chunk = MigrationChunk {
                 checksum: shard_checksum,
                 ..build_chunk(outgoing, &transfer.cursor, batch)
@@ -276,9 +287,11 @@ impl Server {
         }
     }
 
-    /// The bytes that the throttle allows now, or `None` to wait. Retransmissions yield to
-    /// transfers that have waited longer. Their acknowledgement may depend on those transfers,
-    /// which they would otherwise starve.
+    /// The bytes that the throttle allows now, or `None` to wait.
+    ///
+    /// A retransmission yields to transfers that have waited longer. The target acknowledges a
+    /// handoff only after adopting its epoch, for which it needs the shards of earlier epochs. If
+    /// resending that handoff used up the rate limit, those shards would never arrive.
     fn fair_budget(
         &mut self,
         transfer: &mut Transfer,
@@ -286,15 +299,18 @@ impl Server {
     ) -> Option<u64> {
         let (now, recent_window) = (ctx.now, self.config.poll_interval.scaled(200));
         let since = transfer.throttled_period.map_or(now, |(first, _)| first);
+        // A transfer that was deferred within `recent_window` counts as still waiting.
         let queue = || self.transfers.values().filter_map(|it| it.throttled_period);
-        let must_yield = transfer.to.is_some()
+        let is_retransmission = transfer.to.is_some();
+        let must_yield = is_retransmission
             && queue().any(|(first, last)| first < since && now.since(last) <= recent_window);
         let budget = self.throttle_budget(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
         transfer.throttled_period = budget.is_none().then_some((since, now));
         budget
     }
 
-    /// Planted bugs: true if writes missing at cutover are assumed delivered and never sent.
+    /// Whether a planted bug (a deliberate fault for the checkers to detect) skips the tail: after
+    /// a complete round, the source wrongly assumes that the target has all later writes.
     fn drops_tail(&self, cursor: &CopyCursor) -> bool {
         let (bugs, strategy) = (self.config.bugs, self.config.strategy);
         let is_enabled = match strategy {
@@ -320,6 +336,7 @@ impl Server {
         }
         self.send_or_loopback(to, Message::Chunk(chunk.clone()), ctx);
         if self.config.bugs.contains(Bug::DeleteEarly) {
+            // Planted bug: delete the shard without waiting for the acknowledgement.
             let release = ShardCommand::Release { shard: chunk.shard, epoch: chunk.epoch };
             self.propose(chunk.from, release, ctx.now);
         }
@@ -353,8 +370,8 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(leader) = leader else { return };
-        // Pin the hint: while a chunk is throttled, another transfer's timeout could rotate the
-        // leader away again.
+        // Store the leader in each transfer too: while its chunk waits for the throttle, another
+        // transfer's timeout could replace the shared guess in `leaders`.
         for transfer in
             self.transfers.values_mut().filter(|_| self.migration_control.rate_limit.is_some())
         {
@@ -399,7 +416,7 @@ impl Server {
             self.propose(group, ShardCommand::Release { shard, epoch }, ctx.now);
         }
         if let Some(transfer) = self.transfers.get_mut(&key) {
-            // Suppress retransmission while the release commits.
+            // Pretend that an empty chunk is in flight, to send nothing while the release commits.
             transfer.in_flight = Some((ctx.now, 0));
             self.reconcile_all(ctx);
         }
@@ -443,7 +460,7 @@ impl Server {
 fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -> MigrationChunk {
     let OutgoingShard { shard, epoch, from, to, ref data } = *outgoing;
     let CopyBatch { items, end, handoff, is_final } = batch;
-    // Backdated versions are visible from an earlier timestamp than their version number encodes.
+    // A transaction's writes are visible from its commit timestamp, which `items` do not record.
     let txn_commit_timestamps = data.backdated(&items);
     let (start, items, total_keys) = (start.clone(), items.into(), data.key_count());
     let (requested_key, is_dual_write, shard_checksum) = (None, false, None);

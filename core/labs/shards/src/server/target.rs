@@ -1,12 +1,16 @@
 //! The target side of a migration.
 //!
-//! The leader proposes each chunk that continues the copy and acknowledges it with the committed
-//! cursor, which any later leader can also report. Requests for missing keys block while those keys
-//! are fetched.
+//! The target group's leader proposes each chunk that continues the copy. Its acknowledgement
+//! carries the *cursor*, the position that the copy has reached. The cursor is committed through
+//! Raft, so any later leader can report it too. If the target serves a shard before all its keys
+//! have arrived, a request for a missing key blocks while the key is fetched from the source.
 //!
 //! A migration is identified by its shard and the epoch of the configuration that reassigns it. A
 //! chunk goes `from` the source group `to` the target group; the handoff chunk lets the target
 //! start serving. A dual write is a chunk that forwards one new write during the copy.
+//!
+//! A group *adopts* an epoch by applying that configuration from its log. It then *awaits* each
+//! newly assigned shard until the handoff. `request.op` is a per-client sequence number.
 
 use super::{RETRY_INTERVAL, Server, Task};
 use crate::app::{ApplyResult, ShardCommand};
@@ -55,6 +59,7 @@ impl Server {
         if chunk.requested_key.is_some() {
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
         }
+        // `configurations` has one entry per epoch from 1, so its length is the latest known epoch.
         if self.configurations.len() < chunk.epoch as usize {
             self.request_configurations(ctx);
         }
@@ -64,6 +69,8 @@ impl Server {
             self.incoming_dual_writes.push((from, chunk.clone()));
             return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
         }
+        // A probe has no data and only asks for the cursor. Probes and out-of-order chunks are
+        // answered at once, which tells the source where to continue.
         let is_next = store.accepts(chunk) && !chunk.is_probe();
         if is_finished || !is_next {
             return self.ack_chunk(from, chunk, &store, ctx);
@@ -86,12 +93,15 @@ impl Server {
         }
     }
 
+    /// Handles an applied migration entry, whether `group` is the target or the source.
     pub(super) fn on_migration_entry_applied(
         &mut self,
         group: GroupId,
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) {
+        // With `forward_requests`, requests for a migrating shard are held instead of rejected.
+        // These two results may settle who serves it.
         if self.config.features.forward_requests
             && matches!(result, ApplyResult::Adopted(_) | ApplyResult::OutgoingAborted { .. })
         {
@@ -100,6 +110,7 @@ impl Server {
         let chunk = match result {
             ApplyResult::Installed(installed) => &installed.chunk,
             ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => chunk,
+            // This group was the source and has deleted its copy, so it has nothing more to send.
             ApplyResult::Released { outgoing, .. } => {
                 self.transfers.remove(&(outgoing.shard, outgoing.epoch));
                 self.streams.remove(&(outgoing.shard, outgoing.epoch));

@@ -1,7 +1,8 @@
-//! Crashes a client or the source, target or controller leader at each step of a migration.
+//! Crashes a client, or the leader of the source, target or controller group, at each step of a
+//! shard migration. Also tests selectors such as `g1.leader`, by which faults name group leaders.
 //!
-//! The crash points are sampled. A full run tries every 113th, and `SHARDLAB_TEST_SCALE` divides
-//! that stride, so `SHARDLAB_TEST_SCALE=113` tries all of them.
+//! The crash points are sampled: every 997th by default and every 113th in the full test suite.
+//! `SHARDLAB_TEST_SCALE` divides the latter stride, so `SHARDLAB_TEST_SCALE=113` tries all of them.
 
 use shardlab_base::Time;
 use shardlab_lab_shards::Process;
@@ -14,6 +15,7 @@ use crate::LABS;
 
 /// Fault-free baseline: shard `s0`, which spans several chunks, moves from replica group `g1` to
 /// `g2`. `settled` requires that migrations finish and all groups have the latest configuration.
+/// `one-owner` requires that no two groups serve a shard at once.
 const SCENARIO: &str = "\
 seed     3
 network  latency 1ms..2ms
@@ -63,6 +65,7 @@ fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
     let base = SCENARIO.replace("STRATEGY", strategy) + extra;
     let (times, leaders) = crash_points(&run_headless(LABS, &base));
     let mut scenarios = Vec::new();
+    // `wipe` is a crash that also erases the disk. `c1` is the first client.
     let faults = leaders.iter().flat_map(|node| [("crash", &**node), ("wipe", node)]);
     for (fault, node) in faults.chain([("crash", "c1")]) {
         for Time(time) in &times {
@@ -97,6 +100,8 @@ fn run_script(lines: &str) -> Session {
 #[test]
 fn group_leader_selector_restarts_the_crashed_node() {
     for group in ["g1", "g3", "g4", "controller"] {
+        // `restart` must pick the node that `crash` picked, although another node leads by then,
+        // and although the clock skew in between uses a different leader selector.
         let fault = format!("at 2s crash {group}.leader\nat 3s restart {group}.leader");
         let mut session =
             run_script(&format!("at 500ms join g4\n{fault}\nat 2500ms skew leader 1ms"));

@@ -4,6 +4,11 @@
 //! A *region* is a key range. `versions` enables MVCC, `forward` makes a shard's old owner forward
 //! requests, and `moves` selects the migration strategy. `expect fresh` forbids stale reads;
 //! `unlocked` and `settled` require that no lock or migration remains at the end.
+//!
+//! A transaction commits at its first key, the *primary*. Once a lock is older than `lock-ttl`, it
+//! is rolled forward or back according to the primary's status. `c1` is a client, `g1` a Raft group
+//! and `s0` a shard. `scale::seeds(n, range)` yields only `n` of the seeds in a quick test run, and
+//! `scale::is_replay()` means that a single seed is being rerun.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
@@ -12,6 +17,7 @@ use crate::LABS;
 use crate::region_sweep;
 
 /// Coverage counters that guard against vacuous passes.
+/// The last two count the locks that a split or a migration carried along.
 const COUNTERS: [&str; 6] = [
     "committed-pairs",
     "lock-conflicts",
@@ -21,7 +27,7 @@ const COUNTERS: [&str; 6] = [
     "locks-moved",
 ];
 
-/// Cycles through skewed snapshot reads, MVCC and no MVCC. A client always crashes.
+/// Cycles through snapshot reads under clock skew, MVCC and no MVCC. A client always crashes.
 /// Coprime moduli vary the other options independently. `3kB` raises the region split size.
 fn scenario(seed: u64, extra: &str) -> String {
     let text = match seed % 3 {
@@ -61,6 +67,7 @@ fn transactions_are_atomic_and_release_locks() {
 #[test]
 fn atomic_under_hash_sharding_and_replica_moves() {
     let mut migrated_locks = 0;
+    // Multiples of 3 select snapshot reads, which the cluster below does not enable.
     for seed in scale::seeds(6, 1..=30).into_iter().filter(|seed| seed % 3 > 0) {
         let store =
             ["8 shards, balance count", "3 regions, balance group-per-shard"][seed as usize % 2];
@@ -105,6 +112,8 @@ fn run_verdicts(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
     session.verdicts()
 }
 
+/// The primary key `a` is reassigned twice while its migration is paused, so its data stays with
+/// the first owner. The read of `x` must still find the commit there.
 #[test]
 fn lock_resolves_while_primary_locks_shard_is_two_migrations_behind() {
     let verdicts = run_verdicts(
@@ -135,10 +144,12 @@ fn commit_counts_both_keys_and_rollback_leaves_atomicity_vacuous() {
     let store =
         "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
     assert_eq!(run_verdicts(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
-    // The lock TTL is below the network latency, so the transaction rolls back.
+    // The lock TTL is below the network latency, so the transaction rolls back. `failed` counts
+    // each of its two keys, and `atomic-pairs` has no commit to check.
     let rolled_back =
         run_verdicts(&format!("{store}, lock-ttl 10ms\nexpect atomic-pairs\nexpect failed = 2\n"));
     assert!(rolled_back[0].is_untested() && rolled_back[1].holds == Some(true), "{rolled_back:?}");
+    // After the rollback, only the later write of `y` counts as a key.
     let extra = "lock-ttl 10ms\nwhen failed c2: put y 1\nexpect keys = 1";
     assert_eq!(run_verdicts(&format!("{store}, {extra}\n"))[0].holds, Some(true));
 }

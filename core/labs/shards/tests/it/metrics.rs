@@ -9,6 +9,9 @@
 //! - `breaker 2`: two consecutive timeouts open a client's circuit breaker for a group.
 //! - `pairs 30%`: this share of the puts become two-key transactions.
 //! - `versions 3s`: old MVCC versions are retained for this long.
+//! - `balance group-per-shard`: each shard gets its own group, and the balancer moves replicas.
+//! - `verify`: each migration is checksummed.
+//! - `node message 30us`: the CPU time that a node spends on one message.
 //!
 //! The less obvious expectations are:
 //!
@@ -18,6 +21,12 @@
 //! - `affected-directly`: the share of operations that failed or took over a second on a group that
 //!   lost its leader.
 //! - `group-load`: the load of the busiest group relative to the mean.
+//! - `shard-downtime`: the longest time that a migrating shard was unavailable. `key-downtime`
+//!   instead starts at the first blocked request for a key.
+//! - `stable-snapshots`: a snapshot read sees exactly the writes up to its timestamp.
+//!
+//! A migration sends a shard in *chunks*. These include the deduplication table, which the trace
+//! calls "per-client state" and the planted bug `lose-dedup` drops.
 
 use shardlab_base::{Duration, Time};
 use shardlab_lab_shards::configuration::Configuration;
@@ -59,7 +68,8 @@ fn catch_up_downtime_is_at_most_two_rtts_and_a_sync() {
     }
 }
 
-/// Clients learn of the second migration when the first ends, long before its source stops serving.
+/// Clients refresh their configuration when the first migration ends. It already names the second
+/// migration's target as owner, although that migration's source keeps serving for much longer.
 #[test]
 fn routes_to_source_during_migration() {
     let second_commands = ["move s2 to g3", "move s0 to g3", "leave g2"];
@@ -119,7 +129,7 @@ fn falls_back_to_source_when_target_is_down() {
     }
 }
 
-/// The breaker of the new owner is open, and no scan needs that group.
+/// The target g2 is down, so its breaker opens. Scans must proceed, since g1 still has the shard.
 #[test]
 fn scan_ignores_breaker_of_unneeded_group() {
     run_checked(
@@ -131,6 +141,8 @@ fn scan_ignores_breaker_of_unneeded_group() {
     );
 }
 
+/// A client whose group times out falls back to the shard's previous owner. Here that owner no
+/// longer has the shard, so the client must return to the one that does.
 #[test]
 fn stale_fallback_does_not_block_client() {
     let scenario = |strategy: &str, extra: &str| {
@@ -166,7 +178,8 @@ fn stop_copy_obeys_throttle_and_pause() {
     );
 }
 
-/// As one chunk, the deduplication table would starve the target's heartbeats on every attempt.
+/// Sent as one chunk, the deduplication table would occupy the slow link for so long that the
+/// target group's Raft heartbeats would time out, on every attempt.
 #[test]
 fn shard_with_many_clients_migrates_over_slow_link() {
     for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
@@ -210,6 +223,7 @@ fn chunked_dedup_table_survives_faults() {
     );
 }
 
+/// The 2,000 clients of `a` and `b` fill the deduplication table; `c` writes while it is copied.
 #[test]
 fn late_dual_write_does_not_block_client_chunks() {
     for seed in [1, 5] {
@@ -222,6 +236,7 @@ fn late_dual_write_does_not_block_client_chunks() {
     }
 }
 
+/// The target of s0 is down. Retransmissions to it must not use up the rate limit that s1 shares.
 #[test]
 fn unacked_chunk_does_not_starve_others() {
     run_checked(
@@ -230,7 +245,9 @@ fn unacked_chunk_does_not_starve_others() {
     );
 }
 
-/// The final chunk of s1 is not acknowledged until s2 arrives, so g2's leader appears down.
+/// A group adopts no new configuration while it awaits a shard, so g2 cannot acknowledge the final
+/// chunk of s1 until s2 arrives. Each timeout makes the source guess another leader for g2. The
+/// throttled chunks of s2 must still go to the leader that g2's replicas named.
 #[test]
 fn throttled_chunk_follows_leader_hint() {
     run_checked(
@@ -367,6 +384,7 @@ fn heat_map_accounts_for_all_cpu_time() {
             argmax(|it| u64::from(it.reads + it.writes)),
             "{sharding}"
         );
+        // `overhead` is the CPU time that belongs to no key, such as that of heartbeats.
         let total = rows.iter().fold(map.overhead, |total, it| total + it.service_time);
         let is_storage_delivery =
             |it: &EventView| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.node_name);
@@ -384,6 +402,7 @@ fn classifies_historical_and_rejected_reads() {
         "{store}at 3500ms c2: get a by snapshot 2s ago\nat 3600ms c2: scan a 5 by snapshot 2s ago\nat 4s c2: get a\n\
          expect stable-snapshots\nexpect stale-reads = 0\nexpect linearizable\nexpect staleness-max > 1s\n"
     ));
+    // Both reads are rejected: one lies in the future, and one is older than the retained versions.
     run_checked(&format!(
         "{store}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
          expect failed = 2\nexpect available = 50%\n"
@@ -459,6 +478,7 @@ fn blocked_drain_reports_reason_until_node_joins() {
         "{stuck:?}"
     );
     let recovered = store(&run_checked(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
+    // `is_member` means that a group is in the current configuration. None of those remains on n1.
     let is_member = |name: &str| recovered.groups.iter().any(|it| it.name == name && it.is_member);
     assert!(!recovered.machines[0].replicas.iter().any(|it| is_member(&it.group)), "{recovered:?}");
     let diagnostics = Session::open(LABS, "shards 3 machines\nat 1s drain n1\n").diagnostics();

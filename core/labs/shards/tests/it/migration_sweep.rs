@@ -1,4 +1,5 @@
-//! Groups join and leave and shards move under random faults without losing or leaking data.
+//! Groups join and leave and shards move under random faults without losing data or leaving
+//! copies behind.
 //!
 //! In the scenarios, `g1` is a Raft group, `s0` a shard and `n1` a node. `one-owner` means that at
 //! most one group serves a shard, and `settled` that all migrations have finished by the end.
@@ -37,6 +38,8 @@ const CLUSTERS: [(&str, u64, u64); 5] = [
 ];
 
 /// Fault kinds that replace `MIX` in the template. The kind `mix` is a random subset of all kinds.
+/// `blackout` crashes all nodes, `lose` drops messages, `tear` crashes a node with torn writes, and
+/// `replay` delivers a delayed duplicate of a message.
 const FAULT_MIXES: [&str; 5] = [
     "crash blackout pause partition one-way lose duplicate reorder slow skew tear replay join leave",
     "wipe crash partition join leave",
@@ -120,7 +123,7 @@ fn scenario(seed: u64, extra: &str) -> String {
     )
 }
 
-/// Returns the values of the metrics in `names`, and the violated expectations.
+/// Returns the counters listed in the body, in that order, and the violated expectations.
 fn run_seed(seed: u64, extra: &str) -> ([u64; 5], Vec<String>) {
     let session = run_headless(LABS, &scenario(seed, extra));
     let names =
@@ -155,8 +158,8 @@ fn finds_each_planted_bug() {
         "early-cutover",
     ];
     for bug_name in bug_names {
-        // `lose-dedup` needs a lost reply just before a migration, which happens in only about 1%
-        // of runs without extra loss.
+        // `lose-dedup` migrates a shard without its deduplication table. Exposing it takes a lost
+        // reply just before a migration, which happens in only about 1% of runs without extra loss.
         let faults = if bug_name == "lose-dedup" { "network loss 5%\n" } else { "\n" };
         let bug = format!("bug {bug_name}\n{faults}");
         let found = (1..=120).find(|seed| !run_seed(*seed, &bug).1.is_empty());
@@ -167,6 +170,7 @@ fn finds_each_planted_bug() {
             Vec::<String>::new(),
             "the scenario also fails without {bug_name}"
         );
+        // In the long-running soak tier, also check that the failing scenario can be minimized.
         bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
     }
 }
@@ -188,6 +192,8 @@ fn verification_repairs_lossy_migration() {
     }
 }
 
+/// A heat map counts operations by shard or key range (rows) and time (columns). Zooming into each
+/// row, and listing each row's operations, must both add up to the totals of the whole map.
 #[test]
 fn heat_map_counts_match_listed_operations() {
     let (max_columns, max_rows, max_listed) = (8, 4, 3);

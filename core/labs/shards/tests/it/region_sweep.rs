@@ -2,6 +2,15 @@
 //!
 //! A *region* is a shard that covers a key range, as in TiKV. `one-owner` expects that at most one
 //! group serves a shard at a time, and `settled` that all migrations have finished by the end.
+//! `stable-snapshots` expects a snapshot read to see exactly the writes up to its timestamp.
+//!
+//! `split-load` and `split-size` are the thresholds at which a region splits, `moves` selects the
+//! migration strategy, and `versions` is the MVCC retention time. Among the faults, `lose` drops
+//! messages, `replay` delivers a late duplicate, `tear` is a crash with torn writes, and `blackout`
+//! crashes all nodes.
+//!
+//! `scale::seeds(n, range)` yields only `n` of the seeds in a quick test run; `scale::is_replay()`
+//! means that a single seed is being rerun. Only the longest (*soak*) runs minimize failures.
 
 use std::fmt::Write;
 
@@ -96,6 +105,8 @@ fn splits_and_merges_lose_no_data() {
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn finds_each_region_bug() {
+    // The first planted bug drops the new region's deduplication table. With the second, a group
+    // trusts the client's region ID without checking the key range.
     for bug_name in ["split-loses-dedup", "stale-route"] {
         let bug = format!("bug {bug_name}\n");
         // Lower seeds find only one of the bugs.
@@ -132,6 +143,8 @@ fn snapshots_are_consistent() {
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn finds_each_mvcc_bug() {
+    // With these planted bugs, a migration or split drops the old versions or the highest timestamp
+    // at which the region has been read.
     for bug_name in ["lose-versions", "lose-read-timestamps", "split-loses-read-timestamps"] {
         let text = |seed| mvcc_scenario(seed, &format!("bug {bug_name}\n"));
         let found = (1..=60).find(|seed| {
@@ -166,7 +179,8 @@ fn returning_half_is_not_lost() {
     sweep(&scale::seeds(8, 1..=40), |seed| run_scenario(&format!("seed {seed}\n{RETURNING_HALF}")));
 }
 
-/// The merge removes a region whose migration is paused, so no command could resume it later.
+/// The merge removes a region whose migration is paused. No command can name that region afterwards,
+/// so the migration must finish without `resume-move`.
 const PAUSED_MERGE: &str = "\
 network  latency 1ms..3ms
 shards   3 machines, 2 groups, 1 region, balance off
@@ -231,7 +245,8 @@ fn leader_and_replica_moves_lose_no_data() {
             replica_moves +=
                 if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
         }
-        // Every group in the final configuration has one shard (one tile) and no surplus replica.
+        // Every group in the final configuration (`is_member`) has one shard and no surplus replica.
+        // The view lists a group's shards as `tiles`.
         session.seek(session.end());
         let view = session
             .views::<Process>()

@@ -1,13 +1,15 @@
 //! Ports of MIT 6.5840's shardkv tests (2025), DSLabs lab 4 and TiKV's pd-simulator cases.
 //!
-//! The original limits apply, but long runs are shortened. A join takes two configurations here,
-//! and seeded message orders replace DSLabs' state search.
+//! The original pass thresholds apply, but long runs are shortened, and seeded message orders
+//! replace DSLabs' state search. A *configuration* assigns shards to groups. A join takes two here:
+//! the first adds the group without shards, and the second moves shards to it.
 //!
 //! Tests keep their upstream names, in which a "clerk" is a client, "ctrler" and "master" mean the
 //! controller, and `5a` to `5c` are parts of the MIT lab.
 //!
 //! Scenarios name nodes `n1`, replica groups `g1`, shards `s0` and clients `c1`. A region is a
 //! range shard, as in TiKV. The metric `unserved` counts the shards that no group serves.
+//! `shard-moves` counts completed migrations, and `failed` counts failed client operations.
 
 use std::fmt::Write;
 use std::rc::Rc;
@@ -31,7 +33,7 @@ const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
 const INVARIANTS: &str = "expect linearizable\nexpect durable\nexpect one-owner\nexpect settled\n";
 const OPERATION_MIX: &str = "40% get 20% put 20% cas 20% append";
 
-/// Asserts all expectations, allowing unexercised migration invariants.
+/// Asserts all expectations. `one-owner` and `settled` may stay untested, as when no shard moves.
 fn run_checked(scenario: &str) -> Session {
     let session = run(LABS, scenario);
     for verdict in session.verdicts() {
@@ -59,7 +61,8 @@ fn run_store(network: &str, groups: u32, clients: u32, seconds: u32, script: &st
     ))
 }
 
-/// A group's dedicated nodes. The controllers follow the last group.
+/// A group's three dedicated nodes. The three controller nodes come after all storage nodes, so in
+/// a store with nodes for two groups, `nodes_of(3)` names the controllers.
 fn nodes_of(group: u32) -> String {
     format!("n{} n{} n{}", 3 * group - 2, 3 * group - 1, 3 * group)
 }
@@ -92,7 +95,8 @@ fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)>
 }
 
 fn final_shard_counts(session: &mut Session) -> Vec<usize> {
-    configurations(session).pop().expect("a configuration should exist").0
+    let (shard_counts, _) = configurations(session).pop().expect("a configuration should exist");
+    shard_counts
 }
 
 /// Scenario lines that apply `command` to each group in turn, `step_ms` apart.
@@ -116,7 +120,7 @@ fn read_with_group_down(group: u32, shards: u32, script: &str) -> (Session, [i64
         nodes_of(group)
     ));
     let [total, failed] = ["operations", "failed"].map(|name| metric_at(&mut session, 6_000, name));
-    let last = configurations(&mut session).pop().expect("a configuration should exist").1;
+    let (_, last) = configurations(&mut session).pop().expect("a configuration should exist");
     let is_down = |key: &u32| {
         let owner = last.owner(last.shard(&shardlab_storage::Key::new(&format!("user:{key}"))));
         owner.is_some_and(|owner| owner.0 == group)
@@ -135,7 +139,8 @@ mod mit {
     #[test]
     fn init_query_5a() {
         let configs = configurations(&mut run_store(RELIABLE, 1, 1, 2, ""));
-        assert_eq!((configs.len(), &configs[0].0, configs[0].1.epoch), (1, &vec![12], 1));
+        let (shard_counts, first) = &configs[0];
+        assert_eq!((configs.len(), shard_counts, first.epoch), (1, &vec![12], 1));
     }
 
     #[test]
@@ -193,6 +198,7 @@ mod mit {
         );
         let mut session = run_store(RELIABLE, 2, 1, 6, &script);
         assert_eq!(metric_at(&mut session, 3_900, "unserved"), 0);
+        // Each of the three membership changes moves six shards.
         assert_eq!(
             (final_shard_counts(&mut session), metric_at(&mut session, 7_000, "shard-moves")),
             (vec![6, 6], 18)
@@ -256,7 +262,7 @@ mod mit {
                 .map(|(_, it)| it.owner(it.shard(&key)).map(|it| it.0))
                 .collect::<Vec<_>>()
         };
-        // The first group has the most shards, so it donates one on each join.
+        // Pick a key that stays in g1, a group that no caller crashes or removes.
         let key = (0..60)
             .map(|it| format!("user:{it}"))
             .find(|key| owners(key).iter().all(|it| *it == Some(1)));
@@ -299,9 +305,10 @@ mod mit {
         let mut script = String::new();
         for round in 0..6 {
             let (millis, [fault, heal]) = (1_000 + 3_000 * round, fault(7 + round % 3));
-            // A command is lost if all controllers crash before persisting it.
+            // Crash later than other faults, so that the controllers can persist the command.
             let min_delay_ms = if fault.starts_with("crash") { 15 } else { 1 };
             let command = ["join", "leave"][round as usize % 2];
+            // The delay grows with each round, to interrupt a different stage of the change.
             let (fault_at_ms, heal_at_ms) = (millis + min_delay_ms + 4 * round, millis + 1_000);
             writeln!(
                 script,
@@ -309,6 +316,7 @@ mod mit {
             )
             .expect("writing to a String cannot fail");
         }
+        // `run_store` needs a client, so "no clients" is one that stops before the first command.
         let (clients, stop_traffic) =
             (clients.max(1), if clients == 0 { "at 900ms stop-traffic c\n" } else { "" });
         let mut session = run_store(
@@ -325,7 +333,8 @@ mod mit {
         [format!("partition n{node}"), "heal".to_owned()]
     }
 
-    /// After resuming, each controller has the command and may believe it leads.
+    /// Stands in for MIT's competing controllers: on resuming, all three handle the same pending
+    /// command at once, with possibly outdated beliefs about who leads.
     fn pause_all_controllers(_: u32) -> [String; 2] {
         ["pause", "resume"].map(|command| format!("{command} {}", nodes_of(3)))
     }
@@ -407,6 +416,7 @@ mod dslabs {
 
     #[test]
     fn master_test03_commands_return_error() {
+        // All are rejected: g1 has already joined, already owns s0, and is the last group.
         let commands = "at 1s join g1\nat 2s move s0 to g1\nat 3s leave g1\n";
         assert_eq!(config_history(1, commands).len(), 1);
     }
@@ -420,7 +430,7 @@ mod dslabs {
     #[test]
     fn master_test05_basic_join_leave() {
         let configs = config_history(1, COMMANDS);
-        let shard_counts: Vec<&[usize]> = configs.iter().map(|it| &it.0[..]).collect();
+        let shard_counts: Vec<&[usize]> = configs.iter().map(|(counts, _)| &counts[..]).collect();
         assert_eq!(
             shard_counts,
             [&[10][..], &[10, 0], &[5, 5], &[5, 5, 0], &[4, 3, 3], &[3, 3, 4], &[5, 5]]
@@ -435,7 +445,7 @@ mod dslabs {
         let mut session = run_checked(&format!(
             "{RELIABLE}shards 9 machines, 1 group, 10 shards\n{COMMANDS}end 5s\n"
         ));
-        let configs: Vec<_> = configurations(&mut session).into_iter().map(|it| it.1).collect();
+        let configs: Vec<_> = configurations(&mut session).into_iter().map(|(_, config)| config).collect();
         let cluster =
             session.lab_clusters::<Process>().next().expect("scenario should have a sharded store");
         let last = cluster.nodes().last().and_then(|node| cluster.machine(node));
@@ -454,8 +464,9 @@ mod dslabs {
             (0..5).map(|it| format!("at {}ms move s{it} to g2\n", 2_000 + 100 * it)).collect();
         let configs = config_history(1, &format!("at 1s join g2\n{moves}at 3s join g3\n"));
         // From the end of the join, g1 loses its five shards one by one.
-        assert!(configs[2..8].iter().map(|it| it.0[0]).eq((0..=5).rev()));
-        assert_eq!(configs[9].0, [3, 4, 3]);
+        assert!(configs[2..8].iter().map(|(counts, _)| counts[0]).eq((0..=5).rev()));
+        let (counts_after_g3_joined, _) = &configs[9];
+        assert_eq!(*counts_after_g3_joined, [3, 4, 3]);
     }
 
     #[test]
@@ -482,7 +493,7 @@ mod dslabs {
 
     #[test]
     fn test03_shards_move_on_join() {
-        let [succeeded, _] = read_with_group_down(1, 100, "at 1s join g2").1;
+        let (_, [succeeded, _]) = read_with_group_down(1, 100, "at 1s join g2");
         assert!((20..40).contains(&succeeded), "{succeeded} of 60");
     }
 
@@ -500,6 +511,7 @@ mod dslabs {
 
     #[test]
     fn test05_progress_with_majorities() {
+        // Isolate one replica of each group and one controller.
         join_leave(
             RELIABLE,
             "at 0s partition n3\nat 0s partition n6\nat 0s partition n9\nat 0s partition n12\nat 11s heal",
@@ -557,6 +569,7 @@ mod dslabs {
     #[test]
     fn test10_to_test14_searches() {
         // The seed's low three bits select 1 or 2 groups, 1 or 2 clients and 1 or 3 replicas.
+        // Quick test runs use only 8 of the 40 seeds.
         for (groups, clients, replicas, seed) in scale::seeds(8, 0..=39)
             .into_iter()
             .map(|it| (1 + it % 2, 1 + it / 2 % 2, 1 + it / 4 % 2 * 2, it))
@@ -572,6 +585,8 @@ mod dslabs {
 
 mod pd_simulator {
     use super::*;
+    /// In `options`, a region splits above `split-size` or `split-load`, and `balance` selects what
+    /// to equalize across groups. `{n4}` pads key numbers to four digits, so they sort numerically.
 
     fn run_regions(options: &str, script: &str, seconds: u32) -> Session {
         run_checked(&format!(
@@ -585,7 +600,7 @@ mod pd_simulator {
         let script: String =
             (0..12).map(|region| format!("at 500ms move s{region} to g1\n")).collect();
         let mut session = run_regions("12 regions, split-size 12kB, balance count", &script, 25);
-        assert!(configurations(&mut session).iter().any(|it| it.0 == [12, 0, 0]));
+        assert!(configurations(&mut session).iter().any(|(counts, _)| *counts == [12, 0, 0]));
         assert_eq!(final_shard_counts(&mut session), [4, 4, 4]);
     }
 
@@ -604,7 +619,7 @@ mod pd_simulator {
     #[test]
     fn hot_regions_spread_evenly_across_groups() {
         for (mix, tolerance) in [("100% get", 1), ("100% put", 2)] {
-            // Six of eighteen regions are hot and start in one group.
+            // The first 33% of the keys get 95% of the requests: six regions, all in one group.
             let script = format!(
                 "traffic c: 300/s, {mix}, keys hot 33% 95% of 600, values 100B, 10 clients"
             );

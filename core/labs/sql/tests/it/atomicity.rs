@@ -1,7 +1,11 @@
 //! SQL transactions stay atomic despite gateway crashes and statement timeouts.
 //!
 //! The gateway is the node that runs SQL and coordinates commits. The `correct-results` checker
-//! replays the gateway's own decisions, so these tests also assert balances directly.
+//! trusts the gateway's account of what committed, so these tests also assert balances directly.
+//!
+//! Each `run "..."` is one *request*; an error skips its remaining statements, and a request sent
+//! while the gateway is down gets no result. A *block* is the statements from BEGIN to COMMIT or
+//! ROLLBACK. They fail with `TRANSACTION_LOST` if the gateway does not know the block.
 
 use std::fmt::Write as _;
 
@@ -97,6 +101,8 @@ impl Bank {
 
 #[test]
 fn transaction_ids_are_not_reused_after_restarts() {
+    // If Bob's transaction reused one of Ann's IDs, shards would take her uncommitted write for
+    // his.
     for restarts in 1..=3 {
         let mut events = String::new();
         for n in 2..2 + restarts {
@@ -195,6 +201,7 @@ fn a_wiped_gateway_does_not_acknowledge_a_lost_commit() {
 
 #[test]
 fn a_timeout_in_the_queue_aborts_the_transaction() {
+    // Results are in completion order: the queued credit times out while the debit still waits.
     Bank::run(&format!(
         r#"{HOLD_LOCK}
         at 2s bob: run "begin; {DEBIT}"
@@ -261,8 +268,9 @@ fn a_block_resumed_from_a_savepoint_is_lost_in_a_restart() {
 
 #[test]
 fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
-    // The prepare round's retransmission timer fires at 5.25 s, while the decision is being
-    // written. Only n1 is reachable.
+    // The prepare round's retransmission timer fires at 5.25 s, while the commit decision is being
+    // written; the crash then loses the decision. Sending it on that timer would commit the debit
+    // on n1 but not the credit on the partitioned n2.
     Bank::run(&format!(
         r#"disk sync 200ms
         network latency 1ms
@@ -318,7 +326,9 @@ fn random_transfers_preserve_the_total_across_gateway_crashes() {
     }
 }
 
-/// The snapshot is the gateway's saved state on disk, not an MVCC snapshot.
+/// The snapshot is the gateway's saved state on disk, not an MVCC snapshot. If one step saved two
+/// snapshots, the second would wait for the slow disk and could land after Bob's commit decision.
+/// The restarted gateway would then not resend that decision to n2.
 #[test]
 fn a_stale_snapshot_does_not_overwrite_a_commit_decision() {
     let events = format!(
@@ -346,6 +356,8 @@ fn commit_does_not_overtake_statements_buffered_during_a_pause() {
 
 #[test]
 fn a_rejected_begin_does_not_hide_the_block_that_a_savepoint_resumes() {
+    // The division fails the block and skips its COMMIT, so the second BEGIN is rejected too. The
+    // first block is thus still open at the crash, and the credit must not commit on its own.
     let bank = Bank::run(&format!(
         r#"at 1s ann: run "begin; {DEBIT}; savepoint s; select 1/0; commit"
         at 2s ann: run "begin; select 1; commit"
@@ -365,5 +377,6 @@ fn many_lock_waiters_do_not_block_the_lock_holder() {
         write!(events, "\nat {time_ms}ms p{client}: run \"begin; {DEBIT}; {CREDIT}; commit\"")
             .unwrap();
     }
+    // All 64 transfers of 30 commit.
     assert_eq!(Bank::run(&events).balances(), "-1820 2020 100 100");
 }

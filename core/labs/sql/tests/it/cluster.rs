@@ -4,6 +4,11 @@
 //! time per row. `correct-results` compares every result with a single-node reference database.
 //! The cluster option `partial` allows results that omit unresponsive shards. Upper-case words such
 //! as `TOPOLOGY` are placeholders that the tests replace.
+//!
+//! The *gateway* is the node that plans SQL and coordinates commits. `hedge 4ms` repeats a slow
+//! read on another replica. `nemesis` injects random faults: `lose` drops messages, `one-way`
+//! partitions in one direction, `slow` delays a node's links, and `tear` crashes a node with torn
+//! writes. `scale::seeds(n, range)` yields `n` seeds in a quick run and the range in a full one.
 
 use std::cell::Cell;
 use std::fmt::Write as _;
@@ -209,6 +214,7 @@ fn writes_are_atomic_across_crashes() {
                 text.replace("CRASH_TIME", &format!("{crash_time_us}us")).replace("NODE", node);
             let session = run_to_end(LABS, &text);
             let lines = summaries(&session);
+            // "write pending" shows that the crash hit while the update was in progress.
             pending += usize::from(lines.iter().any(|it| it.contains("write pending")));
             assert!(
                 session.verdicts().iter().all(|it| it.holds == Some(true)),
@@ -278,7 +284,8 @@ fn results_are_correct_under_faults() {
             session.verdicts().into_iter().filter(|it| it.holds != Some(true)).collect();
         assert!(failures.is_empty(), "{text}\n{failures:?}");
         let lines = summaries(&session);
-        // The count that an expectation reports: 0 is `correct-results`, 1 `statement-timeouts`.
+        // The leading number of an expectation's measured value. Expectation 0 counts the checked
+        // results. Expectation 1 always holds and exists only to count Eve's timeouts.
         let measured = |index: usize| {
             let measured = session.verdicts()[index].measured.replace(',', "");
             measured.split(' ').next().and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
@@ -288,6 +295,7 @@ fn results_are_correct_under_faults() {
         // The final query must succeed, with a summary such as "1 row from 4 of 4 shards".
         assert!(lines.last().is_some_and(|it| it.contains("row from")), "{seed}: {lines:?}");
     }
+    // Both outcomes must be common, unless a single seed is being replayed.
     assert!(
         scale::is_replay() || answered > 300 * runs && timed_out > 10 * runs,
         "{answered} completed, {timed_out} timed out"
@@ -615,6 +623,7 @@ fn view_shows_blocked_autocommit_statement() {
 
 #[test]
 fn gateway_restart_resets_session_options() {
+    // `scatter = off` rejects queries that read every shard, as Bob's does.
     let session = run_to_end(
         LABS,
         &format!(
@@ -629,7 +638,8 @@ thread_local! {
     static ROWS_PROCESSED: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Interrupts long statements. Its fake millisecond clock advances by a microsecond per row.
+/// Interrupts long statements. Its fake clock returns milliseconds and advances by one per 1,000
+/// rows, so the time limit has passed by `ROW_THRESHOLD` rows, below which it is not enforced.
 static BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
     ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
     ROWS_PROCESSED.get() / 1_000
@@ -645,7 +655,8 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
         at 2s crash n2\n\
         end 3s",
     );
-    // The crash loses Bob's uncommitted writes.
+    // A dry run executes SQL on a copy of the cluster. The crash loses Bob's uncommitted writes, so
+    // his dry runs use the state from before it.
     let mut before_crash = session.clone();
     before_crash.seek(shardlab_base::Time(1_900_000));
     let try_statement = |client, text| {
@@ -696,6 +707,7 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
 
 #[test]
 fn statement_at_end_of_run_warns() {
+    // The statement has no `at`, so it runs at the default time of 1 s.
     let diagnostics = |end| {
         Session::open(LABS, &format!("sql 2 shards\nann: run \"select 1\"\nend {end}\n"))
             .diagnostics()

@@ -1,8 +1,9 @@
 //! An interactive run pauses before expensive SQL, and has the same trace when resumed.
 //!
 //! A `Session` is one simulation run. It *halts* before an event that exceeds its wall-clock
-//! `ExecutionBudget`, until `lift_time_limit` is called. The budget's soft time limit applies only
-//! above `ROW_THRESHOLD` rows. `Time` counts simulated microseconds.
+//! `ExecutionBudget`, until `lift_time_limit` is called. An event may take 3 s, or only 300 ms once
+//! it has processed `ROW_THRESHOLD` rows. `Time` counts simulated microseconds. `ann` and `bob` are
+//! SQL clients.
 
 use std::cell::Cell;
 
@@ -67,6 +68,7 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         session.seek(Time(2_500_000));
         assert!(compute_all(&mut session) < 2 * ROW_THRESHOLD, "{line}");
         let halt = session.halted().unwrap_or_else(|| panic!("expected a halt: {line}"));
+        // Only the `when` line halts the run during startup.
         assert_eq!(session.startup_progress().is_some(), line.starts_with("when"), "{line}");
         assert!(
             halt.0 >= earliest_halt_us && session.is_at_halt() && !session.is_complete(),
@@ -83,6 +85,7 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         );
         let count = session.event_count();
         assert_eq!(session.events(0, count), uninterrupted.events(0, count), "{line}");
+        // The UI's queries must not panic on a halted run.
         let _ = (session.snapshot(), session.lanes(), session.verdicts(), session.metrics());
         session.seek(Time(2_500_000));
         session.lift_time_limit();
@@ -100,6 +103,7 @@ fn only_edits_before_a_halt_clear_it() {
     compute_all(&mut session);
     session.edit(&format!("{expensive_scenario}at 2s crash n1\n"));
     assert!(compute_all(&mut session) < ROW_THRESHOLD && session.halted() == Some(Time(1_000_000)));
+    // Comparing the trace with another scenario's also stops at the halt.
     let mut comparison = TraceDiff::new(&session, &expensive_scenario);
     let mut steps = (0..1_000).map(|_| comparison.step(&session, EVENTS_PER_STEP));
     let found = steps.find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
@@ -116,7 +120,7 @@ fn only_edits_before_a_halt_clear_it() {
 
 #[test]
 fn high_per_row_cost_halts_run() {
-    // Few rows, but much elapsed time.
+    // Few rows, but this clock advances 0.1 ms per row, so they exceed the 3 s limit.
     static SLOW_BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
         ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
         ROWS_PROCESSED.get() / 10
@@ -128,7 +132,7 @@ fn high_per_row_cost_halts_run() {
     let mut session = Session::open_with_budget(LABS, &text.replace("2200", "2"), &SLOW_BUDGET);
     compute_all(&mut session);
     assert_eq!(session.halted(), Some(Time(1_000_000)));
-    // Few rows, but long strings.
+    // Few rows, but long strings, whose processing is charged as additional rows.
     let long_string_query = "with recursive r (n, t) as (select 0, 'a' union all select n + 1, t || t from r where n < 17) \
         select count(*) from r, generate_series(1, 400) i where n = 17 and t like '%b' || i";
     let mut session = Session::open_with_budget(

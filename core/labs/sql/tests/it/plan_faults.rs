@@ -17,7 +17,8 @@ const TABLES: &str = "create table u (id int primary key, c int); create table r
 
 const NON_COLOCATED_JOIN: &str = "select o.id, c from o join u on o.n = u.id";
 
-/// Session option, statement and expected EXPLAIN fragment (empty for writes).
+/// Session option, statement and expected EXPLAIN fragment (empty for writes). `(1 of 3)` is the
+/// number of shards that a scan visits.
 const PLAN_CASES: [(&str, &str, &str); 23] = [
     ("", "select * from u where id = 7", "(1 of 3)"),
     ("", "select * from o", "(3 of 3)"),
@@ -56,7 +57,8 @@ const PLAN_CASES: [(&str, &str, &str); 23] = [
     ("", "alter table o shard by hash (n, u)", ""),
 ];
 
-/// The statement's first reported outcome. Also checks all results against the reference database.
+/// Runs `sql` and returns the first outcome that its client sees; a write that times out may still
+/// complete later. `expect correct-results` compares all results with a reference database.
 ///
 /// `option` is an SQL statement that configures the session. `partial_option` is empty, or
 /// `, partial` to let queries omit unresponsive shards. `fault` holds extra scenario lines.
@@ -88,7 +90,8 @@ fn every_plan_type_reports_the_unresponsive_shard() {
     // One fault time per case in a quick test run, and three in a full one.
     let (injection_points, mut runs) = (scale::count(1, 3), 0);
     for (option, sql, plan_fragment) in PLAN_CASES {
-        // Resetting an option that was never set is a placeholder without effect.
+        // Cases without an option still need a statement here. `scatter` is an arbitrary option
+        // that was never set, so resetting it has no effect.
         let option =
             if option.is_empty() { "reset scatter".into() } else { format!("set {option}") };
         if !plan_fragment.is_empty() {
@@ -113,9 +116,12 @@ fn every_plan_type_reports_the_unresponsive_shard() {
                 let fault = format!("at {fault_time_us}us {inject}\nat 3s {heal}")
                     .replace("NODE", &format!("n{}", shard + 1));
                 runs += 1;
+                // Every other run allows partial results.
                 let outcome = first_outcome(&option, sql, [", partial", ""][runs % 2], &fault);
                 match &outcome.result {
                     StatementResult::Done(_) => {}
+                    // `Pending` is a write that timed out but will still complete. Each shard has
+                    // one node, so node indexes equal shard indexes.
                     StatementResult::TimedOut(nodes)
                     | StatementResult::Pending(nodes)
                     | StatementResult::Partial { unresponsive: nodes, .. } => {
@@ -123,7 +129,8 @@ fn every_plan_type_reports_the_unresponsive_shard() {
                     }
                     StatementResult::Error(error) => panic!("{sql}\n{fault}\n{error:?}"),
                 }
-                // A query with a partial result runs its remaining rounds after the timeout.
+                // A query that omits a shard first waits out the timeout, and then runs the rest of
+                // its plan on the other shards.
                 let extra_latency_us = if matches!(outcome.result, StatementResult::Partial { .. })
                 {
                     fault_free_latency.0

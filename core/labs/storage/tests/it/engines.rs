@@ -1,4 +1,9 @@
 //! Storage engines: crash recovery, amplification, workloads and diagnostics.
+//!
+//! In an `engine` statement, `log` is the WAL size that triggers a B-tree checkpoint, `think` is a
+//! worker's pause between operations, and `snapshot a..b` holds an MVCC snapshot open during that
+//! interval. `tear` makes the next crash tear in-flight writes. A *planted bug* is a deliberate
+//! defect that a `bug` statement enables, and that an `expect` statement must then detect.
 
 use shardlab_base::Rng;
 use shardlab_lab_storage::Process;
@@ -66,6 +71,7 @@ fn planted_bugs_are_detected() {
         // A bug must affect only engines that have the faulty component.
         let (lsm_engines, btree_engines) = (&ENGINES[..2], &ENGINES[2..]);
         let affected = match *keyword {
+            // Without its doublewrite journal, a B-tree cannot repair torn pages.
             "no-journal" => btree_engines,
             "ack-before-sync" | "early-wal-truncation" => &ENGINES[..],
             _ => lsm_engines,
@@ -111,9 +117,11 @@ fn view_shows_levels_and_pages() {
     let lsm = engine_view("end 2s\nengine a: lsm levelled, memtable 8kB, fanout 3, 8 workers");
     let Some(EngineLayout::Lsm(layout)) = lsm.layout else { panic!("expected an LSM layout") };
     assert!(layout.levels.len() >= 3, "{:?}", layout.levels);
+    // Under levelled compaction, every level below L0 is a single sorted run.
     assert!(layout.levels.iter().skip(1).all(|level| level.runs.len() <= 1));
     let tree = engine_view("end 2s\nengine a: btree, 8 workers");
     let Some(EngineLayout::Btree(layout)) = tree.layout else { panic!("expected a B-tree layout") };
+    // The tree has three levels, of which the first holds only the root page.
     assert_eq!((layout.levels.len(), layout.levels[0].len()), (3, 1));
     assert!(layout.levels[2].len() > 100, "{} leaves", layout.levels[2].len());
 }
@@ -167,11 +175,13 @@ fn ycsb_workloads_have_standard_mixes() {
             counts[match workload.next_op(&keys, op_index, &mut inserted, &mut rng) {
                 (_, Some(_follow_up_write)) => 4,
                 (StorageOp::Scan { .. }, _) => 3,
+                // A put beyond the 100 loaded keys is an insert.
                 (StorageOp::Put { key: 100.., .. }, _) => 2,
                 (StorageOp::Get(_), _) => 0,
                 _ => 1,
             }] += 1;
         }
+        // Round the counts of 100,000 operations to percentages.
         assert_eq!(counts.map(|count| (count + 500) / 1_000), mix, "{letter}");
     }
 }
@@ -179,8 +189,8 @@ fn ycsb_workloads_have_standard_mixes() {
 #[test]
 fn mvcc_survives_crashes_and_gc_respects_snapshots() {
     for (seed, kind) in (1..).zip(ENGINES) {
-        // Each crash drops the snapshot. The last one must live long enough to be read after
-        // garbage collection.
+        // Each crash drops the open snapshot. The run is extended so that the snapshot taken after
+        // the last crash is still read after garbage collection has run.
         let crash_scenario = |bug| {
             crash_scenario(&format!("{kind}, snapshot 300ms..3500ms"), seed, bug)
                 .replace("end 2s", "end 4s")
@@ -193,7 +203,8 @@ fn mvcc_survives_crashes_and_gc_respects_snapshots() {
             "{kind}: {violated:?}"
         );
     }
-    for interval in ["", "1s", "2s..1s", "1..2"] {
-        assert_ne!(parse(LABS, &format!("engine lsm, snapshot {interval}")).1, [], "{interval}");
+    for invalid_interval in ["", "1s", "2s..1s", "1..2"] {
+        let (_, diagnostics) = parse(LABS, &format!("engine lsm, snapshot {invalid_interval}"));
+        assert_ne!(diagnostics, [], "{invalid_interval}");
     }
 }

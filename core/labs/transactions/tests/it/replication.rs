@@ -4,6 +4,11 @@
 //! faults at random. `total` is the sum of all committed rows, and `drift` is its difference from
 //! the expected sum, which reveals lost updates. `expect recovered` checks that committed rows
 //! survive an outage. A verdict's `measured` text is "nothing lost" even if there was no outage.
+//!
+//! `20 rows = 100` creates 20 rows of value 100. Clients run one of three workloads: `transfer`
+//! moves an amount between two rows, `increment` reads a row and writes it back plus one, and `add`
+//! increments in a single statement. Among the faults, `lose` drops messages, `slow` delays them
+//! and `one-way` partitions in one direction. The Rust type `Session` is a whole simulation run.
 
 use shardlab_lab_transactions::Process;
 use shardlab_lab_transactions::history::TransactionStatus;
@@ -67,7 +72,7 @@ fn workloads_stay_serializable_and_durable_under_faults() {
              expect {expected_total}\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 10s\n"
         ));
         for verdict in session.verdicts() {
-            // A mild fault schedule may cause no failover.
+            // Without a failover, `expect recovered` is untested rather than true; accept that.
             let holds = verdict.holds == Some(true) || verdict.measured == "nothing lost";
             assert!(holds, "seed {seed}: {verdict:?}");
         }
@@ -77,7 +82,7 @@ fn workloads_stay_serializable_and_durable_under_faults() {
 /// Crashes the leader at each stage of a commit: request, disk write, replication and response.
 #[test]
 fn commit_outcome_is_reported_after_leader_crash() {
-    let mut outcome_counts = [0; 2];
+    let (mut committed_runs, mut uncommitted_runs) = (0, 0);
     for crash_delay_micros in (0..12_000).step_by(250) {
         let (_, db) = run(&format!(
             "database a: repeatable-read, x = 1, 3 replicas\nat 1s t1: write x = 5\nat 2s t1: commit\n\
@@ -99,9 +104,13 @@ fn commit_outcome_is_reported_after_leader_crash() {
             lines.iter().any(|step| step.starts_with("t1: commit")),
             "{crash_delay_micros} {lines:?}"
         );
-        outcome_counts[usize::from(status == TransactionStatus::Committed)] += 1;
+        if status == TransactionStatus::Committed {
+            committed_runs += 1;
+        } else {
+            uncommitted_runs += 1;
+        }
     }
-    assert!(outcome_counts.iter().all(|count| *count > 2), "{outcome_counts:?}");
+    assert!(committed_runs > 2 && uncommitted_runs > 2, "{committed_runs}, {uncommitted_runs}");
 }
 
 #[test]
@@ -209,7 +218,7 @@ fn session_writes_do_not_count_as_drift() {
     }
 }
 
-/// The old leader's clock is slow, so it keeps serving after the majority has elected another.
+/// The old leader, n2, has a slow clock, so it keeps serving after another has been elected.
 #[test]
 fn history_includes_deposed_leader_responses() {
     let (session, db) =
@@ -217,6 +226,7 @@ fn history_includes_deposed_leader_responses() {
          at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s partition n2 | n1 n3\n\
          at 5600ms t1: write x = 2\nat 5650ms t2: read x\nat 7s heal\nat 9s t1: commit\n");
     let events = session.events(0, 100_000);
+    // Only a leader runs the database, so the last opening marks the new leader's takeover.
     let opened = events
         .iter()
         .rfind(|event| event.text.contains("opens the database"))
@@ -233,7 +243,8 @@ fn history_includes_deposed_leader_responses() {
     assert!(db.transactions.iter().all(|it| it.status == TransactionStatus::Aborted));
 }
 
-/// A single client has no conflicts, so only a timeout aborts a transaction.
+/// A single client has no conflicts, so only the transaction that the crash interrupts can fail. It
+/// is unknown if the client had sent its commit, and aborted otherwise.
 #[test]
 fn unacknowledged_commit_is_unknown_not_aborted() {
     let mut unknown = 0;
@@ -248,6 +259,7 @@ fn unacknowledged_commit_is_unknown_not_aborted() {
         );
         unknown += metric(&session, "unknown-commits");
     }
+    // Each outcome occurs at two or more of the twelve crash times.
     assert!((2..11).contains(&unknown), "{unknown}");
 }
 
@@ -265,6 +277,9 @@ fn wiping_all_disks_violates_durability() {
     assert_eq!(verdict("n1").holds, Some(true));
 }
 
+/// `like` selects the database to model. `blackout` crashes all nodes, `skew` and `jump` shift
+/// clocks, `tear` tears in-flight writes, `full` fills a disk, `lie` makes a disk acknowledge
+/// writes early, and `replay` delivers a late duplicate of a message.
 #[test]
 fn transfers_preserve_total_under_all_fault_kinds() {
     let seeds = scale::seeds(7, 0..=6);
@@ -290,7 +305,7 @@ fn transfers_preserve_total_under_all_fault_kinds() {
         assert_eq!(session.diagnostics(), []);
         while !session.compute(100_000) {}
         commits += metric(&session, "commits") as usize;
-        // A mild fault schedule may never take the database down.
+        // Without an outage, `expect recovered` is untested rather than true; accept that.
         let failed = session
             .verdicts()
             .into_iter()

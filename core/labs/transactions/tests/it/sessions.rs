@@ -4,6 +4,9 @@
 //! is a whole simulation run. Steps and transactions are indexed from zero. The metric `total` is
 //! the sum of all committed rows, and `drift` is its difference from the expected sum, which
 //! reveals lost updates.
+//!
+//! `like mysql` selects the model of a product. A view's `findings` are its isolation anomalies.
+//! `run_strict` runs a scenario to its end and panics on any parser diagnostic.
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
@@ -233,6 +236,7 @@ fn savepoint_rollback_aborts_its_versions() {
     assert_eq!(found, ["dirty read on x"]);
 }
 
+/// The `nemesis` line injects random crashes, pauses, message loss and slow links.
 const BANK: &str = "end 2s\nnetwork latency 1ms\n\
     database serializable: serializable, 20 rows = 100, 12 clients transfer, backoff 2ms..64ms\n\
     database optimistic: like foundationdb, 20 rows = 100, 12 clients transfer, backoff 2ms..64ms\n\
@@ -272,12 +276,13 @@ fn transfers_preserve_total_under_faults() {
                 .map(shardlab_lab_transactions::verdict::AnomalyFinding::text)
                 .collect();
             let has_drift = db.name == "unlocked" && metric_value(&session, "drift(unlocked)") > 0;
-            assert!(db.is_serializable != has_drift || db.name == "unlocked", "{seed} {found:?}");
+            assert!(db.is_serializable || db.name == "unlocked", "{seed} {found:?}");
             let has_lost_update = found.iter().any(|it| it.starts_with("lost update"));
             assert!(has_lost_update || !has_drift, "{seed}: {found:?}");
         }
         runs_with_drift += usize::from(metric_value(&session, "drift(unlocked)") > 0);
     }
+    // A replay runs a single seed, which is too few for a claim about three quarters of the runs.
     assert!(
         scale::is_replay() || 4 * runs_with_drift > 3 * seeds.len(),
         "read committed loses updates in only {runs_with_drift} runs"
@@ -291,6 +296,7 @@ fn early_commit_bug_loses_writes() {
     let session = run_strict(LABS, text);
     assert_eq!(metric_value(&session, "drift"), 0);
     assert!(metric_value(&session, "total") >= metric_value(&session, "commits"));
+    // The planted bug acknowledges a commit before it is durable.
     let session = run_strict(LABS, &format!("{text}bug early-commit\n"));
     assert!(metric_value(&session, "drift") > 0);
     assert!(metric_value(&session, "total") < metric_value(&session, "commits"));
@@ -562,7 +568,7 @@ fn stale_read_violates_strict_serializability() {
     assert_eq!(
         strict_verdict("t2: read x\n").0,
         Some(false),
-        "a single transaction should leave the invariant untested"
+        "one transaction leaves the invariant untested, which counts as a failure"
     );
     assert_eq!(strict_verdict("t1: write x = 11\nt1: commit\nt2: read x\n").0, Some(true));
     let historical_read = "t1: write x = 11\nt1: commit\nt1: write x = 12\nt1: commit\nt2: begin as of commit 1\nt2: read x\n";
@@ -575,7 +581,7 @@ fn stale_read_violates_strict_serializability() {
 
 #[test]
 fn commits_reach_disk_in_order() {
-    // t1's commit unblocks t2, which commits in the same machine step.
+    // t1's commit unblocks t2, which commits while the node is still handling t1's request.
     let common_steps = "t1: write x = 1\nt2: write x = 2\nt2: commit\nat 4s t1: commit\nend 10s\n";
     for rest in [
         "database x = 0\nat 4s t3: write x = x + 10\nat 4s t3: commit\nat 6s crash n1\nat 7s restart n1\n\

@@ -1,6 +1,8 @@
 //! Swarm testing: a Raft cluster whose configuration and fault schedule are derived from a seed.
 //!
-//! Probabilities are in parts per million. A node that loses its disk takes a new replica ID.
+//! Probabilities are in parts per million. A replica ID identifies a node together with its disk: a
+//! node that loses its disk takes a new one, and no longer counts as the voter that it was.
+//! `world` is the simulator, and `world.seq()` is the number of its events so far.
 
 mod faults;
 
@@ -21,6 +23,7 @@ pub(crate) const LIVENESS_TIMEOUT: Duration = Duration::seconds(5);
 
 /// More events indicate a message storm; a normal run has a few thousand.
 const MAX_EVENTS: u32 = 300_000;
+/// The violations of a run, and counts of the situations that it exercised.
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outcome {
@@ -39,7 +42,9 @@ pub(crate) struct Outcome {
     pub(crate) interrupted_snapshots: u32,
     /// Snapshot chunks that were duplicated and delayed.
     pub(crate) delayed_chunks: u32,
+    /// Nodes that were crashed again while they recovered from a corrupted disk.
     pub(crate) recovery_crashes: u32,
+    /// Nodes crashed by `check_minority_outage`.
     pub(crate) minority_outage_nodes: u32,
     pub(crate) events: u32,
     pub(crate) trace_hash: u64,
@@ -50,7 +55,7 @@ pub(crate) struct SwarmRun {
     rng: Rng,
     checker: RaftChecker,
     events: Vec<Event<Replica>>,
-    /// The first state seen at each applied index.
+    /// The first node to reach each applied index and its state's checksum, which all must match.
     checksums: BTreeMap<Index, (NodeId, Checksum)>,
     /// The highest index committed by any node.
     committed: Index,
@@ -168,7 +173,7 @@ impl SwarmRun {
         };
         let (memory, raft) = (replica.node.log(), &replica.node);
         if raft.has_write_barrier() {
-            // Later writes are still queued behind the barrier.
+            // The node is persisting its ID or recovered state, and holds back all other writes.
             return;
         }
         if (memory.base(), memory.last()) != (disk.log.base(), disk.log.last())
@@ -182,13 +187,14 @@ impl SwarmRun {
         }
     }
 
-    /// A message's term must be durable before it is sent.
+    /// A message's term must be durable before it is sent. Pre-votes only propose a future term.
     fn check_term(&mut self, node: NodeId, message: &Message<TestPayload>) {
         let needs_durable_term = !matches!(
             message.body,
             Body::RequestVote { pre_vote: true, .. } | Body::Vote { pre_vote: true, .. }
         );
         let Some(disk) = self.world.durable(node) else { return };
+        // A durable log entry also records its term.
         let on_disk = disk.hard_state.term.max(disk.log.last().term);
         if needs_durable_term && self.lying_disk != Some(node) && on_disk < message.term {
             let (sent_term, kind) = (message.term.0, message.kind());
@@ -224,7 +230,8 @@ impl SwarmRun {
             if let Some(replica) = self.world.machine(event.node) {
                 let actual = (event.node, replica.checksum);
                 let expected = *self.checksums.entry(replica.node.applied()).or_insert(actual);
-                if expected.1 != actual.1 {
+                let (_, expected_checksum) = expected;
+                if expected_checksum != replica.checksum {
                     let index = replica.node.applied().0;
                     self.outcome
                         .violations
@@ -343,6 +350,8 @@ impl SwarmRun {
         self.outcome.trace_hash = self.world.hash();
         self.outcome
     }
+    /// Whether a fault may destroy this node's disk. The margin of one keeps a quorum even if a
+    /// membership change adds a voter that is unavailable. A lying disk rules out any loss.
 
     fn may_lose_disk(&self, node: NodeId) -> bool {
         self.lying_disk.is_none()
@@ -354,8 +363,9 @@ impl SwarmRun {
         self.lacks_quorum_with_margin(down, 0)
     }
 
-    /// Whether any running node's voter set, enlarged by `margin` failed voters, lacks a majority
-    /// of available nodes with intact disks.
+    /// Whether, in any running node's membership, the available voters with intact disks are no
+    /// majority. `margin` adds that many imaginary unavailable voters. During joint consensus, the
+    /// old (`outgoing`) voters need a majority too.
     fn lacks_quorum_with_margin(&self, unavailable: &[NodeId], margin: usize) -> bool {
         let is_intact = |node: NodeId, replica| {
             !unavailable.contains(&node)
@@ -377,8 +387,9 @@ impl SwarmRun {
         })
     }
 
-    /// An uncommitted membership can make a candidate depend on nodes that are down, or on learners
-    /// that have followed a later leader and cannot campaign.
+    /// Whether every node's membership is committed. Otherwise, nodes may disagree on who votes, and
+    /// a minority outage can legitimately block elections: a candidate may need nodes that are
+    /// down, or nodes that refuse it for their newer log but, as learners, cannot campaign.
     fn is_membership_committed(&self) -> bool {
         let nodes = (0..self.node_count()).filter_map(|node| self.world.machine(NodeId(node)));
         nodes.into_iter().all(|replica| replica.node.membership_index() <= self.committed)

@@ -3,6 +3,9 @@
 //! A *lab* is one simulated system, such as Raft. `Typed<L, T>` tags a value with its lab `L`.
 //! `handle!` declares a wrapper that dereferences to the trait object; its `new::<L>` erases the
 //! type named after `for`, and its `get::<L>` recovers it.
+//!
+//! A lab customizes the runtime by implementing *hooks*: the methods of `Setup`, `CommandHooks` and
+//! similar traits. A `cluster: usize` parameter is an index into the scenario's clusters.
 
 use super::{Config, Durable, DynEq, LabMetrics, Process, Request, Typed};
 use crate::lab::{
@@ -37,7 +40,7 @@ impl PartialEq for Spec {
 
 impl Eq for Spec {}
 
-/// Operations on a `Spec`. Undocumented methods forward to the lab hook of that name.
+/// Operations on a `Spec`. Most forward to the corresponding hook of the lab.
 pub trait DynSpec: DynEq {
     /// Keywords and capabilities of the cluster's lab.
     fn lab(&self) -> &'static LabInfo;
@@ -50,8 +53,9 @@ pub trait DynSpec: DynEq {
     /// The reason why this cluster cannot run the command, if any.
     fn unsupported_command(&self, command: &LabCommand) -> Option<String>;
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String>;
-    /// Whether the command undoes earlier changes or makes one; `None` if it does neither.
-    /// `resolve` expands a name to node names.
+    /// `Some(true)` if the command restores the cluster's initial state, `Some(false)` if it
+    /// departs from it, and `None` if neither. The scenario minimizer uses this to keep a change
+    /// together with its reversal. `resolve` expands a name in the command to node names.
     fn restores_initial_state(
         &self,
         command: &LabCommand,
@@ -81,7 +85,9 @@ pub trait DynSpec: DynEq {
         context: &mut dyn BuildContext,
     ) -> Option<Config>;
     fn client_request(&self, operation: &ClientOperation) -> Option<Request>;
+    /// The causal chain behind the client response whose trace sequence number is `seq`.
     fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep>;
+    /// Writes the scenario's initial keys to a node's disk before the run starts.
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>);
 }
 
@@ -250,7 +256,7 @@ impl<L: Lab> DynClusterState for Typed<L, <L::Spec as Setup>::Built> {
 }
 
 handle! {
-    /// A per-operation mode of any lab, such as `by lease`.
+    /// A lab-specific way to run a client operation, such as `by lease` for a Raft read.
     OperationMode(Rc<dyn DynEq>) for <L::Spec as Setup>::Mode
 }
 
@@ -288,11 +294,12 @@ pub trait DynCommand: DynEq + DynClone {
     /// The client session that runs the command, such as `t1` in `t1: commit`.
     fn session(&self) -> Option<&str>;
     fn set_session(&mut self, session: &str);
-    /// Names that the command introduces, other than nodes.
+    /// Names other than nodes that the command introduces, such as that of an inserted row.
     fn declared_objects(&self) -> Vec<&str>;
-    /// Node names in the arguments, and whether each must denote a single node.
+    /// Node names in the arguments, and true if a name must not stand for several nodes.
     fn referenced_nodes(&self) -> (Vec<&str>, bool);
-    /// Returns `None` for a node of another lab.
+    /// Translates the command into a request to `node`; `None` if it does not apply to that node.
+    /// `state` is indexed by cluster.
     fn command_request(
         &self,
         state: &mut [ClusterState],
@@ -333,6 +340,7 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         node: NodeId,
     ) -> Option<Request> {
         let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
+        // A node of another lab has no configuration of lab `L`.
         cluster.config(node)?;
         let state = Typed::<L, _>::downcast_mut(&mut *state.get_mut(cluster.cluster_index())?.0)?;
         L::Spec::command_request(&self.0, state, cluster, node).map(Request::new::<L>)

@@ -3,6 +3,10 @@
 //! A *lab* is one simulated system, such as Raft. `Typed<L, T>` tags a value with its lab `L`.
 //! `handle!` declares a wrapper that dereferences to the trait object; its `new::<L>` erases the
 //! type named after `for`, and its `get::<L>` recovers it.
+//!
+//! `L::FORMAT` is the lab's table of display functions. The *shared client* is the key-value client
+//! that several labs reuse. To measure the messages that a read costs, the runtime attributes each
+//! message to the reads that caused it; `role` and `starts_periodic_round` serve that accounting.
 
 use super::{DynEq, Typed};
 use crate::client::{self, NodeEvent};
@@ -48,7 +52,7 @@ pub trait DynMessage: Any + Debug {
     fn bytes(&self) -> u64;
     /// Number of entries that the receiver processes one by one.
     fn entries(&self) -> u64;
-    /// The smaller form that the trace keeps, if there is one.
+    /// The smaller form that the trace keeps, if there is one. `digest` is the full message's hash.
     fn summarize_for_trace(&self, digest: u64) -> Option<Message>;
     /// Name of the message's type.
     fn kind(&self) -> &'static str;
@@ -56,7 +60,7 @@ pub trait DynMessage: Any + Debug {
     fn class(&self) -> MessageClass;
     /// One-line description.
     fn text(&self, nodes: &NodeTable) -> String;
-    /// Role in serving client reads.
+    /// How the message counts toward the cost of client reads.
     fn role(&self) -> MessageRole;
     /// A copy with an injected alteration; `None` if the mutation does not apply to this message.
     fn mutated(&self, mutation: &MessageMutation) -> Option<Message>;
@@ -148,7 +152,7 @@ impl Digest for Timer {
 pub trait DynTimer: DynEq {
     /// See [`Digest::digest`].
     fn write_digest(&self, state: &mut StableHasher);
-    /// Role in serving client reads.
+    /// How the messages sent on this timer count toward the cost of client reads.
     fn role(&self) -> TimerRole;
     /// Purpose of the timer.
     fn text(&self) -> &'static str;
@@ -303,7 +307,7 @@ impl TraceEvent {
         }
     }
 
-    /// The `when` trigger that the event fires, given the node that emitted it.
+    /// The trigger for a scenario's `when <event>` statements that this event fires at `node`.
     #[must_use]
     pub fn trigger(&self, node: NodeId) -> Option<Trigger> {
         match self {

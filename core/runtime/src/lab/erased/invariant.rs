@@ -1,4 +1,7 @@
 //! Type-erased invariants and the monitors that check them.
+//!
+//! Each lab (a kind of simulated system) has its own types, which the runtime handles through these
+//! wrappers. A monitor accumulates state from a cluster's events; an invariant judges that state.
 
 use super::{LabMetrics, Process, TraceEvent, Typed};
 use crate::client::invariants::ClientInvariant;
@@ -84,6 +87,7 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         }
         let result = self.0.observe(EventMeta::of(event), observed, &view, common);
         if let Observation::Lab(_) | Observation::Fault(_) = observed {
+            // Copy the monitor's findings into the metrics.
             L::Spec::sync_metrics(metrics, &self.0, &view);
         }
         result
@@ -103,7 +107,7 @@ fn observation<L: Lab>(event: &Event<Process>) -> Option<Observation<'_, L::Even
 }
 
 handle! {
-    /// An invariant of any lab, or of the shared client.
+    /// An invariant of any lab, or one about the key-value client that the labs share.
     InvariantRef(Rc<dyn DynInvariant>) for L::Invariant
 }
 
@@ -120,8 +124,11 @@ pub trait DynInvariant: Any + Debug {
     fn requires_operations(&self) -> bool;
     /// See [`Invariant::holds`]. Always true for a cluster of another lab.
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool;
+    /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
+    /// Describes the observations behind the verdict.
     fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String;
+    /// Sequence numbers of the trace events that support the verdict.
     fn evidence(&self, clusters: &[ErasedCheckInput<'_>]) -> Vec<u32>;
 }
 

@@ -1,8 +1,11 @@
 //! The type-erased state machine that the simulator runs, with its configuration and disk.
 //!
 //! Each lab `L` (one kind of simulated system) has its own types, and erasing them lets several
-//! labs share a simulation. `Typed<L, T>` tags a value with its lab. `handle!` declares a wrapper
-//! around a trait object, whose `new::<L>` erases the type after `for` and `get::<L>` recovers it.
+//! labs share a simulation. `Typed<L, T>` tags a value with its lab. The type `L` is also the lab's
+//! state machine, hence `Typed<L, L>`.
+//!
+//! `handle! { Name(Box<dyn Trait>) for T }` declares a wrapper `Name` around the trait object.
+//! `Name::new::<L>` erases a `T`, and `get::<L>` recovers it.
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
@@ -127,7 +130,7 @@ fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
     })
 }
 
-/// Operations on a `Process`. Undocumented methods forward to the lab hook of that name.
+/// Operations on a `Process`. Most forward to the lab's `RequestHooks` or `InspectionHooks`.
 pub trait DynProcess: Any + Debug + DynClone {
     /// Steps the machine. Inputs that belong to another lab are ignored.
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>);
@@ -138,7 +141,9 @@ pub trait DynProcess: Any + Debug + DynClone {
     fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool;
     /// Completed and total units of that work.
     fn precompute_progress(&self) -> Option<(usize, usize)>;
+    /// The term in which the node leads or, with several Raft groups, how many of them it leads.
     fn leader_term(&self) -> Option<u32>;
+    /// The term in which the node leads the named Raft group.
     fn group_leader_term(&self, name: &str) -> Option<u32>;
     /// Number of operations in a client's queue.
     fn queued_count(&self) -> u64;
@@ -151,6 +156,7 @@ dyn_clone::clone_trait_object!(DynProcess);
 impl<L: Lab> DynProcess for Typed<L, L> {
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>) {
         if let Some(input) = downcast_input(input) {
+            // `run_mapped` gives the lab a typed context and erases each effect that it emits.
             ctx.run_mapped(erase_effect::<L>, |ctx| self.0.step(input, ctx));
         }
     }
@@ -195,6 +201,7 @@ handle! {
 pub trait DynConfig: Any + Debug {
     fn boot(&self, durable: &Durable, ctx: &mut Context<'_, Process>) -> Process;
     fn new_disk(&self) -> Durable;
+    /// The disk after a fault has erased it.
     fn wiped_disk(&self) -> Durable;
     /// Creates the invariant checker for the node's cluster.
     fn new_monitor(&self) -> ClusterMonitor;
@@ -288,6 +295,7 @@ impl Write {
 
 trait DynWrite: Debug + DynClone {
     fn apply(self: Box<Self>, durable: &mut Durable);
+    /// The part of the write that survives a crash in its middle, if any.
     fn tear(self: Box<Self>, rng: &mut Rng) -> Option<Write>;
     fn bytes(&self) -> u64;
     fn seeks(&self) -> u32;

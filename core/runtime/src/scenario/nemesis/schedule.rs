@@ -17,11 +17,12 @@ const NEMESIS_RNG_STREAM: u64 = 0x6e65_6d65;
 const PERCENT: u32 = 10_000;
 const MIN_FAULT_INTERVAL: Duration = Duration::millis(1);
 
-/// When the faults scheduled so far on one node end.
+/// The end times of the faults scheduled so far on one node.
 #[derive(Clone, Copy, Debug, Default)]
 struct NodeFaults {
     /// The node is crashed or paused, or its disk is full or lies about fsync.
     down_until: Time,
+    /// The disk was wiped or corrupted, and its data has not been re-replicated yet.
     disk_lost_until: Time,
     /// The disk may hold acknowledged writes that are not durable.
     unsynced_until: Time,
@@ -51,7 +52,8 @@ impl FaultSchedule {
 
     /// True if one more disk may be lost now.
     fn tolerates_disk_loss(&self, targets: &NemesisTargets, node_index: usize, at: Time) -> bool {
-        // A node that was down lacks writes until it has caught up.
+        // With `skips_down_replicas`, writes are acknowledged without the replicas that are down.
+        // Such a replica lacks those writes until it has caught up, so it counts as a lost disk.
         let catch_up = CATCH_UP_TIME;
         let is_lagging = |node: &NodeFaults| {
             targets.skips_down_replicas
@@ -61,7 +63,8 @@ impl FaultSchedule {
         let is_lost = |node: &NodeFaults| {
             node.disk_lost_until > at || node.unsynced_until > at || is_lagging(node)
         };
-        // During a partition or heartbeat loss, writes may be acknowledged without any given node.
+        // A partition or lost heartbeats can make any replica appear down and be skipped. The number
+        // of copies of a recent write is then unknown, so no disk may be lost.
         let is_recent = |until: Time| until > Time::ZERO && until + catch_up > at;
         if targets.skips_down_replicas
             && (is_recent(self.partitioned_until) || is_recent(self.lossy_until))
@@ -141,7 +144,7 @@ fn random_duration(rng: &mut Rng, (min, max): (Duration, Duration)) -> Duration 
     Duration(rng.between(min.0, max.0))
 }
 
-/// The named fault kinds, plus a nonempty random subset for `mix`.
+/// The named fault kinds. The keyword `mix` adds a nonempty random subset of the other ones.
 fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) -> Vec<&'static str> {
     let mut faults: Vec<&'static str> =
         spec.faults.iter().copied().filter(|keyword| *keyword != MIX).collect();
@@ -305,6 +308,7 @@ fn add_fault(
             schedule.push(end, String::from("heal"));
             schedule.partitioned_until = end;
         }
+        // Drops, duplicates or reorders a percentage of all messages.
         "lose" | "duplicate" | "reorder" if schedule.link_fault_until <= at => {
             let percent = rng.between(5, 30);
             schedule.push(at, format!("{fault} {percent}%"));
@@ -314,6 +318,7 @@ fn add_fault(
                 schedule.lossy_until = end;
             }
         }
+        // Multiplies the latency of the node's links.
         "slow" => {
             schedule.push(at, format!("slow {node} {}x", rng.between(5, 50)));
             schedule.push(end, format!("slow {node} 1x"));
@@ -325,6 +330,7 @@ fn add_fault(
             schedule.push(at, format!("duplicate {node} -> {to}"));
             schedule.push(at, format!("delay {node} -> {to} by {}ms", rng.between(1, 1_000)));
         }
+        // `skew` and `jump` both shift the wall clock, by a small or a large offset.
         "skew" => {
             let offset_millis = rng.between(1, 200);
             let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
@@ -335,6 +341,7 @@ fn add_fault(
             let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
             schedule.push(at, format!("skew {node} {sign}{offset_seconds}s"));
         }
+        // Consensus faults: leadership transfer, a forced election and a membership change.
         "transfer" => schedule.push(at, format!("transfer leader to {node}")),
         "campaign" => schedule.push(at, format!("campaign {node}")),
         "members" => {

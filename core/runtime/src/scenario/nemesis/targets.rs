@@ -19,6 +19,7 @@ pub(super) struct NemesisTargets {
     /// The supported subset of `LAB_SPECIFIC_FAULTS`.
     pub(super) lab_faults: Vec<&'static str>,
     pub(super) supports_join: bool,
+    /// How many disks may be lost at once; the minimum over all clusters.
     pub(super) tolerated_disk_losses: usize,
     /// Time to re-replicate a lost disk; `None` without automatic repair.
     pub(super) repair_time: Option<Duration>,
@@ -87,8 +88,8 @@ impl NemesisTargets {
     }
 }
 
-/// Whether the scenario deletes keys or moves data, either of which can make a cluster depend on
-/// its wall clock.
+/// Whether the scenario deletes keys or moves data. Either can make a cluster depend on wall clocks:
+/// tombstones expire by them, and a moved key gets version timestamps from a second node's clock.
 fn activity(scenario: &Scenario) -> ScenarioActivity {
     let mut activity = ScenarioActivity::default();
     for statement in &scenario.statements {
@@ -145,7 +146,8 @@ fn may_crash(scenario: &Scenario) -> bool {
         || scenario.statements.iter().any(crashes_explicitly)
 }
 
-/// `tear` tears pending writes, `full` fills a disk, and `blackout` crashes all nodes.
+/// Faults that can stop a node. `tear` is a crash that leaves a write partly done, `full` fills a
+/// disk, and `blackout` crashes all nodes.
 const CRASHING_FAULTS: [&str; 7] = ["crash", "tear", "full", "wipe", "corrupt", "blackout", MIX];
 
 /// Faults that only some kinds of cluster support: leadership transfers, membership changes, and

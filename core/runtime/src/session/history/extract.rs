@@ -1,4 +1,8 @@
-//! Extracts one operation history per cluster from the trace.
+//! Extracts one operation history per cluster from the trace, for the linearizability checker.
+//!
+//! Trace events are identified by sequence number (`seq`), and `op` is a client's request ID. A
+//! *batch* is an atomic operation made of several single-key *accesses*. *Loaded* keys are those
+//! that the scenario stores directly, without a client.
 
 use crate::client::{self, OpKind, Outcome, ScanRows};
 use crate::lab::{Process, ScriptEvent, TraceEvent};
@@ -28,7 +32,8 @@ struct HistoryBuilder {
     /// Row limit and invocation event of each pending scan.
     pending_scans: BTreeMap<(NodeId, u32), (u16, u32)>,
     /// All loaded or written keys, tracked only if the run has scans. A loaded key maps to its
-    /// initial value. A written key maps to a tombstone, which never equals a scanned value.
+    /// initial value. A written key maps to a tombstone, which never equals a scanned value, so
+    /// that `record_scan` never omits the key as unchanged.
     keys: CowMap<Item>,
     /// Number of historical reads (reads at a past timestamp) excluded from the history.
     historical_reads: u64,
@@ -124,7 +129,7 @@ impl HistoryExtractor {
                         OpKind::Put => Input::Put(written),
                         OpKind::Delete => Input::Delete,
                         OpKind::Cas => Input::Cas { expected, new: written },
-                        // An appended value is always a string, even `null`.
+                        // `null` parses as a tombstone, but appending it appends the text "null".
                         OpKind::Append => Input::Append(value.as_ref().map_or(ABSENT, |value| {
                             builder.history.symbols.intern(&value.format())
                         })),
@@ -220,6 +225,7 @@ impl HistoryBuilder {
     ) {
         let (node, _) = scan_id;
         let Some((limit, invoked_seq)) = self.pending_scans.remove(&scan_id) else { return };
+        // A returned key that nobody loaded or wrote must be checked too, so it counts as changed.
         for item in &rows.items {
             if self.keys.get(&item.key).is_none() {
                 self.mark_written(&item.key);
@@ -245,7 +251,8 @@ impl HistoryBuilder {
         }
     }
 
-    /// Adds an access to the latest operation and returns its index in the batch.
+    /// Adds an access to `operation`, which the caller popped from the history, and pushes it back.
+    /// Returns the access's index in the batch.
     fn extend_batch(
         &mut self,
         node: NodeId,
@@ -265,6 +272,7 @@ impl HistoryBuilder {
         accesses.push(Access { key, input, output });
         operation.input = Input::Batch { offset: first, len: count + 1 };
         // An initial write may have been inserted ahead of the batch, shifting its index.
+        // The batch's earlier accesses have the request IDs just before `op`.
         let op_index = self.history.operations.len() as u32;
         for earlier_op in op.saturating_sub(count)..op {
             if let Some((pending_index, _)) = self.pending.get_mut(&(node, earlier_op)) {
@@ -275,8 +283,8 @@ impl HistoryBuilder {
         count
     }
 
-    /// Logical timestamps are `2 * seq`, so that an initial write can return one tick after its
-    /// invocation.
+    /// Appends an operation that has not returned yet. Logical timestamps are `2 * seq`, so that an
+    /// initial write, invoked and completed by one event, can return one tick after its invocation.
     fn push(&mut self, client: u32, key: Symbol, input: Input, seq: u32) {
         self.history.operations.push(Operation {
             client,

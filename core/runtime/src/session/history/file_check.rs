@@ -1,6 +1,9 @@
 //! Checks an uploaded history file incrementally, so that the UI can show progress.
 //!
 //! The UI draws each operation as a bar from its invocation to its return.
+//!
+//! A violation's *culprit* is the operation whose response first makes the history
+//! non-linearizable. `call_ref` and `return_ref` are an operation's line numbers in the file.
 
 use super::view_model::{self, OperationHistoryView};
 use alloc::format;
@@ -109,7 +112,7 @@ impl HistoryFileCheck {
         if let Some(report) = &self.isolation {
             let (verdict, holds, reason) = summarize(report);
             let view =
-                view_model::history_view(&self.checker, None, false, reason, &|_, logical_time| {
+                view_model::history_view(&self.checker, /* key */ None, /* counterexample_only */ false, reason, &|_, logical_time| {
                     u64::from(logical_time)
                 });
             return OperationHistoryView { verdict, holds, ..view };
@@ -160,7 +163,8 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
     fn reports_minimal_counterexample() {
         let mut check = HistoryFileCheck::open("", STALE.as_bytes()).expect("valid Jepsen log");
         while !check.advance(5) {}
-        assert_eq!(check.progress().1, 4);
+        let (_, total_operations) = check.progress();
+        assert_eq!(total_operations, 4);
         let full_view = check.to_view(None, false);
         assert_eq!(
             (full_view.verdict.as_str(), full_view.bars.len(), full_view.counterexample_len),
@@ -169,6 +173,8 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         assert!(full_view.reason.starts_with("Line 8: get 1 of client 2"), "{}", full_view.reason);
         let linearization_indexes: alloc::vec::Vec<_> =
             full_view.bars.iter().map(|bar| bar.linearization_index).collect();
+        // Bars are in invocation order: both writes, the stale read, which cannot be linearized,
+        // and the correct read. A bar's `state` is the register's value after it.
         assert_eq!(linearization_indexes, [Some(1), Some(2), None, Some(3)]);
         assert_eq!((full_view.bars[1].state.as_str(), full_view.bars[2].culprit), ("2", true));
         let counterexample = check.to_view(None, true);
@@ -203,6 +209,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         assert!(check.advance(1));
         let view = check.to_view(None, true);
         assert_eq!((view.verdict.as_str(), view.bars.len()), ("strict-serializable", 2));
+        // Every transaction has returned (`to`), and none is given a linearization order.
         assert!(view.bars.iter().all(|bar| bar.linearization_index.is_none() && bar.to.is_some()));
         assert!(view.bars[1].label.contains("[1]"), "{:?}", view.bars[1]);
         // Aborting the writer turns the same read into G1a.

@@ -3,6 +3,9 @@
 //! The check runs at most once, after the run ends, and only if an expectation (a scenario's
 //! `expect` line) or the UI requests it. Work is bounded; an exhausted budget gives an unknown
 //! result, which does not count as a pass.
+//!
+//! Work is counted in operations that the checker visits. `OPEN` is the return time of an operation
+//! that never returned. A *truncated* run was ended early by a resource limit.
 
 mod extract;
 pub mod file_check;
@@ -29,6 +32,7 @@ pub const LINEARIZABLE: &str = "linearizable";
 /// Checker budget per history: about half a second in a browser.
 pub const BUDGET: Budget = Budget { work: 60_000_000, max_memory_words: 16 << 20 };
 
+/// One cluster's history and its checker, which is finished once `HistoryChecker` returns it.
 #[derive(Clone, Debug)]
 pub struct CheckedHistory {
     /// Cluster index.
@@ -123,7 +127,8 @@ impl CheckedHistory {
         self.history().operations.iter().any(|it| !is_initial_write(it) && has_returned(it))
     }
 
-    /// `None` if the budget ran out. A history without responses counts as not holding.
+    /// Whether the history is linearizable; `None` if the budget ran out. A history without
+    /// responses yields `false`, so that a run that tested nothing cannot pass.
     fn holds(&self) -> Option<bool> {
         let holds = view_model::holds(self.checker.verdict());
         holds.map(|holds| holds && self.has_responses())
@@ -231,7 +236,7 @@ pub fn verdict(
         .filter(|checked| target_cluster.is_some() || !checked.history().operations.is_empty())
         .collect();
     verdict.at = run.ended;
-    // Report the first violation, else the first unknown result, else the first untested history.
+    // Report the first violation, else an unknown result, else a history without responses.
     let reported = candidates.iter().find(|it| it.checker.violation().is_some());
     let reported = reported.or_else(|| candidates.iter().find(|it| it.holds().is_none()));
     let reported = reported

@@ -21,11 +21,13 @@ pub struct OperationHistoryView {
     /// Whether the history is linearizable (strictly serializable for transactions); `None` if
     /// unknown.
     pub holds: Option<bool>,
+    /// Explanation of the verdict, for display.
     pub reason: String,
     /// Operation count across all keys.
     pub operations: u32,
     pub keys: u32,
-    /// Up to `MAX_LISTED_KEYS` keys by descending operation count, a violated key first.
+    /// Label and operation count of up to `MAX_LISTED_KEYS` partitions: the one with the violation,
+    /// if any, then the others by descending count.
     pub busiest_keys: Vec<(String, u32)>,
     /// The selected key, or group of keys connected by batches.
     pub key: String,
@@ -46,7 +48,7 @@ pub struct HistoryBarView {
     pub label: String,
     /// The response alone.
     pub response: String,
-    /// Invocation time, in the history's unit.
+    /// Invocation time, as returned by the `time` argument of `history_view`.
     pub from: u64,
     /// Return time; `None` if the operation never returned.
     pub to: Option<u64>,
@@ -119,6 +121,7 @@ pub fn history_view(
     view.group_key_count = partition.keys.len() as u32;
     view.key_operations = operation_count(chosen) as u32;
     let violation = violation.filter(|_| is_violated(chosen));
+    // With a violation, only the history before the culprit's return has a linearization.
     let ordered =
         violation.map_or(partition.order.as_slice(), |it| it.prefix_linearization.as_slice());
     let states = states(history, &partition.keys, ordered);
@@ -175,11 +178,13 @@ fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
     let mut states = Vec::new();
     for index in order {
         let operation = history.operations[*index as usize];
-        // An operation that returned after the violation was linearized with an unknown output.
+        // The checker ignores the output of an operation that returned after the culprit. If the
+        // recorded output is illegal in this order, replay the operation without it.
         let open = Operation { output: Output::Unknown, ..operation };
         // `KvEntry` is the sequential model of one key; `apply` fails if the output is illegal.
         let next = model::apply(&KvEntry, history, &values, &operation);
         values = next.or_else(|| model::apply(&KvEntry, history, &values, &open)).unwrap_or(values);
+        // A key without an entry still has its initial value; an entry of `None` means no value.
         let format_value = |key: Symbol| match values.get(&key) {
             Some(Some(text)) => truncate_start(text),
             Some(None) => String::from("null"),

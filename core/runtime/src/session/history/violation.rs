@@ -3,6 +3,7 @@
 //! The culprit is the operation whose response first makes the history non-linearizable, and the
 //! counterexample is a small non-linearizable set of operations that includes it. Both are indexes
 //! into `History::operations`. An operation's `return_ref` is the trace event of its response.
+//! A *batch* is an atomic operation on several keys, and `ABSENT` is the value of a missing key.
 
 use super::extract::PRELOAD_CLIENT_NAME;
 use crate::lab::Process;
@@ -61,6 +62,7 @@ pub(super) fn describe_violation(
         }
         _ => None,
     };
+    // A counterexample of one operation fails on its own: no write accounts for the value it saw.
     if observed.is_some_and(|observed| observed != shardlab_check::ABSENT)
         && violation.counterexample.len() == 1
         && !violation.counterexample.iter().any(|index| written_value(index) == observed)
@@ -86,6 +88,7 @@ pub(super) fn describe_violation(
     };
     let operation = &history.operations[*last as usize];
     let time = time_of(operation.return_ref);
+    // A synthetic client writes the values that keys held before the run began.
     if client_name(*last) == PRELOAD_CLIENT_NAME {
         return format!(
             "{observation}, although the key was preloaded by {}.",

@@ -1,7 +1,8 @@
 //! The properties that a shrunk scenario must preserve to count as the same failure.
 //!
 //! An expectation is an `expect` line of the scenario, and a verdict is its result. Results come
-//! from the timeline's frontier, the furthest state simulated.
+//! from the timeline's frontier, the furthest state simulated. A candidate is a smaller scenario
+//! that the shrinker tries in place of the original.
 
 use crate::scenario::Assertion;
 use crate::session::run::Run;
@@ -15,13 +16,14 @@ use shardlab_sim::{Fault, PowerState, SimEventKind};
 pub(super) struct FailureSignature {
     /// Whether the verdict was measured or arose otherwise, for example from an unknown metric.
     basis: VerdictBasis,
-    /// Number of trace events that support the verdict, capped at two. Must not decrease.
+    /// Number of trace events that support the verdict, which a candidate must not lower. The cap
+    /// of two lets a long counterexample shrink to a pair of events.
     evidence_count: usize,
-    /// Whether the expectation concerns client operations and some completed.
+    /// Whether the expectation concerns client operations and some completed. Must stay true.
     has_operations: bool,
     /// Whether the metric was zero. Zero throughput is a different failure from low throughput.
     is_zero: Option<bool>,
-    /// Distinguishes transient from permanent violations.
+    /// Whether the expectation holds in the final state, in which case the violation was transient.
     holds_at_end: Option<bool>,
     /// For an invariant that combines several others, the names of the violated ones.
     violated_conjuncts: Vec<&'static str>,
@@ -29,8 +31,8 @@ pub(super) struct FailureSignature {
     outage: OutageSeverity,
     /// The status of every expectation, in source order.
     statuses: Vec<ExpectationStatus>,
-    /// Whether the expectation holds without faults. Guards against candidates that fail only
-    /// because the cluster became too small.
+    /// Whether the expectation holds once all faults are removed. The shrinker sets and checks this
+    /// with an extra run, to reject candidates that fail only because the cluster became too small.
     pub(super) caused_by_faults: bool,
     /// Diagnostic messages. A candidate must not add any.
     pub(super) diagnostics: Vec<String>,
@@ -81,7 +83,7 @@ impl ExpectationStatus {
 }
 
 impl FailureSignature {
-    /// The signature of the failed expectation at `number` in a finished run.
+    /// The signature of the failed expectation at `expectation_index` in a finished run.
     pub(super) fn new(
         session: &Session,
         verdicts: &[Verdict],
@@ -165,6 +167,7 @@ impl OutageSeverity {
                     )
                 )
             };
+            // Unlike `any`, `fold` consumes every event, which `next_seq` relies on.
             if new_events.fold(false, |any, event| any | can_cause_outage(&event.kind)) {
                 worst = worst.max(Self::current(session.timeline.frontier()));
             }

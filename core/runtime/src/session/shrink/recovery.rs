@@ -1,11 +1,10 @@
 //! Pairs recovery statements with their faults: `restart n3` undoes `crash n3`, and `heal` all
 //! earlier partitions.
 //!
-//! The shrinker removes a recovery exactly when it removes all of its faults. Removing only the
-//! recovery would make a transient fault permanent; removing only the crash would turn `restart n3`
-//! into a power cycle.
-//!
-//! The shrinker minimizes a failing scenario by deleting its statements.
+//! The shrinker minimizes a failing scenario by deleting its statements. It removes a recovery
+//! exactly when it removes all of its faults. Removing only the recovery would make a transient
+//! fault permanent; removing only the crash would leave `restart n3` to reboot a healthy node,
+//! which is itself a fault.
 
 use crate::scenario::{ClusterSpec, Command, Scenario, Statement, TargetedCommand, When};
 use crate::session::build::apply_disk_change;
@@ -64,7 +63,8 @@ pub fn recoveries(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
         statements.iter().map(effects).collect()
     };
     let (timed, untimed) = (with_effects(&timed), with_effects(&untimed));
-    // Repeated and triggered statements may run before or after any other.
+    // The untimed statements, `every` and `when`, may run before or after any other. Their faults
+    // therefore pair with all matching recoveries, and their recoveries with all matching faults.
     let injected = |statements: &[(u32, Vec<Effect>)]| -> Vec<(FaultTarget, u32)> {
         let faults = statements.iter().flat_map(|(line, effects)| {
             effects

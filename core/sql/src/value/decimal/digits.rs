@@ -1,4 +1,6 @@
 //! Unsigned big integers: little-endian limbs in base 10^9, without leading zeros.
+//!
+//! `Digits` and variables named `digits` hold limbs, of nine decimal digits each. Zero has no limbs.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -27,7 +29,7 @@ pub(super) fn from_u128(mut number: u128) -> Digits {
     digits
 }
 
-/// The number, if it has no more than 36 digits.
+/// The number, if it has no more than four limbs (36 decimal digits).
 pub(super) fn to_u128(digits: &[u32]) -> Option<u128> {
     let append_limb = |number: u128, limb: &u32| number * u128::from(BASE) + u128::from(*limb);
     (digits.len() <= 4).then(|| digits.iter().rev().fold(0, append_limb))
@@ -47,6 +49,7 @@ pub(super) fn to_text(digits: &[u32]) -> String {
     groups.for_each(|it| text += &format!("{it:09}"));
     text
 }
+/// The number of decimal digits, not of limbs.
 
 pub(super) fn digit_count(digits: &[u32]) -> usize {
     let highest = digits.last().map_or(0, |it| it.checked_ilog10().unwrap_or(0) as usize + 1);
@@ -110,7 +113,8 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
     if divisor.is_empty() || compare(digits, divisor).is_lt() {
         return (Digits::new(), digits.to_vec());
     }
-    // Knuth's Algorithm D (TAOCP 4.3.1): after normalization, an estimate is at most 2 too high.
+    // Knuth's Algorithm D (TAOCP 4.3.1). Scale both operands so that the divisor's top limb is at
+    // least `BASE / 2`. A quotient limb estimated from the top limbs is then at most 2 too high.
     let normalizer = (BASE / (u64::from(divisor[divisor.len() - 1]) + 1)) as u32;
     let (mut remainder, divisor) =
         (product(digits, &[normalizer]), product(divisor, &[normalizer]));
@@ -148,7 +152,8 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
         }
         quotient[pos] = estimate as u32;
     }
-    (trimmed(quotient), div_rem_limb(&trimmed(remainder), normalizer).0)
+    let (unscaled_remainder, _) = div_rem_limb(&trimmed(remainder), normalizer);
+    (trimmed(quotient), unscaled_remainder)
 }
 
 /// Subtracts `divisor * quotient` in place; returns false on underflow.

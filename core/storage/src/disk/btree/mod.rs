@@ -23,6 +23,10 @@ use checkpoint::{Checkpoint, CheckpointStep};
 use page::{Page, PageId, PageKind, Superblock};
 use pool::BufferPool;
 
+// Values for the `is_dirty` argument of `BufferPool::put`.
+const DIRTY: bool = true;
+const CLEAN: bool = false;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BtreeConfig {
     pub page_bytes: u32,
@@ -50,6 +54,7 @@ pub struct Btree {
     root_page: PageId,
     next_page: PageId,
     next_file: u32,
+    /// The latest durable superblock, which names the root, journal and WAL start of a checkpoint.
     superblock: Superblock,
     checkpoint: Option<Checkpoint>,
     checkpoint_io_in_flight: bool,
@@ -83,20 +88,20 @@ impl Btree {
         let mut pool =
             BufferPool::new((config.cache_bytes / u64::from(config.page_bytes.max(1))) as usize);
         if newest.is_none() {
-            let is_dirty = true;
-            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page_bytes)), is_dirty);
+            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page_bytes)), DIRTY);
         }
         let mut bytes_read = Superblock::BYTES;
         // Redo in-place writes that may not have completed.
         for block in superblock.journal.into_iter().flat_map(|file| files.intact_prefix(file)) {
             if let Block::Page(page) = block {
                 bytes_read += block.bytes();
-                pool.put(page.clone(), true);
+                pool.put(page.clone(), DIRTY);
             }
         }
         let (entries, wal_segments) =
             Wal::recover(files, superblock.first_wal_segment.max(FIRST_DYNAMIC_FILE));
         let file_ids = files.file_ids();
+        // IDs below `FIRST_DYNAMIC_FILE` belong to permanent files, such as the page file.
         let is_live = |file: &u32| {
             *file < FIRST_DYNAMIC_FILE
                 || wal_segments.contains(file)
@@ -138,7 +143,8 @@ impl Btree {
         (tree, bytes_read)
     }
 
-    /// Returns the key's leaf and its inclusive upper bound, or the page to read first.
+    /// Returns the key's leaf and that leaf's inclusive upper key bound. `Err` is an uncached page
+    /// on the path, which must be read before retrying.
     fn find_leaf(&mut self, key: Key, pages_accessed: &mut u32) -> Result<(Rc<Page>, Key), PageId> {
         let (mut id, mut key_range, mut parent_height) = (self.root_page, (0, Key::MAX), u32::MAX);
         loop {
@@ -151,7 +157,7 @@ impl Btree {
             if page.height >= parent_height {
                 // Only corruption breaks the height order. Replace the page so that the descent
                 // terminates.
-                self.pool.put(Rc::new(Page::leaf(id, key_range, self.config.page_bytes)), true);
+                self.pool.put(Rc::new(Page::leaf(id, key_range, self.config.page_bytes)), DIRTY);
                 continue;
             }
             *pages_accessed += 1;
@@ -181,7 +187,7 @@ impl Btree {
         let page = intact.filter(|page| is_root || matches_parent(page));
         let page =
             page.unwrap_or_else(|| Rc::new(Page::leaf(id, key_range, self.config.page_bytes)));
-        self.pool.put(page, false);
+        self.pool.put(page, CLEAN);
     }
 
     /// Applies an entry to its leaf, which must be cached, and splits overfull pages.
@@ -215,14 +221,14 @@ impl Btree {
             let (low, height) = (page.low, page.height);
             self.next_page += 1;
             let separator = (upper.low, upper.id);
-            self.pool.put(Rc::new(upper), true);
+            self.pool.put(Rc::new(upper), DIRTY);
             let Some(parent) = path.pop() else {
                 let (root_page, size) = (self.next_page, self.config.page_bytes);
                 self.next_page += 1;
                 let kind = PageKind::Inner(Vec::from([(low, id), separator]));
                 let page =
                     Page { id: root_page, height: height + 1, low: 0, high: Key::MAX, size, kind };
-                self.pool.put(Rc::new(page), true);
+                self.pool.put(Rc::new(page), DIRTY);
                 self.root_page = root_page;
                 return;
             };
@@ -242,6 +248,7 @@ impl Btree {
     }
 
     /// Runs an operation until it completes or misses the buffer pool.
+    /// `task.resume_key` is the operation's key, and advances leaf by leaf during a scan.
     fn run_task(&mut self, mut task: Task, out: &mut EngineOutput) {
         loop {
             let mut accessed = 0;
@@ -262,6 +269,7 @@ impl Btree {
                 let key = task.op.key();
                 let found = entries.binary_search_by_key(&key, |entry| entry.key);
                 let response = StorageResponse::Found(found.ok().map(|index| entries[index]));
+                // Delay the response until the write that it reveals is durable.
                 let depends_on = self.wal.last_unsynced(key, key);
                 return self.wal.respond(task.op_id, response, task.cost, depends_on, out);
             };
@@ -293,6 +301,8 @@ impl Btree {
         let response = StorageResponse::Written(entry);
         self.wal.respond(task.op_id, response, task.cost, Some(entry.seq), out);
     }
+    /// Whether pages that cannot be evicted, being dirty or part of the running checkpoint, fill
+    /// the pool. Without a running checkpoint, no stall would ever end, so the pool is never full.
 
     fn is_full(&self) -> bool {
         self.checkpoint.is_some()
@@ -325,9 +335,9 @@ impl Btree {
 
     /// Advances the checkpoint, retries stalled writes and emits the write batch.
     fn advance(&mut self, out: &mut EngineOutput) {
-        let is_due = self.wal.bytes >= self.config.max_wal_bytes
+        let is_checkpoint_due = self.wal.bytes >= self.config.max_wal_bytes
             || self.pool.dirty_pages * 2 >= self.pool.capacity();
-        if self.checkpoint.is_none() && is_due {
+        if self.checkpoint.is_none() && is_checkpoint_due {
             self.begin_checkpoint(out);
         }
         if let Some(checkpoint) = self.checkpoint.as_mut().filter(|_| !self.checkpoint_io_in_flight)

@@ -1,5 +1,7 @@
 //! Incremental flush and compaction jobs: read the inputs, merge, write SSTables, write the
 //! manifest, delete the inputs.
+//!
+//! `StorageBugs` selects planted bugs, and `next_file` allocates a file number.
 
 use super::super::engine::StorageBugs;
 use super::super::entry::{Entry, sort_and_keep_newest};
@@ -63,7 +65,8 @@ impl Job {
 
     pub fn compaction(plan: CompactionPlan) -> Self {
         let mut reads = VecDeque::new();
-        // The inputs include all overlapping tables, so a single input overlaps nothing.
+        // The inputs include all overlapping tables, so a single input overlaps nothing. A table
+        // with tombstones is still rewritten, which gives the merge a chance to drop them.
         let no_overlap = plan.source_level > 0 && plan.inputs.len() == 1;
         if no_overlap && plan.inputs.iter().all(|table| table.tombstones == 0) {
             // Trivial move: the table changes level without a rewrite.
@@ -97,7 +100,7 @@ impl Job {
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
-                // A flush always produces a single table.
+                // A flush produces one table. A compaction cuts its tables at the memtable size.
                 self.plan.is_none() || bytes <= config.memtable_bytes
             };
             let count = entries.iter().take_while(fits).count().max(1);
@@ -139,7 +142,7 @@ impl Job {
         sort_and_keep_newest(&mut entries);
         if let Some(plan) = &self.plan {
             let (_, bugs) = options;
-            // A tombstone (no `value_len`) is kept only if it may hide an entry in a lower level.
+            // A tombstone (no `value_len`) is kept only if it may hide an entry in a deeper level.
             let keep = |entry: &Entry| {
                 entry.value_len.is_some()
                     || !bugs.early_tombstone_drop && levels.may_exist_below(entry.key, plan)

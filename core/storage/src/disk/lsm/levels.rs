@@ -48,7 +48,8 @@ impl Levels {
         self.runs.first().map_or(0, Vec::len)
     }
 
-    /// Total bytes by which levels exceed their targets.
+    /// Total bytes by which levels exceed their targets. Where a run count triggers compaction, the
+    /// excess is the run that reached that count and all newer ones.
     #[must_use]
     pub fn compaction_debt(&self, config: &LsmConfig) -> u64 {
         let excess_bytes = |(level, runs): (usize, &Vec<SortedRun>)| match config.compaction {
@@ -66,7 +67,8 @@ impl Levels {
         self.runs.iter().enumerate().map(excess_bytes).sum()
     }
 
-    /// `cursors` holds one key per level, so that tables are picked round-robin.
+    /// The next compaction, if one is due. `cursors` holds, per level, the key after the last table
+    /// compacted, so that tables are picked round-robin.
     #[must_use]
     pub fn pick_compaction(
         &self,

@@ -2,7 +2,10 @@
 //!
 //! Writes go to the WAL and the memtable. A full memtable is frozen and flushed to level 0;
 //! compaction moves data down. Writes stall if the memtable fills while a flush is running or level
-//! 0 has too many runs.
+//! 0 has too many sorted runs. A *job* is a flush or a compaction; one of each may be running.
+//!
+//! The tree does no I/O itself. Each call adds reads and one *batch* of file changes to `out`, and
+//! the caller reports their completion. `bugs` enables deliberate faults for the checkers to find.
 //!
 //! **Invariant:** the manifest references an SSTable only after it is durable, and replaced files
 //! are deleted only after that manifest is durable.
@@ -43,7 +46,7 @@ impl Memtable {
     }
 }
 
-/// Describes a write batch, for handling its completion.
+/// What a batch of file changes contains, for handling its completion.
 #[derive(Clone, Copy, Debug, Default)]
 struct BatchInfo {
     /// Highest WAL sequence number in the batch.
@@ -123,6 +126,7 @@ impl Lsm {
         let file_ids = files.file_ids();
         let in_manifest = |file: u32| levels.tables().any(|table| table.file == file);
         let is_live = |file: &u32| {
+            // Lower IDs are fixed files, such as `ROOT_FILE` with the manifests.
             *file < FIRST_DYNAMIC_FILE || wal_segments.contains(file) || in_manifest(*file)
         };
         let garbage =
@@ -172,6 +176,7 @@ impl Lsm {
             if let StorageOp::Put { value_len, .. } = op { Some(value_len) } else { None };
         let entry = self.wal.append(op.key(), value_len);
         self.memtable.put(entry);
+        // The WAL holds the response back until the entry is durable.
         self.wal.respond(
             op_id,
             StorageResponse::Written(entry),
@@ -189,7 +194,7 @@ impl Lsm {
         if self.jobs[FLUSH].is_some() || self.levels.l0_runs() >= self.config.l0_stall_threshold() {
             return false;
         }
-        // Buffered writes belong to the old memtable's segment.
+        // Write out buffered WAL records before rotating: they belong to the old memtable.
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
         let mut next_file = self.next_file;
         let mut allocate_file = || {
@@ -199,6 +204,7 @@ impl Lsm {
         let wal_segment = allocate_file();
         self.wal.rotate(wal_segment);
         if self.bugs.early_wal_truncation {
+            // Planted bug: delete the old WAL before its memtable is flushed.
             self.wal.truncate_before(wal_segment, &mut self.pending_deletes);
         }
         let full = core::mem::take(&mut self.memtable);
@@ -223,6 +229,7 @@ impl Lsm {
                 // The file was compacted away, or the block was never written.
                 _ => Rc::default(),
             };
+            // Resume the waiting reads. Each keeps the block, in case the cache evicts it.
             for mut task in tasks {
                 task.pinned.push((addr, block.clone()));
                 self.read(task, out);
@@ -278,6 +285,7 @@ impl Lsm {
             self.wal.truncate_before(file, &mut self.pending_deletes);
         }
         let inputs = job.plan.iter().flat_map(|plan| &plan.inputs);
+        // A table that only moved to another level is both input and output, and must be kept.
         for table in inputs.filter(|table| !job.output.iter().any(|it| it.file == table.file)) {
             self.cache.evict_file(table.file);
             self.pending_deletes.push(FileChange::Remove(table.file));
@@ -334,8 +342,10 @@ impl Lsm {
             out.reads.push(read);
             return;
         }
+        // Planted bug: write the manifest before the SSTable that it references.
         let manifest_before_data = job_index == FLUSH && self.bugs.early_manifest;
         if !job.installed && (manifest_before_data || job.is_written()) {
+            // Only one manifest may be in flight, since each builds on the previous one.
             if self.next_levels.is_none() {
                 job.io_in_flight = true;
                 self.write_manifest(job_index, out);

@@ -2,6 +2,10 @@
 //!
 //! An entry without a `value_len` is a tombstone. A response waits until the latest write to the
 //! keys that it covers is durable in the WAL.
+//! `wal.respond` does the waiting.
+//!
+//! `frozen` is the immutable memtable that is being flushed. A `Task` is a read in progress; it is
+//! parked on a cache miss and runs again once the block is loaded.
 
 use super::super::engine::{EngineOutput, StorageOp, StorageResponse};
 use super::super::entry::{Entry, Key, sort_and_keep_newest};
@@ -102,8 +106,9 @@ impl Lsm {
         Ok(None)
     }
 
-    /// Each round merges one block per run. The result is complete up to the smallest upper bound
-    /// of those blocks.
+    /// Collects up to `count` entries in `task.found`. A round merges one block per run, and keeps
+    /// keys only up to where the first of these blocks ends, since that run's next block may hold
+    /// newer versions of later keys. `Err` is an uncached block that must be read first.
     fn scan(
         &mut self,
         task: &mut Task,
@@ -127,6 +132,7 @@ impl Lsm {
                 let index = run.partition_point(|table| table.last_key < from);
                 let Some(table) = run.get(index) else { continue };
                 let addr = table.block(from);
+                // `table.index` holds the first key of each block.
                 let next = table.index.get(addr.block as usize + 1);
                 let next = next.copied().or_else(|| run.get(index + 1).map(|next| next.first_key));
                 complete_through =

@@ -1,4 +1,7 @@
 //! Crash tests in which in-flight writes are applied, torn or lost.
+//!
+//! A `Driver` runs a storage engine on an in-memory disk and lets the test decide when each disk
+//! I/O completes. A crash *image* is the set of files that a crash could leave behind.
 
 use super::driver::Driver;
 use super::model::random_op;
@@ -32,6 +35,8 @@ impl AllowedValues {
     fn permits(&self, key: Key, found: Option<Entry>) -> bool {
         // An entry without a `value_len` is a tombstone.
         let acked = self.acked.get(&key).filter(|entry| entry.value_len.is_some()).copied();
+        // Entries store no value bytes, so a pending put is recognized by its length and newer
+        // `seq`.
         let matches_pending = self.pending.iter().any(|op| match (op, found) {
             (StorageOp::Put { key: other, value_len: len }, Some(found)) => {
                 *other == key
@@ -217,6 +222,8 @@ fn terminates_on_corrupt_disk() {
             let mut driver = Driver::open(config, NO_BUGS, files);
             for _ in 0..300 {
                 driver.execute(random_op(&mut rng, KEYS.into()), &mut rng);
+                // Skip the driver's check that a key's sequence numbers increase; only termination
+                // is required of a corrupt store.
                 driver.acked.clear();
             }
             driver.run_until_idle(&mut rng);

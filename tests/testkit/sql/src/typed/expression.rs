@@ -1,8 +1,9 @@
 //! Generates typed expressions from templates. No expression can fail at run time.
 //!
+//! A template list is one string with `; ` between alternatives; repeating one makes it likelier.
 //! Placeholders: `$i` integer, `$n` numeric, `$t` text, `$d` date, `$m` timestamp, `$c` condition
 //! and `$o` comparison operator. `$x`, `$v` and `$l` are an expression, a column and a literal of
-//! the template's own type.
+//! the type passed to `expand`. A `Scope` lists the visible columns, and `depth` limits nesting.
 
 use super::{ExprType, PARTIAL_INDEX_PREDICATES, Scope, StatementGenerator};
 
@@ -93,6 +94,7 @@ impl StatementGenerator {
     }
 
     pub(super) fn expression(&mut self, ty: ExprType, scope: &Scope, depth: u32) -> String {
+        // An arm's weight is the number of values it matches. Depth 0 excludes the nesting arms.
         match self.rng.below(if depth == 0 { 12 } else { 21 }) {
             0..10 => self.column(ty, scope),
             10..12 => self.literal(ty),
@@ -104,10 +106,12 @@ impl StatementGenerator {
 
     pub(super) fn condition(&mut self, scope: &Scope, depth: u32) -> String {
         let (ty, negation) = (self.random_type(), self.choose(&["", "NOT "]));
-        // Only base tables have the key column `k`, so stripping it leaves a qualifier like `t.`.
-        // A qualifier replaces `@` in templates, where `a`, `b` and `s` are base table columns.
+        // Every base table has the columns `k`, `a`, `b` and `s`, and no other column ends in `k`.
+        // Stripping that `k` thus finds each base table's qualifier, such as `t.`, which replaces
+        // `@` in the templates below.
         let qualifiers: Vec<&str> =
             scope.iter().filter_map(|(name, _)| name.strip_suffix('k')).collect();
+        // Arms 9 to 12 generate subqueries, so depth 0 excludes them.
         match self.rng.below(if depth == 0 { 9 } else { 13 }) {
             0 if !qualifiers.is_empty() => {
                 self.choose(&PARTIAL_INDEX_PREDICATES).replace('@', self.choose(&qualifiers))

@@ -3,11 +3,15 @@
 //! `expand` picks one of several semicolon-separated templates and fills in its placeholders: `$i`
 //! integer, `$n` numeric, `$t` text, `$d` date and `$c` condition. `$x` is an expression and `$v` a
 //! column of the requested type. A `Scope` lists the visible columns as (`alias.name`, type).
+//!
+//! `outer` holds the enclosing query's columns, for correlated subqueries, and `depth` is the
+//! nesting still allowed. Every table has the columns `a` and `b`. Repeating an entry in `choose`
+//! makes it more likely.
 
 use super::{ExprType, Scope, StatementGenerator, TABLES, columns};
 use crate::random::GeneratedQuery;
 
-/// Window definitions whose results do not depend on the order of peer rows.
+/// Window definitions, the first one empty, whose results do not depend on the order of tied rows.
 const WINDOWS: &str = "; PARTITION BY $v; PARTITION BY $v, $v ORDER BY $n DESC; ORDER BY $t, $v NULLS FIRST; \
     PARTITION BY $t ORDER BY $v RANGE BETWEEN 1 PRECEDING AND 1 FOLLOWING; \
     ORDER BY $d GROUPS BETWEEN 1 PRECEDING AND CURRENT ROW EXCLUDE TIES";
@@ -16,7 +20,7 @@ impl StatementGenerator {
     pub fn next_query(&mut self) -> GeneratedQuery {
         self.alias_count = 0;
         let types: Vec<ExprType> = (0..=self.rng.below(3)).map(|_| self.random_type()).collect();
-        self.query(&types, &[], 2)
+        self.query(&types, /* outer */ &[], /* depth */ 2)
     }
 
     fn query(&mut self, types: &[ExprType], outer: &Scope, depth: u32) -> GeneratedQuery {
@@ -30,6 +34,7 @@ impl StatementGenerator {
         }
         let is_ordered = self.percent_chance(35);
         if is_ordered {
+            // Sorting by every column makes the result of LIMIT and OFFSET deterministic.
             let sort_key =
                 |position| format!("{position}{}", self.choose(&["", " DESC", " NULLS FIRST"]));
             sql += &format!(
@@ -41,7 +46,7 @@ impl StatementGenerator {
         GeneratedQuery { sql, is_ordered }
     }
 
-    /// A base or derived table, and its columns.
+    /// A base or derived table, and its columns. A derived one may refer to `lateral_scope`.
     pub(super) fn table_source(
         &mut self,
         lateral_scope: &Scope,
@@ -119,9 +124,9 @@ impl StatementGenerator {
         let keys: Vec<_> = (0..self.rng.below(4)).map(|_| self.choose(&local_scope)).collect();
         let item = |ty: &ExprType| match is_grouped {
             true if !keys.is_empty() && self.percent_chance(40) => self.column(*ty, &keys),
-            true => self.aggregate(*ty, &local_scope, false),
+            true => self.aggregate(*ty, &local_scope, /* is_window */ false),
             false if self.percent_chance(10) => {
-                let call = self.aggregate(*ty, &local_scope, true);
+                let call = self.aggregate(*ty, &local_scope, /* is_window */ true);
                 format!(
                     "{call} OVER ({})",
                     self.expand(WINDOWS, ExprType::Integer, &local_scope, 0)

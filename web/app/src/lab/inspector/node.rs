@@ -10,6 +10,7 @@ use shardlab_ui::views::display;
 use shardlab_ui::views::event::{CausalChain, EventList};
 use shardlab_ui::views::row::Rows;
 
+/// How many of the latest events, of all nodes, are searched for those of the selected node.
 const LOOKBACK_EVENTS: u32 = 600;
 const MAX_RECENT_EVENTS: usize = 6;
 
@@ -42,6 +43,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         let mut actions = node_actions(&node);
         actions.extend(lab_details.get().into_iter().flat_map(|details| details.actions));
         let stores_data = matches!(node.role, Role::Storage | Role::Replica);
+        // `partitions` are the active network partitions.
         if stores_data && player.snapshot.with(|snapshot| !snapshot.partitions.is_empty()) {
             let icon = "restart";
             actions.push(action("Heal", icon, "heal".to_owned()));
@@ -63,6 +65,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     });
     let show_causes = RwSignal::new(false);
     let recent_events = Memo::new(move |_| {
+        // Refresh only a few times a second during playback.
         player.throttled_revision.track();
         let id = node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(|node| node.id));
         id.map_or_else(Vec::new, |id| {

@@ -1,4 +1,7 @@
 //! The history diagram: operations per client, linearization points and faults.
+//!
+//! A history comes from the simulation or is *imported* from a file. An imported one is drawn in
+//! event order, without a time axis or faults. Lengths are in pixels.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -73,7 +76,7 @@ pub(super) fn history_diagram(
     }
 }
 
-/// Markers for the faults within the visible time range.
+/// Markers for the faults within the visible time range, taken from the playback timeline's lanes.
 fn faults(state: HistoryState, layout: Memo<HistoryLayout>) -> impl IntoView {
     state.player.lanes.with(|lanes| {
         layout.with(|layout| {

@@ -1,5 +1,8 @@
 //! The client history view: operations, and their linearization or a counterexample, for the
 //! current run or an imported history.
+//!
+//! The `Player` owns the simulated run and its playback. The diagram draws each operation as a bar
+//! from its call to its return.
 
 mod diagram;
 mod import;
@@ -30,6 +33,7 @@ struct HistoryState {
     /// `None` selects the key with a violation, or else the busiest.
     key: RwSignal<Option<String>>,
     counterexample_only: RwSignal<bool>,
+    /// The operation whose details are shown.
     focused: RwSignal<Option<OperationBar>>,
     /// The view was opened to import a history, so the run's own is hidden.
     is_awaiting_import: RwSignal<bool>,
@@ -62,6 +66,7 @@ impl HistoryState {
 
 #[component]
 pub fn HistoryView(player: Player) -> impl IntoView {
+    // The check runs incrementally in the player's frame loop, so wake that loop.
     player.mutate_untracked(Session::request_history_check);
     player.request_frames();
     let open_import = use_context::<OpenHistoryImport>()
@@ -109,6 +114,8 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             .map(to_layout)
     });
     let is_checked = player.watch_run(Session::is_check_complete);
+    let checked_operations = move || state.import.progress.with(|(checked, _)| *checked);
+    let total_operations = move || state.import.progress.with(|(_, total)| *total);
     view! {
         <div class="history" data-role="history" tabindex="-1"
             on:dragover=move |event: DragEvent| event.prevent_default()
@@ -124,8 +131,8 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 <div class="history-file" data-role="history-file">
                     <strong>{move || state.import.name.get()}</strong>
                     <Show when=move || state.import.is_checking()>
-                        <progress aria-label="Operations checked" max=move || state.import.progress.get().1.max(1).to_string()
-                            prop:value=move || state.import.progress.get().0.to_string()></progress>
+                        <progress aria-label="Operations checked" max=move || total_operations().max(1).to_string()
+                            prop:value=move || checked_operations().to_string()></progress>
                         <Button label="Cancel" class="small" data_role="history-cancel" on_press=move |()| state.close_import() />
                     </Show>
                     <span class="muted" data-role="history-elapsed">{move || {
@@ -167,6 +174,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     }
 }
 
+/// `line` is 0 if the error concerns the history as a whole.
 fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl IntoView {
     view! {
         <div class="history-error" role="alert" data-role="history-error">
@@ -247,7 +255,7 @@ fn operation_details(
     is_multi_key: bool,
 ) -> impl IntoView + use<> {
     let is_imported = state.is_imported();
-    // `call_id` and `return_id` are line numbers in an imported history, and trace events otherwise.
+    // `call_id` and `return_id` are line numbers if imported, and trace sequence numbers otherwise.
     let format_time = |time: u64, line: u32| {
         if is_imported { format!("line {line}") } else { unit::time(time as f64) }
     };

@@ -23,7 +23,7 @@ pub struct EditorDiagnostic {
     pub message: String,
     /// Suggested replacement.
     pub fix: Option<String>,
-    /// The statement still runs.
+    /// Unlike an error, a warning does not keep the statement on this line from running.
     pub is_warning: bool,
 }
 
@@ -89,6 +89,7 @@ fn highlight_lines(
 
 #[component]
 pub fn HighlightedText(
+    /// The current contents of the text area.
     draft: RwSignal<String>,
     compute_highlights: Callback<String, Vec<HighlightSpan>>,
     diagnostics: Signal<Vec<EditorDiagnostic>>,
@@ -101,7 +102,8 @@ pub fn HighlightedText(
         let spans = compute_highlights.run(text.clone());
         diagnostics.with(|diagnostics| highlight_lines(&text, &spans, diagnostics))
     });
-    // Move the class directly, rather than have thousands of lines track `current_line`.
+    // Move the `current` CSS class in the DOM directly, so that thousands of lines need not each
+    // subscribe to `current_line`.
     Effect::new(move || {
         // Subscribe to `highlighted`, because re-rendered lines lose the class.
         highlighted.with(|_| ());

@@ -1,6 +1,8 @@
 //! The scenario editor: a text area over a highlighted copy, with inline diagnostics.
 //!
 //! The editor is language-agnostic; the caller supplies highlighting, diagnostics and completions.
+//! The *draft* is the text as typed. After a pause it goes to `on_edit`, and the caller passes it
+//! back as the *committed* text.
 
 pub mod completion;
 pub mod highlight;
@@ -40,7 +42,7 @@ pub fn Editor(
     /// One-based line to mark as current.
     #[prop(into)]
     current_line: Signal<Option<usize>>,
-    /// Debounced.
+    /// Called with the draft once typing has paused for `DEBOUNCE`.
     #[prop(into)]
     on_edit: Callback<String>,
     /// Called with `true` for undo and `false` for redo.
@@ -122,6 +124,7 @@ pub fn Editor(
         submit(value);
     };
     let on_keydown = move |event: KeyboardEvent| {
+        // Keep the page's keyboard shortcuts from seeing the key.
         event.stop_propagation();
         let (items, selected) = completions.get_untracked();
         let ctrl_or_meta = event.ctrl_key() || event.meta_key();

@@ -1,4 +1,4 @@
-//! A cluster, workload and basic fault schedule derived from a seed.
+//! A leaderless (Dynamo-style) cluster, workload and basic fault schedule derived from a seed.
 //!
 //! Probabilities are in parts per million.
 //! Odd seeds add "extra" faults: the disk, clock, client and message faults of `super::faults`.
@@ -67,6 +67,7 @@ impl SwarmRun {
     fn new(seed: u64, bugs: &[Bug]) -> Self {
         let mut rng = Rng::derive(seed, 17);
         let has_extra_faults = seed % 2 == 1;
+        // Every fourth seed spans several regions, alternately two and three.
         let regions = if seed % 4 == 3 { 2 + (seed / 4 % 2) as u32 } else { 1 };
         // Six replicas: three in each of two regions, or two in each of three.
         let replicas = if regions > 1 { 6 } else { 3 };
@@ -81,7 +82,7 @@ impl SwarmRun {
             gc_grace: Duration::seconds(2),
             hint_ttl: Duration::millis(1_500),
             max_hints: 40,
-            // A majority with probability 4/6; R = 1 and R = 3 with 1/6 each.
+            // The read quorum R: a majority (`None`) with probability 4/6; 1 and 3 with 1/6 each.
             read: [None, Some(1), Some(3)][rng.below(6).saturating_sub(3) as usize],
             ..Spec::default()
         };
@@ -134,6 +135,7 @@ impl SwarmRun {
         }
         run
     }
+    /// Runs `action` on the simulator, and feeds its events to the checker and the coverage counts.
 
     pub(super) fn with_world(
         &mut self,
@@ -219,7 +221,8 @@ impl SwarmRun {
             }
             7 | 8 => self.with_world(World::heal),
             9 if self.may_lose_disk => {
-                // A write may be on only W disks, so lose at most one.
+                // An acknowledged write may be on only W disks. With W > 1 it survives the loss of
+                // one, so a run wipes at most one.
                 self.may_lose_disk = false;
                 self.coverage.disk_wipes += 1;
                 self.with_world(|world, out| world.wipe(node, out));
@@ -256,7 +259,8 @@ impl SwarmRun {
         run.with_world(World::heal);
         let clocks_to_reset = if run.has_extra_faults { run.nodes + CLIENTS } else { 0 };
         for node in (0..clocks_to_reset).map(NodeId) {
-            run.with_world(|world, out| world.drift(node, 0, out));
+            let drift_ppm = 0;
+            run.with_world(|world, out| world.drift(node, drift_ppm, out));
         }
         for node in (0..run.nodes).map(NodeId) {
             run.with_world(|world, out| world.resume(node, out));

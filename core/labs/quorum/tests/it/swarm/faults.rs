@@ -1,6 +1,11 @@
-//! Disk, clock, client and message faults, which the swarm test adds on odd seeds.
+//! Disk, clock, client and message faults that the quorum store's swarm test (a randomized test
+//! whose configuration varies by seed) adds on odd seeds.
 //!
-//! Probabilities are in parts per million, and link slowdown is in percent.
+//! `world` is the simulator, and `out` collects the events that it emits. Node IDs below
+//! `self.nodes` are storage nodes; the clients follow. An acknowledged write is on at least W
+//! disks, so `may_lose_disk` allows one disk per run to lose data, and only if W > 1.
+//!
+//! Probabilities are in parts per million. Link slowdown is in percent, where 100 is normal.
 
 use shardlab_base::{DelayDistribution, Duration, NodeId};
 use shardlab_sim::{DiskProfile, LinkChange, LinkRule, NetworkPartition, NodeSelector, World};
@@ -82,6 +87,7 @@ impl SwarmRun {
                 self.submit_op_and_run_ms(100);
                 self.submit_op_and_run_ms(300);
                 self.set_disk(node, healthy);
+                // A failed write halts the node, so it may need a restart.
                 self.start(node);
             }
             ExtraFault::LyingFsync => {
@@ -126,12 +132,13 @@ impl SwarmRun {
                 self.reset_links();
             }
             ExtraFault::ClockSkew | ExtraFault::ClockDrift => {
-                // Client clock skew legitimately loses writes under last write wins, so spare the
-                // clients.
+                // Last write wins orders writes by client clocks, so skewing those would lose
+                // writes by design. In that mode, only storage nodes are affected.
                 let target = match self.spec.lww {
                     true => node,
                     false => NodeId(self.rng.below(u64::from(self.nodes + CLIENTS)) as u32),
                 };
+                // A skew within ±5 s, or a drift within ±5%.
                 let offset_micros = self.rng.below(10_000_000) as i64 - 5_000_000;
                 match kind {
                     ExtraFault::ClockSkew => {

@@ -1,8 +1,9 @@
 //! Checks that members are only removed on request, and that each request takes effect once.
 //!
-//! Every replica receives each admin command. A replica that missed its execution could replay it
-//! when elected, evicting members that joined since. Clients cannot observe this, so the check
-//! reads the replicas' trace events.
+//! A scenario requests changes with `members n1 n2` (the whole target set) or `leave n3`. Every
+//! replica receives each such command. A replica that missed its execution could replay it when
+//! elected, evicting members that joined since. Clients cannot observe this, so the check reads the
+//! replicas' trace events.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,7 +86,8 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
             "installed" => {
                 last_snapshot_install.insert(event.node_name, event.at);
             }
-            // A snapshot's membership has already appeared in some log.
+            // Skip the membership event that accompanies a snapshot install: it is not a new entry,
+            // and was already seen in the log of the replica that took the snapshot.
             "members" if last_snapshot_install.get(&event.node_name) == Some(&event.at) => {}
             "members" => {
                 if let Some((index, mut members)) = parse_membership(event.at.0, &event.text) {

@@ -4,6 +4,9 @@
 //! outage or during a join. With disk loss, they survive if fewer disks than replicas are lost and
 //! the others are up to date. Beyond that, old keys may be lost, but the cluster should still
 //! recover and keep later writes.
+//!
+//! The cluster has storage nodes `n1`, `n2`, …, clients `c1`, `c2`, … and a `controller`, which
+//! manages membership. `Rng::bernoulli` takes a probability in millionths.
 
 use std::fmt::Write as _;
 
@@ -20,7 +23,8 @@ pub(crate) enum DiskLossMode {
 }
 
 /// `lose` drops messages, `tear` crashes a node with torn writes, `drift` changes a clock's rate and
-/// `weight` changes a node's share of the keys. The last three kinds can lose data on disk.
+/// `weight` changes a node's share of the keys. `one-way` is an asymmetric partition, and `slow`
+/// multiplies the latency of a node's links. The last three kinds can lose data on disk.
 pub(crate) const FAULT_KINDS: [&str; 21] = [
     "disk-full",
     "crash",
@@ -45,7 +49,7 @@ pub(crate) const FAULT_KINDS: [&str; 21] = [
     "fake-fsync",
 ];
 
-/// Placement strategies with their options, as the start of a cluster declaration.
+/// Placement strategies with their options. Each is the start of a scenario's cluster statement.
 const STRATEGIES: [&str; 16] = [
     "ring 32 vnodes,",
     "modulo",
@@ -105,7 +109,8 @@ impl RingFaultSchedule {
         };
         let allowed: &[&str] = match disk_loss_mode {
             DiskLossMode::NoDiskLoss => &FAULT_KINDS[..FAULT_KINDS.len() - 3],
-            // These faults do not trigger the failure detector, so replicas stay up to date.
+            // These faults do not get a node declared dead, so all replicas keep receiving writes.
+            // The exception is `tear`, which `generate_disk_losses` removes again.
             DiskLossMode::BoundedDiskLoss => &[
                 "duplicate",
                 "reorder",
@@ -163,12 +168,14 @@ impl RingFaultSchedule {
                     faulty_until[node as usize] = end_ms + 1;
                 }
                 "tear" if is_healthy => {
+                    // The `tear` statement only makes the node's next crash tear its writes.
                     self.add_statement(time_ms, format!("tear n{node}"));
                     self.add_statement(time_ms + rng.below(20), format!("crash n{node}"));
                     self.add_statement(end_ms.max(time_ms + 20), format!("restart n{node}"));
                     faulty_until[node as usize] = end_ms + 21;
                 }
                 "disk-full" if is_healthy => {
+                    // A failed write halts the node, so restart it once the size limit is lifted.
                     self.add_statement(time_ms, format!("disk n{node} full"));
                     self.add_statement(end_ms, format!("disk n{node} size none"));
                     self.add_statement(end_ms, format!("restart n{node}"));
@@ -230,7 +237,7 @@ impl RingFaultSchedule {
                     self.add_statement(end_ms, format!("disk n{node} sync 1ms"));
                 }
                 "fake-fsync" => {
-                    // `lie` acknowledges writes that become durable only 500 ms later.
+                    // Until `honest`, the disk acknowledges writes 500 ms before they are durable.
                     self.add_statement(time_ms, format!("disk n{node} lie 500ms"));
                     self.add_statement(end_ms, format!("disk n{node} honest"));
                 }
@@ -313,7 +320,8 @@ impl RingFaultSchedule {
                     self.kinds.push(kind);
                 }
             }
-            // Also crash an intact replica, so shortly before the loss that it is not yet detected.
+            // Also crash a node whose disk stays intact. The crash precedes the disk loss by under
+            // 200 ms, so the failure detector has not yet noticed it when the disks are lost.
             let intact_node = 1 + (first + self.replicas - 1) % self.nodes;
             if rng.bernoulli(600_000) {
                 if rng.bernoulli(500_000) {
@@ -341,6 +349,7 @@ impl RingFaultSchedule {
     pub(crate) fn scenario(&self) -> String {
         let Self { seed, nodes, replicas, .. } = self;
         let strategy = STRATEGIES[(seed % STRATEGIES.len() as u64) as usize];
+        // `rebuild` sets when a dead node's keys are re-replicated on other nodes.
         let rebuild = if seed % 5 < 2 { "never" } else { "after 3s" };
         let mut scenario = format!(
             "title Random faults\nseed {seed}\nend 30s\nnetwork latency 1ms..3ms\n\
@@ -353,7 +362,8 @@ impl RingFaultSchedule {
         for (time_ms, line) in statements {
             let _ = writeln!(scenario, "at {time_ms}ms {line}");
         }
-        // After all faults have healed, stop the workload and write new keys from new clients.
+        // After all faults have healed, stop the workload. Each new client `z0`, `z1`, … then
+        // writes one new key, `calm0`, `calm1`, …, to exercise the recovered cluster.
         let _ = writeln!(scenario, "at 26s stop-traffic c");
         for key in 0..6 {
             let _ = writeln!(scenario, "at 27s z{key}: put calm{key} x");

@@ -2,6 +2,8 @@
 //!
 //! A transaction is identified by its client and `op`, the client's sequence number. A prewrite
 //! lists the client's `unresolved` transactions; the shard may forget the records of the others.
+//! A record is the stored outcome of a transaction. Most tests use one that writes the primary key
+//! "a" and the secondary key "x", which a split at "m" separates. Bare numbers are timestamps.
 
 use super::*;
 use crate::chunk::CopyCursor;
@@ -46,6 +48,7 @@ fn is_committed(status: TxnStatus) -> bool {
     matches!(status, TxnStatus::Committed(MvccTimestamp(20), _))
 }
 
+/// Checks that the lock on "x" blocks client 2 until it is committed at the primary's timestamp.
 fn assert_rolls_forward(mut data: ShardData) {
     assert!(matches!(data.apply(&request(2, "x", 40)), ExecResult::Locked(_)));
     assert!(is_committed(step(&mut data, "a", &TxnStep::CheckStatus, 50)));
@@ -94,14 +97,15 @@ fn run_txn(data: &mut ShardData, op: u32, unresolved: &[u32]) {
 fn record_is_retained_only_while_unresolved() {
     let mut data = half_committed();
     run_txn(&mut data, 2, &[1]);
-    // The handoff state, which a migration sends with the data, holds the transaction records.
+    // The handoff state, which a migration sends with the data, holds the transaction records. Its
+    // constant size shows that resolved records are dropped, while unresolved record 1 is kept.
     let bytes = data.handoff().bytes();
     (3..500).for_each(|op| run_txn(&mut data, op, &[1]));
     assert_eq!(data.handoff().bytes(), bytes);
     assert_rolls_forward(data.clone());
     step(&mut data, "x", &TxnStep::Commit(MvccTimestamp(20)), 60);
     run_txn(&mut data, 500, &[]);
-    // Late steps are still rejected after a split or merge.
+    // Transaction 1 is now forgotten. Its late steps have no effect, even after a split or merge.
     let ((left, right), mut merged) = (data.split_at("m"), ShardData::default());
     merged.absorb(&right);
     for (mut data, key) in [(left, "a"), (right, "x"), (merged, "x")] {
@@ -120,6 +124,8 @@ fn record_is_retained_only_while_unresolved() {
 
 /// A backdated version bears the time at which it was applied (209) but is visible from its earlier
 /// commit timestamp (205).
+/// Once the garbage collection horizon reaches the later time, no allowed read can tell the two
+/// apart, so the history is dropped.
 #[test]
 fn a_version_is_backdated_until_the_horizon_has_passed_it() {
     let mut data = ShardData::default();
@@ -161,6 +167,7 @@ fn lock_timestamp_exceeds_earlier_reads() {
 fn locks_survive_split_and_merge() {
     let (mut left, right) = half_committed().split_at("m");
     assert_eq!((left.locks().len(), right.locks().len()), (0, 1));
+    // For contrast: if the split had dropped the lock, the secondary's write would be lost.
     let mut without_locks = right.clone().without_locks();
     assert_eq!(
         step(&mut without_locks, "x", &TxnStep::Commit(MvccTimestamp(20)), 40),

@@ -36,7 +36,7 @@ fn random_regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     (0..count).map(region).collect()
 }
 
-/// Returns the numbers of ownership transfers and data moves.
+/// Applies balancer moves until none is left. Returns (ownership transfers, data moves).
 fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize, usize) {
     let store_ids: Vec<u32> = (0..stores).collect();
     let (mut transfers, mut moved) = (0, 0);
@@ -130,7 +130,7 @@ fn loads_converge_within_15_percent() {
         let loads: Vec<u64> = (0..7).map(load).collect();
         let mean = loads.iter().sum::<u64>() / 7;
         assert!(loads.iter().all(|load| *load * 100 <= mean * 115), "seed {seed}: {loads:?}");
-        // Only the excess moves.
+        // Only the excess moves: about six sevenths of the 140 regions.
         assert!(transfers == 0 && moved <= 130, "{moved}");
     }
 }

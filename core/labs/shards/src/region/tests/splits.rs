@@ -1,5 +1,7 @@
-//! Load-based splitting at 10,000 operations per second with a threshold of 2,500, as in
-//! CockroachDB's simulator.
+//! Load-based splitting at 10,000 operations per second, as in CockroachDB's simulator.
+//!
+//! A *region* is a key range. It is *busy* from 2,500 operations per second. A `SplitFinder` then
+//! samples its requests to find a key that divides the load evenly.
 
 use crate::region::split::{NoSplitReason, SplitDecision, SplitFinder, split_key_by_size};
 use alloc::vec;
@@ -48,8 +50,9 @@ fn cumulative_weights(is_skewed: bool) -> Vec<u64> {
         .collect()
 }
 
-/// Returns the final region count and the second of the last split. Samples each request, or each
-/// key once per tick as CockroachDB's simulator does.
+/// Returns the final region count and the second of the last split. With `per_request`, the
+/// `SplitFinder` sees every request. Otherwise it sees each requested key once per tick, as in
+/// CockroachDB's simulator, which understates the load on hot keys.
 fn simulate_splits(
     cumulative: &[u64],
     seed: u64,
@@ -110,8 +113,11 @@ fn uniform_load_yields_five_regions_and_skewed_load_nine() {
 fn region_count_is_stable_across_seeds() {
     for (is_skewed, expected) in [(false, 5), (true, 9)] {
         let cumulative = cumulative_weights(is_skewed);
-        let region_counts: Vec<usize> =
-            (1..=20).map(|seed| simulate_splits(&cumulative, seed, 120, false).0).collect();
+        let final_region_count = |seed| {
+            let (count, _) = simulate_splits(&cumulative, seed, 120, /* per_request */ false);
+            count
+        };
+        let region_counts: Vec<usize> = (1..=20).map(final_region_count).collect();
         assert!(region_counts.iter().all(|it| it.abs_diff(expected) <= 1), "{region_counts:?}");
         assert!(
             region_counts.iter().filter(|it| **it == expected).count() >= 5,
@@ -122,7 +128,9 @@ fn region_count_is_stable_across_seeds() {
 
 #[test]
 fn per_request_sampling_needs_fewer_splits() {
-    let (count, _) = simulate_splits(&cumulative_weights(true), SEED, 60, true);
+    let (is_skewed, per_request) = (true, true);
+    let (count, _) = simulate_splits(&cumulative_weights(is_skewed), SEED, 60, per_request);
+    // Sampling once per tick ends with nine regions under the same load.
     assert!((5..=6).contains(&count), "{count}");
 }
 

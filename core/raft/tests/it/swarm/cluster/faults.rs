@@ -1,7 +1,9 @@
 //! Single and compound faults for the randomized Raft test.
 //!
 //! Probabilities are in parts per million. `lying_disk` names a node whose disk acknowledges syncs
-//! before they are durable; that node must never crash.
+//! before they are durable. That node must never crash, since Raft cannot tolerate the undetected
+//! loss of synced writes. `may_lose_disk` says whether the run can afford to destroy a node's disk.
+//! `outcome` counts the compound faults that were injected.
 
 use shardlab_base::{DelayDistribution, Duration, NodeId};
 use shardlab_raft::machine::Request;
@@ -72,7 +74,8 @@ impl SwarmRun {
                 let learners: Vec<NodeId> =
                     self.random_nodes().into_iter().filter(|it| !voters.contains(it)).collect();
                 if self.rng.bernoulli(300_000) {
-                    // A no-op, as the sets are disjoint; the draw keeps existing seeds reproducible.
+                    // A no-op, as the sets are disjoint; the draw keeps existing seeds
+                    // reproducible.
                     voters.retain(|it| !learners.contains(it));
                 }
                 for leader in self.leaders() {
@@ -110,7 +113,7 @@ impl SwarmRun {
             24 | 25 => self.interrupt_snapshot(),
             26 | 27 if self.may_lose_disk(node) => self.crash_during_recovery(node),
             _ if self.leases_enabled && self.rng.bernoulli(500_000) => {
-                // Keep drift within the lease margin.
+                // A drift of at most 2 % is within the safety margin of leader leases.
                 let drift_ppm = self.rng.between(0, 40_000) as i32 - 20_000;
                 self.world.drift(node, drift_ppm, &mut self.events);
             }
@@ -135,7 +138,7 @@ impl SwarmRun {
     }
 
     /// Partitions the leader from a minority, then from one more voter, which campaigns at that
-    /// moment.
+    /// moment. Lease reads then test whether the old leader serves stale data.
     fn isolate_leader(&mut self) {
         let Some(leader) = self.leaders().pop() else { return };
         let Some(replica) = self.world.machine(leader) else { return };
@@ -264,6 +267,7 @@ impl SwarmRun {
         }
         self.outcome.recovery_crashes += 1;
     }
+    /// Duplicates a snapshot's first chunk and delays one copy. Returns whether it was in flight.
 
     fn duplicate_first_chunk(&mut self, leader: NodeId, node: NodeId) -> bool {
         let is_on_link =
