@@ -89,7 +89,7 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
     )?;
     set_query_mix("shop 10%")?;
     ctx.window.wait("the error message", || {
-        Ok(text_of(ctx, ".advisor [role='alert']")?.contains("unknown column `shop`").then_some(()))
+        Ok(text_of(ctx, ".advisor [role='alert']")?.contains("Unknown column `shop`").then_some(()))
     })?;
     ensure(
         text_of(ctx, recommendation)? == "Shard by order.",

@@ -49,7 +49,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
                 }
                 TokenKind::Word if is_one_of(&keywords) || is_one_of(OPERATIONS) => "token-keyword",
                 TokenKind::Word if names.contains(token.raw) => "token-name",
-                TokenKind::Word => "word-word",
+                TokenKind::Word => "token-word",
             };
             highlights.push((token.start, token.end(), css_class));
             // A raw keyword, such as `title`, takes the rest of its line as free text.

@@ -131,9 +131,11 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         let types: Vec<_> = columns.iter().map(|(_, data_type)| *data_type).collect();
+        // Check the types from before coercion, which would hide a narrowing cast.
+        let uncoerced_columns = recursive_term.plan.columns.clone();
         let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
         let mut ids = Vec::with_capacity(columns.len());
-        for ((name, data_type), id) in columns.into_iter().zip(&recursive_plan.columns) {
+        for ((name, data_type), id) in columns.into_iter().zip(&uncoerced_columns) {
             let recursive_column_type = self.columns[*id as usize].data_type;
             if !is_sqlite
                 && let (Some(base_type), Some(recursive_type)) = (data_type, recursive_column_type)

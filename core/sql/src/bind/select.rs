@@ -87,13 +87,14 @@ impl Binder<'_> {
                 message,
             ));
         }
+        // Taking `windows` forbids window calls in HAVING.
+        let mut windows = calls.windows.take().unwrap_or_default();
         let mut having = Vec::new();
         if let Some(condition) = &select.having {
             let bound = self.bind_expr(condition, &scope, ctes, &mut calls)?;
             self.require_boolean(&bound, condition.span)?;
             having.push((bound, condition.span));
         }
-        let mut windows = calls.windows.unwrap_or_default();
         if !group_keys.is_empty() || !calls.aggregates.is_empty() || !having.is_empty() {
             // `bind_group_by` rewrites `outputs` in terms of the grouped columns. HAVING and window
             // expressions need the same rewrite, so they are appended temporarily.

@@ -167,8 +167,8 @@ impl Binder<'_> {
         }
         Ok(WindowFrame {
             unit: frame.unit,
-            start: self.bind_frame_bound(&frame.start, data_type)?,
-            end: self.bind_frame_bound(&frame.end, data_type)?,
+            start: self.bind_frame_bound(&frame.start, frame.unit, data_type)?,
+            end: self.bind_frame_bound(&frame.end, frame.unit, data_type)?,
             exclusion: frame.exclusion,
         })
     }
@@ -176,8 +176,11 @@ impl Binder<'_> {
     fn bind_frame_bound(
         &mut self,
         frame_bound: &FrameBound<AstExpr>,
+        unit: FrameUnit,
         data_type: Option<Type>,
     ) -> SqlResult<FrameBound<Value>> {
+        let is_sqlite = self.dialect.is_sqlite();
+        let is_integer_range = unit == FrameUnit::Range && data_type.is_some_and(Type::is_integer);
         let mut eval_offset = |offset: &AstExpr| match self.eval_constant(offset)? {
             Value::Integer(offset) if offset >= 0 => Ok(Value::Integer(offset)),
             Value::Real(offset) if offset >= 0.0 && !data_type.is_some_and(Type::is_integer) => {
@@ -188,11 +191,18 @@ impl Binder<'_> {
             {
                 Ok(Value::Numeric(offset))
             }
-            _ => {
+            value => {
+                let state = match value {
+                    Value::Null if !is_sqlite => SqlState::NullValueNotAllowed,
+                    Value::Real(_) | Value::Numeric(_) if is_integer_range && !is_sqlite => {
+                        SqlState::FeatureNotSupported
+                    }
+                    _ => SqlState::InvalidPrecedingOrFollowingSize,
+                };
                 let expected =
                     if data_type.is_some_and(Type::is_integer) { "integer" } else { "number" };
                 Err(SqlError::at(
-                    SqlState::InvalidPrecedingOrFollowingSize,
+                    state,
                     offset.span,
                     format!("frame offset must be a non-negative {expected}"),
                 ))

@@ -176,6 +176,12 @@ impl Gateway {
                 .map(|name| column_position(&table, name))
                 .collect::<SqlResult<Vec<usize>>>()?
         };
+        for (i, name) in insert.columns.iter().enumerate() {
+            if positions[..i].contains(&positions[i]) && !self.settings.dialect.is_sqlite() {
+                let message = format!("column \"{}\" specified more than once", name.text);
+                return Err(SqlError::at(SqlState::DuplicateColumn, name.span, message));
+            }
+        }
         let Some(rows) = &insert.rows else {
             // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
             let inserted = match &insert.csv {
@@ -291,11 +297,13 @@ impl Gateway {
                     for (position, value) in positions.iter().zip(&row[width + 1..]) {
                         new[*position] = value.clone();
                     }
+                    let new = self.coerce_and_validate(&table, new)?;
                     if needs_old_rows {
                         change.before_update.push(row[..=width].into());
+                        change.after_update.push(Rc::clone(&new));
                     }
                     change.joined_values.push(row[width + 1 + positions.len()..].into());
-                    change.inserted.push(self.coerce_and_validate(&table, new)?);
+                    change.inserted.push(new);
                 }
                 (table, options, "UPDATE")
             }

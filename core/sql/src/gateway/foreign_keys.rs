@@ -258,13 +258,13 @@ impl Gateway {
                 }
                 ReferentialAction::Cascade => {
                     for row in removed_rows {
-                        // Pair the old and new image by row ID, a hidden value stored after the
-                        // table's last column.
-                        let new = change
-                            .inserted
-                            .iter()
-                            .find(|it| it.last() == row.get(table.columns.len()));
-                        let Some(new) = new else { continue };
+                        // The row ID is a hidden last column. An update can change it, so look the
+// row up among the old images.
+                        let mut images = change.before_update.iter().zip(&change.after_update);
+                        let Some((_, new)) = images.find(|(old, _)| old.last() == row.last())
+                        else {
+                            continue;
+                        };
                         let assignments =
                             foreign_key.columns.iter().zip(&foreign_key.referenced_columns).map(
                                 |(position, target)| {

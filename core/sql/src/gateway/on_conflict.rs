@@ -271,7 +271,9 @@ impl WriteExecution {
                     updated_row_ids.intern(&row_id_of(old));
                     self.changes.before_update.push(Rc::clone(old));
                     self.changes.deleted.push((*shard, old.last().map_or(0, as_row_id)));
-                    gateway.coerce_and_validate(&table, updated_row)?
+                    let new = gateway.coerce_and_validate(&table, updated_row)?;
+                    self.changes.after_update.push(Rc::clone(&new));
+                    new
                 }
             };
             for (index, key) in arbiter_keys(&row) {

@@ -36,6 +36,8 @@ pub(super) struct RowChanges {
     pub(super) deleted_rows: Vec<Row>,
     /// Before images for UPDATE; filled only when needed.
     pub(super) before_update: Vec<Row>,
+    /// The after image of each row in `before_update`.
+    pub(super) after_update: Vec<Row>,
     /// Rows displaced by REPLACE.
     pub(super) replaced: Vec<Row>,
     /// Whether any row may have a new key in a unique index.
@@ -428,6 +430,11 @@ impl WriteExecution {
                 match self.options.conflict {
                     ConflictResolution::Fail => {
                         return Err(table.unique_violation(&table.indexes[*index_position], key));
+                    }
+                    // Keeping the old row could conflict with new rows that were already accepted.
+                    ConflictResolution::Ignore if self.command == "UPDATE" => {
+                        let message = "UPDATE OR IGNORE cannot skip a conflicting row";
+                        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
                     }
                     ConflictResolution::Ignore => continue 'rows,
                     ConflictResolution::Replace => {

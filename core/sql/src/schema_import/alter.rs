@@ -73,16 +73,20 @@ impl SchemaImporter {
             }
         } else if reader.eat(&["modify"]) || reader.eat(&["change"]) {
             reader.eat(&["column"]);
-            let old_name = reader.peek().map(|it| it.text.clone());
+            let old_name = reader.peek().map(|it| it.text.clone()).unwrap_or_default();
             if action_start.at(&["change"]) {
                 // MySQL's CHANGE names the old column before the new definition; MODIFY does not.
                 reader.next();
             }
-            let position = draft.columns.iter().position(|it| Some(&it.name) == old_name.as_ref());
-            // `read_column` appends the new definition, which then replaces the old one.
+            let Some(position) = draft.columns.iter().position(|it| it.name == old_name) else {
+                self.warn(line, &format!("{}.{old_name}", draft.name), "column does not exist");
+                return;
+            };
+            // `read_column` appends the new definition, if valid, which then replaces the old one.
+            let column_count = draft.columns.len();
             self.read_column(draft, reader);
-            if let (Some(position), Some(new_column)) = (position, draft.columns.pop()) {
-                draft.columns[position] = new_column;
+            if draft.columns.len() > column_count {
+                draft.columns.swap_remove(position);
             }
         } else if reader.eat(&["alter"]) {
             reader.eat(&["column"]);

@@ -1,6 +1,6 @@
 //! Regression tests from an audit against PostgreSQL.
 
-use super::{cluster, query_rows};
+use super::{assert_on_all_layouts, cluster, query_rows};
 use crate::Dialect;
 use crate::schema_import::{import_schema, needs_import};
 use alloc::format;
@@ -207,4 +207,44 @@ fn double_to_bigint_cast_has_exact_bounds() {
     for number in ["9223372036854775808", "-9223372036854777856"] {
         assert!(cast(number).contains("out of range"), "{number}");
     }
+}
+
+#[test]
+fn update_or_ignore_keeps_the_conflicting_row() {
+    let mut cluster = cluster(3, Dialect::Sqlite);
+    cluster.run("create table t (id int primary key); insert into t values (5), (6)").unwrap();
+    let result = cluster.run("update or ignore t set id = 6 where id = 5");
+    assert_eq!(query_rows(&mut cluster, "select id from t order by id"), ["5", "6"]);
+    assert_eq!(result.unwrap_err().state.code(), "0A000");
+}
+
+#[test]
+fn import_warns_about_modify_without_a_known_column() {
+    let table = "create table t (a int, b int) engine=InnoDB;";
+    for action in ["change b", "change a", "modify", "modify c int", "change c d int unique"] {
+        let imported = import_schema(&format!("{table} alter table t {action};"));
+        let original = import_schema(table);
+        assert_eq!(imported.sql, original.sql, "{action}");
+        assert_eq!(imported.warnings.len(), original.warnings.len() + 1, "{action}");
+    }
+}
+
+#[test]
+fn update_of_serial_primary_key_cascades() {
+    let setup = "create table p (id serial primary key);
+        create table c (n int, id int references p on update cascade);
+        insert into p values (1), (2); insert into c values (1, 1), (2, 2);";
+    for update in [
+        "update p set id = id + 10",
+        "insert into p values (3), (2), (1) on conflict (id) do update set id = p.id + 10",
+    ] {
+        let setup = format!("{setup} {update}");
+        assert_on_all_layouts(&setup, "select id from c order by n", &["11", "12"]);
+    }
+}
+
+#[test]
+fn having_rejects_window_functions() {
+    let error = run_with_table("select id from t group by id having rank() over () = 1");
+    assert!(error.contains("window functions are only allowed"), "{error}");
 }

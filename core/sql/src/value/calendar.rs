@@ -24,6 +24,7 @@ pub(super) enum DateTimeError {
     InvalidFormat,
     /// The input is well-formed, but a field is out of range, as in `2023-02-29`.
     FieldOverflow,
+    OffsetOverflow,
 }
 
 pub(super) struct ParsedDateTime {
@@ -111,7 +112,7 @@ pub(super) fn parse_date_time(text: &str) -> Result<ParsedDateTime, DateTimeErro
     Ok(ParsedDateTime {
         day_number: parse_date(date)?,
         time_of_day_micros: if time.is_empty() { 0 } else { parse_time_of_day(time)? },
-        utc_offset_micros: parse_offset(zone.trim()).ok_or(DateTimeError::InvalidFormat)?,
+        utc_offset_micros: parse_offset(zone.trim())?,
     })
 }
 
@@ -142,23 +143,29 @@ fn parse_time_of_day(text: &str) -> Result<i64, DateTimeError> {
 }
 
 /// An offset from UTC in microseconds: `Z`, `+02`, `-0330` or `+05:45`.
-fn parse_offset(zone: &str) -> Option<i64> {
+fn parse_offset(zone: &str) -> Result<i64, DateTimeError> {
     if ["", "z", "utc", "gmt"].iter().any(|it| zone.eq_ignore_ascii_case(it)) {
-        return Some(0);
+        return Ok(0);
     }
-    let digits = zone.strip_prefix('+').or(zone.strip_prefix('-'))?;
+    let digits = zone.strip_prefix('+').or(zone.strip_prefix('-'));
+    let digits = digits.ok_or(DateTimeError::InvalidFormat)?;
     let magnitude = match digits.len() {
         _ if digits.contains(':') => parse_time(digits),
         0..3 => parse_time(&format!("{digits}:00")),
         // Without a colon, the last two digits are the minutes.
         length => {
-            parse_time(&format!("{}:{}", digits.get(..length - 2)?, digits.get(length - 2..)?))
+            let (hours, minutes) =
+                digits.split_at_checked(length - 2).ok_or(DateTimeError::InvalidFormat)?;
+            parse_time(&format!("{hours}:{minutes}"))
         }
     };
-    magnitude
-        .ok()
-        .filter(|it| *it < UTC_OFFSET_LIMIT_MICROS)
-        .map(|it| if zone.starts_with('-') { -it } else { it })
+    match magnitude {
+        Ok(micros) if micros < UTC_OFFSET_LIMIT_MICROS => {
+            Ok(if zone.starts_with('-') { -micros } else { micros })
+        }
+        Ok(_) | Err(DateTimeError::FieldOverflow) => Err(DateTimeError::OffsetOverflow),
+        Err(error) => Err(error),
+    }
 }
 
 /// Parses `HH:MM` with optional seconds into microseconds.

@@ -172,6 +172,10 @@ fn out_of_range(value: impl Display, target: Type) -> SqlError {
 fn date_time_error(error: DateTimeError, text: &str, target: Type) -> SqlError {
     match error {
         DateTimeError::InvalidFormat => invalid_syntax(text, target).hint(DATE_FORMAT_HINT),
+        DateTimeError::OffsetOverflow => {
+            let message = format!("time zone displacement out of range: \"{text}\"");
+            SqlError::new(SqlState::InvalidTimeZoneDisplacementValue, message)
+        }
         DateTimeError::FieldOverflow => {
             let message = format!("date/time field value out of range: \"{text}\"");
             SqlError::new(SqlState::DatetimeFieldOverflow, message)

@@ -132,9 +132,18 @@ fn add_interval(timestamp: i64, interval: Interval) -> SqlResult<Value> {
     timestamp.filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)
 }
 
+/// The units that PostgreSQL documents for EXTRACT. Not every type supports every unit.
+const EXTRACT_UNITS: &str = "century day decade dow doy epoch hour isodow isoyear julian \
+    microseconds millennium milliseconds minute month quarter second timezone timezone_hour \
+    timezone_minute week year";
+
 /// EXTRACT. Seconds include their fraction.
 pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
     let unsupported_unit = || {
+        if !EXTRACT_UNITS.split(' ').any(|unit| unit == field) {
+            let message = format!("unit \"{field}\" not recognized");
+            return SqlError::new(SqlState::InvalidParameterValue, message);
+        }
         SqlError::new(
             SqlState::FeatureNotSupported,
             format!("unit \"{field}\" not supported for this type"),
