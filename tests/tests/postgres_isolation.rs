@@ -120,10 +120,10 @@ enum SessionOp {
 }
 
 /// A transaction's operations with our engine's results; `None` if one failed or is still blocked.
-type Script = Vec<(SessionOp, Option<StatementOutput>)>;
+type TxnHistory = Vec<(SessionOp, Option<StatementOutput>)>;
 
 /// Whether some serial order reproduces the transactions' results and the final rows.
-fn has_serial_order(engine: &Engine, remaining: &[Script], rows: &[(i64, i64)]) -> bool {
+fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], rows: &[(i64, i64)]) -> bool {
     if remaining.is_empty() {
         return engine.rows() == rows;
     }
@@ -156,10 +156,10 @@ struct Trial<'c> {
     transcript: Vec<String>,
     /// Once this is not `Same`, only our engine continues.
     outcome: TrialOutcome,
-    scripts: Vec<Script>,
-    committed: Vec<Script>,
+    txn_histories: Vec<TxnHistory>,
+    committed: Vec<TxnHistory>,
     /// Whether our engine aborted a transaction because of a conflict.
-    aborted: bool,
+    had_conflict_abort: bool,
 }
 
 impl Trial<'_> {
@@ -179,9 +179,13 @@ impl Trial<'_> {
         if ours == "deadlock" || theirs == "deadlock" {
             return Some(TrialOutcome::Deadlock);
         }
-        let aborted = |result: &str| result == "serialization-failure";
-        if level == IsolationLevel::Serializable && (aborted(ours) || aborted(theirs)) {
-            return Some(TrialOutcome::SerializationMismatch { ours: aborted(ours) });
+        let is_serialization_failure = |result: &str| result == "serialization-failure";
+        if level == IsolationLevel::Serializable
+            && (is_serialization_failure(ours) || is_serialization_failure(theirs))
+        {
+            return Some(TrialOutcome::SerializationMismatch {
+                ours: is_serialization_failure(ours),
+            });
         }
         panic!("{level:?}: results differ (ours | PostgreSQL)\n{}", self.transcript.join("\n"));
     }
@@ -189,9 +193,9 @@ impl Trial<'_> {
     /// Records our result and compares it with PostgreSQL's.
     fn record_result(&mut self, session: usize, ours: &StatementStatus, level: IsolationLevel) {
         self.waiting[session] = matches!(ours, StatementStatus::Blocked(_));
-        match (ours, self.scripts[session].last_mut()) {
+        match (ours, self.txn_histories[session].last_mut()) {
             (StatementStatus::Done(StatementOutput::Ended { committed: true }), _) => {
-                self.committed.push(self.scripts[session].clone());
+                self.committed.push(self.txn_histories[session].clone());
             }
             (StatementStatus::Done(output), Some((_, last))) => *last = Some(output.clone()),
             (
@@ -202,7 +206,7 @@ impl Trial<'_> {
                 ),
                 _,
             ) => {
-                self.aborted = true;
+                self.had_conflict_abort = true;
             }
             _ => {}
         }
@@ -253,14 +257,15 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         "drop table if exists test; create table test (id int primary key, value int); insert into test values {values};"
     ));
     let mut engine = Engine::new(INITIAL_ROWS);
-    let count = rng.between(2, 4) as usize;
-    let clients = &mut clients[..count];
-    let txn_ids: Vec<TransactionId> = (0..count).map(|_| engine.begin(level)).collect();
+    let session_count = rng.between(2, 4) as usize;
+    let clients = &mut clients[..session_count];
+    let txn_ids: Vec<TransactionId> = (0..session_count).map(|_| engine.begin(level)).collect();
     for client in clients.iter_mut() {
         client.query(begin);
     }
-    let mut remaining_steps: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
-    let (waiting, transcript) = (vec![false; count], vec![format!("seed {seed}, {level:?}")]);
+    let mut remaining_steps: Vec<u64> = (0..session_count).map(|_| rng.between(2, 7)).collect();
+    let (waiting, transcript) =
+        (vec![false; session_count], vec![format!("seed {seed}, {level:?}")]);
     let mut trial = Trial {
         clients,
         control,
@@ -269,12 +274,12 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         waiting,
         transcript,
         outcome: TrialOutcome::Same,
-        scripts: vec![Vec::new(); count],
+        txn_histories: vec![Vec::new(); session_count],
         committed: Vec::new(),
-        aborted: false,
+        had_conflict_abort: false,
     };
     loop {
-        let runnable: Vec<usize> = (0..count)
+        let runnable: Vec<usize> = (0..session_count)
             .filter(|session| remaining_steps[*session] > 0 && !trial.waiting[*session])
             .collect();
         let Some(session) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
@@ -304,13 +309,13 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
                     2 | 3 => (SavepointOp::RollbackTo(label), "rollback to"),
                     _ => (SavepointOp::Release(label), "release"),
                 };
-                trial.scripts[session].push((SessionOp::Savepoint(savepoint), None));
+                trial.txn_histories[session].push((SessionOp::Savepoint(savepoint), None));
                 let ours = trial.engine.savepoint(id, savepoint);
                 trial.step(session, &format!("{keyword} s{label};"), &ours, level);
             }
             _ => {
                 let statement = random_statement(&mut rng);
-                trial.scripts[session].push((SessionOp::Statement(statement), None));
+                trial.txn_histories[session].push((SessionOp::Statement(statement), None));
                 let ours = trial.engine.execute(id, statement);
                 trial.step(session, &sql(statement), &ours, level);
             }
@@ -326,7 +331,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
             trial.transcript.join("\n")
         );
     }
-    let (outcome, aborted) = (trial.outcome, trial.aborted);
+    let (outcome, had_conflict_abort) = (trial.outcome, trial.had_conflict_abort);
     let (waiting, transcript, ours) = (trial.waiting, trial.transcript, trial.engine.rows());
     if outcome == TrialOutcome::Same {
         assert!(waiting.iter().all(|it| !it), "{}", transcript.join("\n"));
@@ -344,7 +349,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
             while client.read_response(&mut output, Duration::from_millis(100)) {}
         }
     }
-    (outcome, aborted)
+    (outcome, had_conflict_abort)
 }
 
 #[test]
@@ -366,10 +371,11 @@ fn interleavings_match_postgres() {
         (0, 0, 0, 0);
     let mut false_positives = 0;
     for seed in seeds {
-        let (outcome, aborted) = run_trial(&mut clients, &mut control, seed);
+        let (outcome, had_conflict_abort) = run_trial(&mut clients, &mut control, seed);
         // PostgreSQL aborted needlessly if our engine completed the same trial without an abort.
-        false_positives +=
-            u32::from(outcome == TrialOutcome::SerializationMismatch { ours: false } && !aborted);
+        false_positives += u32::from(
+            outcome == TrialOutcome::SerializationMismatch { ours: false } && !had_conflict_abort,
+        );
         match outcome {
             TrialOutcome::Same => same += 1,
             TrialOutcome::Deadlock | TrialOutcome::Race => timing_dependent += 1,

@@ -121,8 +121,9 @@ fn run_trial(
     let session_count = rng.between(2, 3) as usize;
     let clients = &mut clients[..session_count];
     let mut statements_left: Vec<u64> = (0..session_count).map(|_| rng.between(2, 7)).collect();
-    let output = vec![format!("seed {seed}, {level}, {shards} shards by {sharding_name}")];
-    let mut trial = Trial { clients, control, cluster, transcript: output };
+    let transcript_header =
+        vec![format!("seed {seed}, {level}, {shards} shards by {sharding_name}")];
+    let mut trial = Trial { clients, control, cluster, transcript: transcript_header };
     let mut in_txn = vec![false; session_count];
     let mut outcome = None;
     while outcome.is_none() {

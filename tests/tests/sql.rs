@@ -21,7 +21,8 @@ fn sharding_configs(dialect: Dialect) -> Vec<Settings> {
         dialect,
         ..Settings::default()
     };
-    let keyed = [1, 2, 3, 8].map(|shards| (shards, DefaultSharding::HashPrimaryKey));
+    let hashed_by_primary_key =
+        [1, 2, 3, 8].map(|shards| (shards, DefaultSharding::HashPrimaryKey));
     let others = [
         DefaultSharding::Ring,
         DefaultSharding::HashLastColumn,
@@ -30,7 +31,7 @@ fn sharding_configs(dialect: Dialect) -> Vec<Settings> {
         DefaultSharding::Reference,
     ]
     .map(|it| (3, it));
-    keyed.into_iter().chain(others).map(to_settings).collect()
+    hashed_by_primary_key.into_iter().chain(others).map(to_settings).collect()
 }
 
 #[test]

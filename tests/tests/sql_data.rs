@@ -58,7 +58,7 @@ fn tpch_matches_recorded_results() {
         tpch::load(&mut cluster, &tables, key).expect("the tables load");
         for (query, answer) in tpch::queries().zip(&answers) {
             let ours = reply(&mut cluster, query).rows;
-            assert_eq!(tpch::difference(&ours, answer), None, "{shards} shards: {query}");
+            assert_eq!(tpch::first_mismatch(&ours, answer), None, "{shards} shards: {query}");
         }
     }
 }

@@ -39,11 +39,13 @@ impl Tool {
         }
         eprintln!("Installing {package} {version} into {}", tool_dir().display());
         let prefix = tool_dir().join(format!("{package}-{version}"));
-        for source in [Self::install_conda, Self::install_release, Self::install_fallback] {
+        for install_method in
+            [Self::install_conda, Self::install_release, Self::install_with_cargo_or_npm]
+        {
             if prefix.exists() {
                 fs::remove_dir_all(&prefix)?;
             }
-            match source(self, &version, &prefix).and_then(|dir| self.link(&dir)) {
+            match install_method(self, &version, &prefix).and_then(|dir| self.link(&dir)) {
                 Ok(()) if self.is_installed(&version) => return Ok(()),
                 Ok(()) => eprintln!("  the installed program does not run on this machine"),
                 Err(error) => eprintln!("  {error}"),
@@ -146,7 +148,7 @@ impl Tool {
         Ok(prefix.to_owned())
     }
 
-    fn install_fallback(self, version: &str, prefix: &Path) -> Result<PathBuf> {
+    fn install_with_cargo_or_npm(self, version: &str, prefix: &Path) -> Result<PathBuf> {
         let options = match self {
             Self::WasmOpt => {
                 npm_install(&format!("binaryen@{version}"), prefix)?;

@@ -17,7 +17,7 @@ use crate::fs;
 use crate::scenario::report::format_table;
 
 /// Hermitage's product names and the corresponding scenario keywords.
-const LISTING_FILES: [(&str, &str); 8] = [
+const PRODUCT_KEYWORDS: [(&str, &str); 8] = [
     ("PostgreSQL", "postgres"),
     ("MySQL/InnoDB", "mysql"),
     ("Oracle DB", "oracle"),
@@ -40,7 +40,7 @@ pub fn run_scenario(text: &str) -> Option<DatabaseView> {
 
 /// The README's marks (prevented or not, one per anomaly) for one DBMS and isolation level.
 fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
-    let (product, _) = LISTING_FILES.iter().find(|(_, keyword)| *keyword == dbms)?;
+    let (product, _) = PRODUCT_KEYWORDS.iter().find(|(_, keyword)| *keyword == dbms)?;
     let mut current_product = "";
     table.lines().filter(|line| line.starts_with("| ")).find_map(|line| {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
@@ -74,22 +74,22 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {
             let name = format!("{} {keyword} {anomaly}", dbms.keyword());
             // Holds our model's result (`prevented`) and our copy of Hermitage's (`published`).
-            let actual = cell(*level, column, run_scenario)
+            let our_cell = cell(*level, column, run_scenario)
                 .ok_or_else(|| IsolationError::InvalidCase(name.clone()))?;
             let expected = expected.get(column).map(String::as_str);
             compared += usize::from(expected.is_some());
-            if expected.is_some() && expected != actual.published {
+            if expected.is_some() && expected != our_cell.published {
                 differences.push((
                     format!("{name}: our copy of the published result is out of date"),
                     None,
                 ));
             }
-            line.push(match expected.filter(|expected| *expected != actual.prevented.symbol()) {
+            line.push(match expected.filter(|expected| *expected != our_cell.prevented.symbol()) {
                 Some(expected) => {
                     differences.push((name, known_difference(*level, anomaly)));
-                    format!("{} ({expected})", actual.prevented.symbol())
+                    format!("{} ({expected})", our_cell.prevented.symbol())
                 }
-                None => actual.prevented.symbol().to_owned(),
+                None => our_cell.prevented.symbol().to_owned(),
             });
         }
         lines.push(line);

@@ -237,27 +237,29 @@ impl Listing {
         let steps: Vec<String> =
             self.steps.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
-        let mut view = run_scenario(&text).ok_or(ListingError::InvalidScenario(text))?;
-        for (line, step) in self.steps.iter().zip(steps) {
+        let mut replay = run_scenario(&text).ok_or(ListingError::InvalidScenario(text))?;
+        for (published, step) in self.steps.iter().zip(steps) {
             // Pair the step with its session's earliest replayed step that is still unmatched.
-            let Some(index) =
-                view.steps.iter().position(|it| *view.sessions[it.session] == line.session)
+            let Some(index) = replay
+                .steps
+                .iter()
+                .position(|it| *replay.sessions[it.session] == published.session)
             else {
                 return Ok(Some(Mismatch {
-                    line: line.line_number,
+                    line: published.line_number,
                     step,
                     kind: MismatchKind::NotExecuted,
                 }));
             };
-            let actual = view.steps.remove(index);
+            let actual = replay.steps.remove(index);
             // Ending a transaction that is already over does not count as a failure.
             let fails = matches!(&actual.result, StepResult::Failed(error) if *error != StepError::NoTransaction);
             let waits = !actual.blocked_by.is_empty();
-            let kind = match (&actual.result, &line.rows) {
-                _ if fails && !line.fails => MismatchKind::UnexpectedFailure,
-                _ if !fails && line.fails => MismatchKind::MissingFailure,
-                _ if waits && !line.waits => MismatchKind::UnexpectedWait,
-                _ if !waits && line.waits => MismatchKind::MissingWait,
+            let kind = match (&actual.result, &published.rows) {
+                _ if fails && !published.fails => MismatchKind::UnexpectedFailure,
+                _ if !fails && published.fails => MismatchKind::MissingFailure,
+                _ if waits && !published.waits => MismatchKind::UnexpectedWait,
+                _ if !waits && published.waits => MismatchKind::MissingWait,
                 (StepResult::Rows(rows), Some(expected)) => {
                     let rows: Vec<String> =
                         rows.iter().map(|it| format!("{} = {}", it.name, it.value)).collect();
@@ -275,7 +277,7 @@ impl Listing {
                 }
                 _ => continue,
             };
-            return Ok(Some(Mismatch { line: line.line_number, step, kind }));
+            return Ok(Some(Mismatch { line: published.line_number, step, kind }));
         }
         Ok(None)
     }

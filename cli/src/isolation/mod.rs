@@ -231,14 +231,14 @@ fn dump_tables(cluster: &mut Cluster) -> Vec<Vec<shardlab::sql::value::Row>> {
     names.into_iter().map(&mut sorted_rows).collect()
 }
 
-fn permutations(items: &[usize]) -> Vec<Vec<usize>> {
+fn all_orderings(items: &[usize]) -> Vec<Vec<usize>> {
     let Some((first, rest)) = items.split_first() else { return vec![Vec::new()] };
     let insert_at = |permutation: &Vec<usize>, index: usize| {
         let mut permutation = permutation.clone();
         permutation.insert(index, *first);
         permutation
     };
-    permutations(rest)
+    all_orderings(rest)
         .iter()
         .flat_map(|permutation| {
             (0..=permutation.len()).map(|index| insert_at(permutation, index)).collect::<Vec<_>>()
@@ -380,7 +380,7 @@ impl PermutationRunner {
             (0..spec.sessions.len()).filter(|index| commits(*index)).collect();
         let final_rows = dump_tables(&mut self.cluster);
         let observed: Vec<(String, StepOutcome)> = self.normalized_events(spec);
-        permutations(&committed).into_iter().any(|session_order| {
+        all_orderings(&committed).into_iter().any(|session_order| {
             let mut replay = Self::new(shards);
             let names: Vec<String> = session_order
                 .iter()

@@ -138,7 +138,7 @@ struct MaelstromNode<S: Service> {
     /// Runs this process's state machines and their timers.
     host: Host<S>,
     name: String,
-    nodes: Vec<String>,
+    node_names: Vec<String>,
     clients: BTreeMap<String, NodeId>,
     pending: BTreeMap<RequestId, PendingRequest>,
     outbox: Vec<Json>,
@@ -151,7 +151,7 @@ impl<S: Service> MaelstromNode<S> {
             move_subscriber: None,
             host: Host::new(seed),
             name: String::new(),
-            nodes: Vec::new(),
+            node_names: Vec::new(),
             clients: BTreeMap::new(),
             pending: BTreeMap::new(),
             outbox: Vec::new(),
@@ -159,7 +159,7 @@ impl<S: Service> MaelstromNode<S> {
     }
 
     fn node_index(&self) -> u32 {
-        self.nodes.iter().position(|name| *name == self.name).unwrap_or(0) as u32
+        self.node_names.iter().position(|name| *name == self.name).unwrap_or(0) as u32
     }
 
     fn reply(&mut self, to: &str, msg_id: &Json, mut body: Json) {
@@ -190,7 +190,7 @@ impl<S: Service> MaelstromNode<S> {
                     self.host.deliver(from, to, payload);
                 }
             }
-            _ if self.nodes.is_empty() => {
+            _ if self.node_names.is_empty() => {
                 self.reply_error(&from, &msg_id, UNAVAILABLE, "not initialized");
             }
             "read" | "write" | "cas" => self.handle_kv(&from, &msg_id, body),
@@ -205,11 +205,12 @@ impl<S: Service> MaelstromNode<S> {
 
     fn init(&mut self, from: &str, body: &Json) {
         let names = body["node_ids"].as_array().map(Vec::as_slice).unwrap_or_default();
-        self.nodes = names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect();
+        self.node_names =
+            names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect();
         self.name = body["node_id"].as_str().unwrap_or_default().to_owned();
-        let count = self.nodes.len() as u32;
+        let count = self.node_names.len() as u32;
         if !(1..=MAX_NODES).contains(&count) {
-            self.nodes.clear();
+            self.node_names.clear();
             return self.reply_error(
                 from,
                 &body["msg_id"],
@@ -259,7 +260,7 @@ impl<S: Service> MaelstromNode<S> {
                 + self.clients.len() as u32 % CLIENT_ID_STRIDE,
         );
         if !self.host.contains(node) {
-            self.host.add(node, &self.service.client_config(self.nodes.len() as u32));
+            self.host.add(node, &self.service.client_config(self.node_names.len() as u32));
         }
         self.clients.insert(name.to_owned(), node);
         node
@@ -273,12 +274,12 @@ impl<S: Service> MaelstromNode<S> {
             Some("write") => (OpKind::Put, value("value"), None),
             _ => (OpKind::Cas, value("to"), value("from")),
         };
-        let is_complete = match kind {
+        let has_required_values = match kind {
             OpKind::Get => true,
             OpKind::Put => value.is_some(),
             _ => value.is_some() && expected.is_some(),
         };
-        let Some(key) = body.get("key").filter(|_| is_complete) else {
+        let Some(key) = body.get("key").filter(|_| has_required_values) else {
             self.reply_error(from, msg_id, MALFORMED, "missing key or value");
             return;
         };
@@ -320,7 +321,7 @@ impl<S: Service> MaelstromNode<S> {
                     } else {
                         to.0 / CLIENT_ID_STRIDE - 1
                     };
-                    let Some(dest) = self.nodes.get(node_index as usize) else { continue };
+                    let Some(dest) = self.node_names.get(node_index as usize) else { continue };
                     let payload = wire::encode(&message);
                     let body = json!({ "type": "internal", "from": from.0, "to": to.0, "payload": payload });
                     self.outbox.push(json!({ "src": self.name, "dest": dest, "body": body }));

@@ -21,7 +21,7 @@ pub(super) enum Workload {
 }
 
 /// Transactions use a window of keys that slides by one after this many writes, to bound lists.
-const WRITES_PER_KEY: u64 = 32;
+const WRITES_PER_WINDOW_SHIFT: u64 = 32;
 
 #[derive(Clone, Copy)]
 pub(super) struct LoadConfig {
@@ -186,7 +186,8 @@ impl Clients {
     /// Generates a transaction of one to four operations. `write_function` is `append` or `w`.
     fn txn_request(&mut self, index: usize, now: Instant, write_function: &str) -> Json {
         let micro_ops = (0..self.rng.between(1, 4)).map(|_| {
-            let key = self.write_count / WRITES_PER_KEY + self.rng.below(self.config.keys.into());
+            let key = self.write_count / WRITES_PER_WINDOW_SHIFT
+                + self.rng.below(self.config.keys.into());
             if self.rng.bernoulli(TXN_READ_PPM) {
                 return json!(["r", key, null]);
             }

@@ -150,7 +150,7 @@ impl Network {
 
 /// Returns whether the history is valid. An unknown verdict counts as a failure.
 pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
-    let (sender, lines) = mpsc::channel();
+    let (sender, node_outputs) = mpsc::channel();
     let mut nodes =
         NodeProcesses::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
     let mut network = Network {
@@ -178,7 +178,7 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
     // Grace period for outstanding requests.
     let drain_deadline = end + Duration::from_secs(2);
     let bar = terminal::spinner("maelstrom");
-    let mut next_partition = Duration::from_secs_f64(args.partition_interval.max(0.0));
+    let mut next_partition_toggle = Duration::from_secs_f64(args.partition_interval.max(0.0));
     let (mut move_requests, mut moved) = (0, BTreeSet::new());
     loop {
         let now = Instant::now();
@@ -199,9 +199,9 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
         if now >= drain_deadline || (now >= end && clients.pending_count() == 0) {
             break;
         }
-        if args.partition_interval > 0.0 && now - start >= next_partition {
+        if args.partition_interval > 0.0 && now - start >= next_partition_toggle {
             // The network is partitioned for half of each interval and healed for the other half.
-            next_partition += Duration::from_secs_f64(args.partition_interval / 2.0);
+            next_partition_toggle += Duration::from_secs_f64(args.partition_interval / 2.0);
             network.partition = match network.partition.is_empty() {
                 true => random_partition(&names, &mut network.rng),
                 false => Vec::new(),
@@ -225,7 +225,8 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
         let next_deadline = [next_delivery, clients.next_deadline()].into_iter().flatten().min();
         let wait = next_deadline
             .map_or(Duration::from_millis(10), |due| due.saturating_duration_since(now));
-        match lines.recv_timeout(wait.clamp(Duration::from_micros(200), Duration::from_millis(10)))
+        match node_outputs
+            .recv_timeout(wait.clamp(Duration::from_micros(200), Duration::from_millis(10)))
         {
             Ok(NodeOutput::Message(message)) => {
                 if message["body"]["type"] == "init_ok" {

@@ -162,15 +162,19 @@ fn format_real(number: f64) -> String {
     let rounded =
         if number.abs() < 1e12 { None } else { format!("{number:.15e}").parse::<f64>().ok() };
     let text = format!("{:.3}", rounded.unwrap_or(number));
-    let (digits, rest) = text.split_once('.').unwrap_or((&text, ""));
-    let sign = usize::from(digits.starts_with('-'));
-    if digits.len() <= 16 + sign {
+    let (integer_part, decimals) = text.split_once('.').unwrap_or((&text, ""));
+    let sign_len = usize::from(integer_part.starts_with('-'));
+    if integer_part.len() <= 16 + sign_len {
         return text;
     }
     // The integer part has more than 16 digits: keep the first 16 and replace the rest by zeros.
-    let zeros = "0".repeat(digits.len() - 16 - sign);
+    let zeros = "0".repeat(integer_part.len() - 16 - sign_len);
     let scientific = format!("{:.15e}", number.abs()).replace('.', "");
-    format!("{}{}{zeros}.{rest}", &digits[..sign], scientific.split('e').next().unwrap_or_default())
+    format!(
+        "{}{}{zeros}.{decimals}",
+        &integer_part[..sign_len],
+        scientific.split('e').next().unwrap_or_default()
+    )
 }
 
 #[cfg(test)]

@@ -20,9 +20,9 @@ pub enum JobArrayError {
     OutOfRange { variables: String, first: u64, last: u64 },
     #[error("{} selects part {}, but {} selects part {}; pass --part K/N", .0.source, .0.part, .1.source, .1.part)]
     ConflictingParts(DetectedPart, DetectedPart),
-    #[error("{} implies {} parts, but {COUNT}={count}; pass --part K/N", found.source, found.part.count)]
+    #[error("{} implies {} parts, but {PART_COUNT_VAR}={count}; pass --part K/N", found.source, found.part.count)]
     ConflictingCount { found: DetectedPart, count: u64 },
-    #[error("SLURM_ARRAY_TASK_MAX={max}, but {COUNT}={count}; number the tasks 0-{}", count - 1)]
+    #[error("SLURM_ARRAY_TASK_MAX={max}, but {PART_COUNT_VAR}={count}; number the tasks 0-{}", count - 1)]
     SlurmTooManyTasks { max: u64, count: u64 },
     #[error("cannot infer the array size of Slurm task {task}; {SLURM_HINT}")]
     SlurmUnknownSize { task: u64 },
@@ -36,9 +36,9 @@ const SLURM_HINT: &str =
 /// The index of this part, counted from 0.
 const PART_INDEX_VAR: &str = "SHARDLAB_PART_INDEX";
 /// How many parts there are.
-const COUNT: &str = "SHARDLAB_PART_COUNT";
+const PART_COUNT_VAR: &str = "SHARDLAB_PART_COUNT";
 /// A Kubernetes indexed Job provides a zero-based index but no count.
-const KUBERNETES_INDEX: &str = "JOB_COMPLETION_INDEX";
+const KUBERNETES_INDEX_VAR: &str = "JOB_COMPLETION_INDEX";
 
 /// The variables of a scheduler that gives both the index and the count.
 struct SchedulerVars {
@@ -119,9 +119,9 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         text.trim().parse().map(Some).map_err(invalid)
     }
 
-    fn count(&self) -> Result<Option<u64>, JobArrayError> {
-        match self.number(COUNT)? {
-            Some(0) => Err(JobArrayError::ZeroCount(COUNT)),
+    fn explicit_count(&self) -> Result<Option<u64>, JobArrayError> {
+        match self.number(PART_COUNT_VAR)? {
+            Some(0) => Err(JobArrayError::ZeroCount(PART_COUNT_VAR)),
             count => Ok(count),
         }
     }
@@ -129,20 +129,36 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     /// Reads `SHARDLAB_PART_INDEX` and `SHARDLAB_PART_COUNT`.
     fn explicit(&self) -> Result<Option<DetectedPart>, JobArrayError> {
         let Some(index) = self.number(PART_INDEX_VAR)? else { return Ok(None) };
-        let Some(count) = self.count()? else {
-            return Err(JobArrayError::MissingVariable { set: PART_INDEX_VAR, missing: COUNT });
+        let Some(count) = self.explicit_count()? else {
+            return Err(JobArrayError::MissingVariable {
+                set: PART_INDEX_VAR,
+                missing: PART_COUNT_VAR,
+            });
         };
-        part_from_index(index, 0, count, format!("{PART_INDEX_VAR}={index} {COUNT}={count}"))
-            .map(Some)
+        part_from_index(
+            index,
+            0,
+            count,
+            format!("{PART_INDEX_VAR}={index} {PART_COUNT_VAR}={count}"),
+        )
+        .map(Some)
     }
 
     fn kubernetes(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        let Some(index) = self.number(KUBERNETES_INDEX)? else { return Ok(None) };
-        let Some(count) = self.count()? else {
-            return Err(JobArrayError::MissingVariable { set: KUBERNETES_INDEX, missing: COUNT });
+        let Some(index) = self.number(KUBERNETES_INDEX_VAR)? else { return Ok(None) };
+        let Some(count) = self.explicit_count()? else {
+            return Err(JobArrayError::MissingVariable {
+                set: KUBERNETES_INDEX_VAR,
+                missing: PART_COUNT_VAR,
+            });
         };
-        part_from_index(index, 0, count, format!("{KUBERNETES_INDEX}={index} {COUNT}={count}"))
-            .map(Some)
+        part_from_index(
+            index,
+            0,
+            count,
+            format!("{KUBERNETES_INDEX_VAR}={index} {PART_COUNT_VAR}={count}"),
+        )
+        .map(Some)
     }
 
     /// Infers the part from the array's bounds and step. If only some tasks are resubmitted, Slurm
@@ -153,8 +169,8 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         let (id, min, max) = (var_name("ID"), var_name("MIN"), var_name("MAX"));
         let Some(task) = self.number(&id)? else { return Ok(None) };
         let (low, high) = (self.number(&min)?, self.number(&max)?);
-        if let Some(count) = self.count()? {
-            let source = format!("{id}={task} {COUNT}={count}");
+        if let Some(count) = self.explicit_count()? {
+            let source = format!("{id}={task} {PART_COUNT_VAR}={count}");
             if let Some(high) = high.filter(|high| *high >= count) {
                 return Err(JobArrayError::SlurmTooManyTasks { max: high, count });
             }
@@ -187,9 +203,9 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             (_, Some(0)) => Err(JobArrayError::ZeroCount(scheduler.count)),
             // Many schedulers set a count of 1 for jobs that are not parallel.
             (_, Some(1)) => Ok(None),
-            (Some(index), None) => match self.count()? {
+            (Some(index), None) => match self.explicit_count()? {
                 Some(count) => {
-                    let source = format!("{}={index} {COUNT}={count}", scheduler.index);
+                    let source = format!("{}={index} {PART_COUNT_VAR}={count}", scheduler.index);
                     part_from_index(index, scheduler.first_index, count, source).map(Some)
                 }
                 None => Err(JobArrayError::MissingVariable {
@@ -210,15 +226,17 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 
     /// A count above one requires an index.
     fn without_index(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        match self.count()? {
+        match self.explicit_count()? {
             None | Some(1) => Ok(None),
-            Some(_) => Err(JobArrayError::MissingVariable { set: COUNT, missing: PART_INDEX_VAR }),
+            Some(_) => {
+                Err(JobArrayError::MissingVariable { set: PART_COUNT_VAR, missing: PART_INDEX_VAR })
+            }
         }
     }
 
     /// Rejects a part that conflicts with `SHARDLAB_PART_COUNT`.
     fn validate_count(&self, found: DetectedPart) -> Result<DetectedPart, JobArrayError> {
-        match self.count()? {
+        match self.explicit_count()? {
             Some(count) if count != found.part.count => {
                 Err(JobArrayError::ConflictingCount { found, count })
             }

@@ -42,10 +42,14 @@ impl ParsedLine {
         }
         // A retry appends directly after the torn bytes, so try each later `{"` as a record start.
         let starts = bytes.windows(2).enumerate().skip(1).filter(|(_, window)| window == b"{\"");
-        let next =
+        let appended_record =
             starts.filter_map(|(offset, _)| SweepSummary::parse_line(&bytes[offset..]).ok()).next();
         // Otherwise only the end of the file can be torn; a bad line elsewhere is corruption.
-        if next.is_none() && !is_unterminated { Err(error) } else { Ok(Self::Torn(next)) }
+        if appended_record.is_none() && !is_unterminated {
+            Err(error)
+        } else {
+            Ok(Self::Torn(appended_record))
+        }
     }
 }
 
@@ -149,14 +153,15 @@ mod tests {
 
     #[test]
     fn retry_after_torn_line_counts_once() {
-        let [first, third] = [seed_record(1, true), seed_record(3, false)]
+        let [seed_1_line, seed_3_line] = [seed_record(1, true), seed_record(3, false)]
             .map(|line| line.replace("\"t\"", "\"é\""));
-        let complete = file(&[first.clone(), third.clone()]);
+        let complete = file(&[seed_1_line.clone(), seed_3_line.clone()]);
         let (baseline, _) = merge_contents(&[&complete]).unwrap();
-        let full = [first.as_bytes(), b"\n", third.as_bytes()].concat();
+        let without_final_newline =
+            [seed_1_line.as_bytes(), b"\n", seed_3_line.as_bytes()].concat();
         // Truncate at every byte of the second line, including inside the two-byte title `é`.
-        for end in first.len() + 2..full.len() {
-            let killed = &full[..end];
+        for end in seed_1_line.len() + 2..without_final_newline.len() {
+            let killed = &without_final_newline[..end];
             let (partial, torn) = merge_contents(&[killed]).unwrap();
             assert_eq!((partial.missing(), torn), (vec![2, 3, 4], 1), "killed at {end}");
             // The retry may write a new file or append.
@@ -173,7 +178,7 @@ mod tests {
             }
         }
         // A record that lacks only its newline is complete.
-        assert_eq!(merge_contents(&[&full]).unwrap(), (baseline, 0));
+        assert_eq!(merge_contents(&[&without_final_newline]).unwrap(), (baseline, 0));
     }
 
     #[test]

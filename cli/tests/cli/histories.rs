@@ -123,7 +123,7 @@ fn exit_status_reflects_verdict() {
 
 #[test]
 fn malformed_history_exits_2_with_location() {
-    let torn = write_temp_file(
+    let truncated = write_temp_file(
         "torn.log",
         "INFO  jepsen.util - 3\t:invoke\t:read\tnil\nINFO  jepsen.util - 3\t:o",
     );
@@ -139,7 +139,7 @@ fn malformed_history_exits_2_with_location() {
         r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]}]"#,
     );
     for (format, file, expected_text) in [
-        ("etcd", torn.as_str(), "torn.log:2"),
+        ("etcd", truncated.as_str(), "torn.log:2"),
         ("knossos-cas", &duplicate_completion, "twice.edn:3"),
         ("etcd", &write_temp_file("empty.log", ""), "empty.log:1"),
         // Plain `elle` is rejected with a hint at the formats that check for cycles.
@@ -150,7 +150,7 @@ fn malformed_history_exits_2_with_location() {
         assert_eq!(code, Some(2), "{printed}");
         assert!(printed.contains(expected_text), "{printed}");
     }
-    assert_eq!(run_check(&["unknown-format", &torn]).0, Some(2));
+    assert_eq!(run_check(&["unknown-format", &truncated]).0, Some(2));
 }
 
 #[test]

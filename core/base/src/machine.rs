@@ -170,7 +170,7 @@ impl<M: Machine> Effect<M> {
 enum EffectSink<'a, M: Machine> {
     List(&'a mut Vec<Effect<M>>),
     /// Passes each effect to a callback, such as one that forwards it to an enclosing machine.
-    Outer(&'a mut dyn FnMut(Effect<M>)),
+    Callback(&'a mut dyn FnMut(Effect<M>)),
 }
 
 impl<M: Machine> EffectSink<'_, M> {
@@ -178,7 +178,7 @@ impl<M: Machine> EffectSink<'_, M> {
     fn push(&mut self, effect: Effect<M>) {
         match self {
             Self::List(effects) => effects.push(effect),
-            Self::Outer(outer) => outer(effect),
+            Self::Callback(outer) => outer(effect),
         }
     }
 }
@@ -210,7 +210,7 @@ impl<'a, M: Machine> Context<'a, M> {
         rng: &'a mut Rng,
         on_effect: &'a mut dyn FnMut(Effect<M>),
     ) -> Self {
-        Self { id, now, wall: now, completed_writes: 0, rng, sink: EffectSink::Outer(on_effect) }
+        Self { id, now, wall: now, completed_writes: 0, rng, sink: EffectSink::Callback(on_effect) }
     }
 
     pub fn emit(&mut self, effect: Effect<M>) {
@@ -284,7 +284,7 @@ impl<'a, M: Machine> Context<'a, M> {
             wall,
             completed_writes,
             rng,
-            sink: EffectSink::Outer(&mut outer),
+            sink: EffectSink::Callback(&mut outer),
         })
     }
 }

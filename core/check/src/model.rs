@@ -75,18 +75,18 @@ impl Model for KvEntry {
                 text.push_str(symbols.text(suffix));
                 Some(Some(text))
             }
-            (Input::Cas { expected: from, new: to }, Output::Done) => {
-                has_value(from).then(|| resolve(symbols, to))
+            (Input::Cas { expected, new }, Output::Done) => {
+                has_value(expected).then(|| resolve(symbols, new))
             }
-            (Input::Cas { expected: from, .. }, Output::Mismatch) => {
-                (!has_value(from)).then(|| state.clone())
+            (Input::Cas { expected, .. }, Output::Mismatch) => {
+                (!has_value(expected)).then(|| state.clone())
             }
             // A failed compare-and-set may report the value that it found.
-            (Input::Cas { expected: from, .. }, Output::Found(found)) => {
-                (found != from && has_value(found)).then(|| state.clone())
+            (Input::Cas { expected, .. }, Output::Found(found)) => {
+                (found != expected && has_value(found)).then(|| state.clone())
             }
-            (Input::Cas { expected: from, new: to }, Output::Unknown) => {
-                Some(if has_value(from) { resolve(symbols, to) } else { state.clone() })
+            (Input::Cas { expected, new }, Output::Unknown) => {
+                Some(if has_value(expected) { resolve(symbols, new) } else { state.clone() })
             }
             _ => None,
         }

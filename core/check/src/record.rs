@@ -67,8 +67,8 @@ impl HistoryRecorder {
         call_ref: u32,
     ) -> Result<u32, HistoryError> {
         let client = self.client_index(client);
-        if let Some(open) = self.pending_operation(client) {
-            let pending_ref = self.history.operations[open as usize].call_ref;
+        if let Some(pending_index) = self.pending_operation(client) {
+            let pending_ref = self.history.operations[pending_index as usize].call_ref;
             return Err(HistoryError::CallPending {
                 client: self.client_name(client),
                 call_ref: pending_ref,
@@ -156,10 +156,10 @@ impl HistoryRecorder {
 
     pub fn pending_call(&mut self, client: &str) -> Result<(Symbol, Input), HistoryError> {
         let client = self.client_index(client);
-        let open = self
+        let pending_index = self
             .pending_operation(client)
             .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
-        let operation = &self.history.operations[open as usize];
+        let operation = &self.history.operations[pending_index as usize];
         Ok((operation.key, operation.input))
     }
 
@@ -171,12 +171,12 @@ impl HistoryRecorder {
         return_ref: u32,
     ) -> Result<u32, HistoryError> {
         let client = self.client_index(client);
-        let open = self
+        let pending_index = self
             .pending_operation(client)
             .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
         self.pending_by_client[client as usize] = 0;
-        self.set_output(open, output, return_ref)?;
-        Ok(open)
+        self.set_output(pending_index, output, return_ref)?;
+        Ok(pending_index)
     }
 
     fn set_output(

@@ -192,12 +192,12 @@ fn decode_uuid(id: u128) -> DecodedId {
 
 /// Converts a UUIDv1 or v6 timestamp (100 ns ticks since 1582) to Unix milliseconds.
 fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
-    let (high, middle, low) =
+    let (first_field, second_field, third_field) =
         ((id >> 96) as u64, (id >> 80) as u64 & 0xffff, (id >> 64) as u64 & 0xfff);
     // Version 1 stores the least significant time bits first, version 6 the most significant.
     let ticks = match version {
-        1 => low << 48 | middle << 32 | high,
-        _ => high << 28 | middle << 12 | low,
+        1 => third_field << 48 | second_field << 32 | first_field,
+        _ => first_field << 28 | second_field << 12 | third_field,
     };
     Some(ticks.checked_sub(UNIX_EPOCH_TICKS)? / TICKS_PER_MILLI)
 }

@@ -134,7 +134,7 @@ impl LeafPages {
 
     /// Share of inserts into the rightmost leaf, in parts per million.
     #[must_use]
-    pub fn rightmost_ppm(&self) -> u64 {
+    pub fn rightmost_insert_ppm(&self) -> u64 {
         self.rightmost_inserts * 1_000_000 / self.len.max(1)
     }
 
@@ -170,7 +170,7 @@ mod tests {
             leaves.insert(key);
         }
         assert_eq!((leaves.leaf_count(), leaves.splits()), (100, 99));
-        assert_eq!((leaves.fill_ppm(), leaves.rightmost_ppm()), (1_000_000, 1_000_000));
+        assert_eq!((leaves.fill_ppm(), leaves.rightmost_insert_ppm()), (1_000_000, 1_000_000));
         assert!(leaves.touched_per_window() <= 11_000_000, "{}", leaves.touched_per_window());
     }
 
@@ -183,7 +183,7 @@ mod tests {
         }
         // ln 2, as Yao found for B-trees.
         assert!((670_000..720_000).contains(&leaves.fill_ppm()), "{}", leaves.fill_ppm());
-        assert!(leaves.rightmost_ppm() < 20_000, "{}", leaves.rightmost_ppm());
+        assert!(leaves.rightmost_insert_ppm() < 20_000, "{}", leaves.rightmost_insert_ppm());
         assert!(leaves.touched_per_window() > 300_000_000, "{}", leaves.touched_per_window());
         assert_eq!(leaves.leaf_sizes().sum::<usize>() as u64, leaves.len());
     }

@@ -75,10 +75,10 @@ impl Engine {
         let snapshot = txn.snapshot.filter(|_| txn.has_writes)?;
         let (validates_reads, ignores_deletes) =
             (self.rules(id).validates_reads, self.bugs.has(Bug::IgnoreConcurrentDeletes));
-        let is_own = |row: &Row| row.versions.iter().any(|version| version.writer == id);
+        let has_own_write = |row: &Row| row.versions.iter().any(|version| version.writer == id);
         let needs_validation = |(key, _): &RowId, row: &Row| {
             txn.reads.iter().any(|filter| filter.covers_key(*key))
-                || !validates_reads && is_own(row)
+                || !validates_reads && has_own_write(row)
         };
         let is_after_snapshot = |version: &&Version| {
             (!ignores_deletes || version.value.is_some())

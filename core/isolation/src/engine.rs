@@ -166,16 +166,17 @@ impl Engine {
         {
             return status;
         }
-        let takes_locks = self.uses_lock_table(id, statement);
+        let uses_lock_table = self.uses_lock_table(id, statement);
         if let Statement::Read(filter) = statement
-            && !takes_locks
+            && !uses_lock_table
             && !self.access_log.is_enabled()
             && rules.write_policy != WritePolicy::TimestampOrdered
         {
             let tracked = self.is_ssi_tracked(id)
                 && (filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedPredicateReads));
-            let (rows, writers) = self.read(id, filter, tracked);
-            let may_read = !tracked || self.ssi.on_read(id, filter, &writers, &self.transactions);
+            let (rows, invisible_writers) = self.read(id, filter, tracked);
+            let may_read =
+                !tracked || self.ssi.on_read(id, filter, &invisible_writers, &self.transactions);
             return match may_read {
                 true => StatementStatus::Done(StatementOutput::Rows(rows.into())),
                 false => self.fail(id, TxnError::SerializationFailure),
@@ -183,7 +184,7 @@ impl Engine {
         }
         // Statements that use the lock table find their rows later, as they scan and lock.
         let rows = match statement {
-            _ if takes_locks => VecDeque::new(),
+            _ if uses_lock_table => VecDeque::new(),
             Statement::Read(filter)
             | Statement::Lock(filter, _)
             | Statement::Update(filter, _)
@@ -191,7 +192,7 @@ impl Engine {
             Statement::Insert(..) => VecDeque::new(),
         };
         let logs_reads = self.access_log.is_enabled()
-            && (!takes_locks || rules.write_policy == WritePolicy::FirstUpdaterWins);
+            && (!uses_lock_table || rules.write_policy == WritePolicy::FirstUpdaterWins);
         let read_versions =
             if logs_reads { self.visible_versions(id, statement) } else { Vec::new() };
         let active_statement =

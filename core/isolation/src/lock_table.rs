@@ -205,7 +205,10 @@ mod tests {
     fn locks_are_granted_in_fifo_order() {
         let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
         assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO).is_empty());
-        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO), [t1]);
+        assert_eq!(
+            locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO),
+            [t1]
+        );
         assert_eq!(
             locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO),
             [t2],
@@ -213,7 +216,9 @@ mod tests {
         );
         locks.release_all(t1);
         assert!(locks.waits_for(t2).is_empty());
-        assert!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO).is_empty());
+        assert!(
+            locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO).is_empty()
+        );
         assert_eq!(locks.waits_for(t3), [t2]);
     }
 
@@ -227,7 +232,11 @@ mod tests {
         );
         assert!(
             locks
-                .acquire(t2, (LockTarget::Gap { low: 2, high: 5 }, LockMode::Exclusive), RELAXED_FIFO)
+                .acquire(
+                    t2,
+                    (LockTarget::Gap { low: 2, high: 5 }, LockMode::Exclusive),
+                    RELAXED_FIFO
+                )
                 .is_empty()
         );
         assert!(
@@ -258,9 +267,15 @@ mod tests {
         assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Update), RELAXED_FIFO), [t1]);
         assert!(locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO).is_empty());
         // The upgrade skips `t2`, which is waiting for `t1`.
-        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO), [t3]);
+        assert_eq!(
+            locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO),
+            [t3]
+        );
         locks.cancel_waits(t1);
         // With `strict_fifo`, the same upgrade also queues behind `t2`.
-        assert_eq!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), STRICT_FIFO), [t2, t3]);
+        assert_eq!(
+            locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), STRICT_FIFO),
+            [t2, t3]
+        );
     }
 }

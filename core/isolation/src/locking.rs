@@ -359,8 +359,11 @@ impl Engine {
         if let Some(other) = self.forbidden_wait(id, blockers) {
             return self.abort_younger(id, active_statement, other);
         }
-        let cycle =
-            if self.deadlock_policy == DeadlockPolicy::Detect { self.find_cycle(id) } else { None };
+        let cycle = if self.deadlock_policy == DeadlockPolicy::Detect {
+            self.find_deadlocked_waiter(id)
+        } else {
+            None
+        };
         let Some(waiter) = cycle else {
             let other = blockers.first().copied().unwrap_or(id);
             active_statement.waits_for = Some(other);
@@ -386,7 +389,7 @@ impl Engine {
 
     /// Searches the wait-for graph for a cycle through `id` and returns the member that waits for
     /// `id`.
-    fn find_cycle(&self, id: TransactionId) -> Option<TransactionId> {
+    fn find_deadlocked_waiter(&self, id: TransactionId) -> Option<TransactionId> {
         let (mut visited, mut stack) = (Vec::from([id]), Vec::from([id]));
         while let Some(next) = stack.pop() {
             for other in self.locks.waits_for(next) {

@@ -70,7 +70,7 @@ impl SsiTracker {
     }
     /// Transactions that read something `id` overwrote.
 
-    fn readers(&self, id: TransactionId) -> &[TransactionId] {
+    fn readers_overwritten_by(&self, id: TransactionId) -> &[TransactionId] {
         self.edges.get(&id).map_or(&[], |edges| &edges.readers.0)
     }
 
@@ -178,7 +178,7 @@ impl SsiTracker {
         let mut is_dangerous = out_edges.filter_map(|it| commit_ts(it, txns)).any(committed_first);
         // The reader is the pivot if it has an incoming edge and the writer committed first.
         if let Some(ts) = writer_commit {
-            is_dangerous |= self.readers(reader).iter().copied().any(|t1| {
+            is_dangerous |= self.readers_overwritten_by(reader).iter().copied().any(|t1| {
                 let aborted = txns[t1.index()].state == TxnState::Aborted || self.is_doomed(t1);
                 let commits_later = commit_ts(t1, txns).is_none_or(|t1_commit| t1_commit >= ts);
                 let is_detectable = !two_cycles_only || t1 == writer;
@@ -209,7 +209,7 @@ impl SsiTracker {
                 continue;
             }
             // A T1 that is declared read-only is harmless, since its snapshot predates this commit.
-            let dangerous = self.readers(pivot).iter().copied().any(|t1| {
+            let dangerous = self.readers_overwritten_by(pivot).iter().copied().any(|t1| {
                 t1 == id
                     || !self.two_cycles_only
                         && txns[t1.index()].state == TxnState::Active

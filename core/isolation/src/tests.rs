@@ -378,7 +378,7 @@ struct RandomRun {
     /// The rows at the end.
     rows: Vec<(i64, i64)>,
     /// Whether any transaction aborted on a conflict.
-    aborted: bool,
+    had_conflict_abort: bool,
     accesses: Vec<Access>,
     /// Key, version and value of each initial row.
     initial_versions: Vec<(i64, VersionId, i64)>,
@@ -398,7 +398,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
     let mut histories: Vec<TxnHistory> = txns.iter().map(|_| Vec::new()).collect();
     let mut remaining_steps: Vec<u64> = txns.iter().map(|_| rng.between(2, 5)).collect();
     let mut blocked_statements: Vec<Option<Statement>> = txns.iter().map(|_| None).collect();
-    let (mut committed, mut aborted) = (Vec::new(), false);
+    let (mut committed, mut had_conflict_abort) = (Vec::new(), false);
     loop {
         let runnable = (0..txns.len())
             .filter(|index| remaining_steps[*index] > 0 && blocked_statements[*index].is_none());
@@ -413,14 +413,16 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
                 StatementStatus::Done(StatementOutput::Ended { committed: true }) => {
                     committed.push(index);
                 }
-                outcome => aborted |= is_conflict_abort(&outcome),
+                outcome => had_conflict_abort |= is_conflict_abort(&outcome),
             }
         } else {
             let statement = random_statement(rng);
             match engine.execute(txns[index], statement) {
                 StatementStatus::Done(output) => histories[index].push((statement, output)),
                 StatementStatus::Blocked(_) => blocked_statements[index] = Some(statement),
-                outcome @ StatementStatus::Failed(_) => aborted |= is_conflict_abort(&outcome),
+                outcome @ StatementStatus::Failed(_) => {
+                    had_conflict_abort |= is_conflict_abort(&outcome)
+                }
             }
         }
         while let Some((id, status)) = engine.resume_next() {
@@ -433,7 +435,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
                     histories[index].push((statement, output));
                 }
                 (StatementStatus::Blocked(_), statement) => blocked_statements[index] = statement,
-                (outcome, _) => aborted |= is_conflict_abort(&outcome),
+                (outcome, _) => had_conflict_abort |= is_conflict_abort(&outcome),
             }
         }
     }
@@ -444,7 +446,15 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
     let histories = committed.iter().map(|index| core::mem::take(&mut histories[*index])).collect();
     let committed = committed.into_iter().map(|index| txns[index]).collect();
     let (txn_count, rows, accesses) = (txns.len(), engine.rows(), engine.take_accesses());
-    RandomRun { committed, histories, txn_count, rows, aborted, accesses, initial_versions }
+    RandomRun {
+        committed,
+        histories,
+        txn_count,
+        rows,
+        had_conflict_abort,
+        accesses,
+        initial_versions,
+    }
 }
 
 fn is_conflict_abort(outcome: &StatementStatus) -> bool {
@@ -500,23 +510,26 @@ fn only_serializable_guarantees_a_serial_order() {
         (IsolationLevel::ReadCommitted, false),
     ] {
         let mut rng = Rng::derive(15, 15);
-        let (mut non_serializable, mut aborted) = (0, 0);
+        let (mut non_serializable_runs, mut runs_with_abort) = (0, 0);
         for round in 0..20_000 {
-            let RandomRun { mut histories, rows, aborted: failed, .. } =
+            let RandomRun { mut histories, rows, had_conflict_abort: had_abort, .. } =
                 random_run(level, &mut rng);
             let has_serial_order = has_serial_order(&mut histories, &mut Vec::new(), &rows);
             assert!(
                 has_serial_order || !is_serializable,
                 "{level:?} {round}: {histories:?} {rows:?}"
             );
-            non_serializable += u32::from(!has_serial_order);
-            aborted += u32::from(failed);
+            non_serializable_runs += u32::from(!has_serial_order);
+            runs_with_abort += u32::from(had_abort);
         }
         assert_eq!(
-            non_serializable > 100,
+            non_serializable_runs > 100,
             !is_serializable,
-            "{level:?}: {non_serializable} runs have no serial order"
+            "{level:?}: {non_serializable_runs} runs have no serial order"
         );
-        assert!(aborted > 100 || !is_serializable, "{level:?}: only {aborted} runs had an abort");
+        assert!(
+            runs_with_abort > 100 || !is_serializable,
+            "{level:?}: only {runs_with_abort} runs had an abort"
+        );
     }
 }

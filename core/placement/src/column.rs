@@ -56,7 +56,9 @@ impl Table {
         let others = group.iter().filter(|&&column| column > 0);
         let bytes = others
             .filter_map(|&column| self.column_bytes.get(column))
-            .fold(self.header_bytes.saturating_add(key), |sum, bytes| sum.saturating_add(*bytes))
+            .fold(self.header_bytes.saturating_add(key), |sum, row_bytes| {
+                sum.saturating_add(*row_bytes)
+            })
             .max(1);
         let rows_per_page = page_bytes / bytes;
         match rows_per_page {
@@ -158,14 +160,14 @@ mod tests {
         let names = query(&[0, 1], AccessPattern::PointLookup, 900_000);
         assert_eq!(table.bytes_read(&table.unpartitioned(), &names), 5 * 8_192);
         assert_eq!(table.bytes_read(&groups, &names), 8_192);
-        let all = query(&[1, 3], AccessPattern::PointLookup, 100_000);
-        assert_eq!(table.bytes_read(&groups, &all), 8_192 + 5 * 8_192);
+        let both_groups = query(&[1, 3], AccessPattern::PointLookup, 100_000);
+        assert_eq!(table.bytes_read(&groups, &both_groups), 8_192 + 5 * 8_192);
         let scan = query(&[1], AccessPattern::Scan, 0);
         assert_eq!(table.bytes_read(&table.unpartitioned(), &scan), 5_000 * 8_192);
         assert_eq!(table.bytes_read(&groups, &scan), 9 * 8_192);
         // A key-only query reads the first group.
         assert_eq!(table.groups_needed(&groups, &query(&[0], AccessPattern::PointLookup, 0)), [0]);
-        let mix = [names, all];
+        let mix = [names, both_groups];
         assert_eq!(table.mean_bytes_read(&table.unpartitioned(), &mix), 5 * 8_192);
         assert_eq!(table.mean_bytes_read(&groups, &mix), (8_192 * 9 + 8_192 * 6) / 10);
         assert_eq!(table.bytes_stored(&groups), (9 + 5_000) * 8_192);

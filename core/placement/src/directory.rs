@@ -140,35 +140,40 @@ impl Placement for Directory {
         self.nodes.push((spec.node, spec.weight.max(1)));
         self.nodes.sort();
         let mut total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        let mut total: u64 = self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
+        let mut total_keys: u64 =
+            self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
         // The new node takes, from overloaded nodes, the largest tenants that fit its key quota.
         let mut by_size: Vec<(u32, u64)> =
             self.entries.iter().map(|(tenant, entry)| (entry.key_count, *tenant)).collect();
         by_size.sort_by(|a, b| b.cmp(a));
         let mut loads: BTreeMap<NodeId, u64> =
             self.loads().into_iter().map(|load| (load.node, load.keys)).collect();
-        let mut owned = loads.get(&spec.node).copied().unwrap_or(0);
+        let mut new_node_keys = loads.get(&spec.node).copied().unwrap_or(0);
         // A tenant above the mean load fills a node by itself and would inflate the quota. Leave it
         // out of the totals, together with one node of average weight.
         let mut remaining_nodes = self.nodes.len() as u64;
         for (keys, _) in &by_size {
-            if remaining_nodes <= 1 || u64::from(*keys) <= total / remaining_nodes {
+            if remaining_nodes <= 1 || u64::from(*keys) <= total_keys / remaining_nodes {
                 break;
             }
-            total -= u64::from(*keys);
+            total_keys -= u64::from(*keys);
             total_weight -= total_weight / remaining_nodes;
             remaining_nodes -= 1;
         }
-        let quota = total * u64::from(spec.weight.max(1)) / total_weight.max(1);
-        let mean = total / remaining_nodes.max(1);
+        let quota = total_keys * u64::from(spec.weight.max(1)) / total_weight.max(1);
+        let mean = total_keys / remaining_nodes.max(1);
         for (keys, tenant) in by_size {
             let keys = u64::from(keys);
             let Some(entry) = self.entries.get_mut(&tenant) else { continue };
             let donor_load = loads.get(&entry.node).copied().unwrap_or(0);
-            if entry.node != spec.node && owned + keys <= quota && donor_load > mean && keys > 0 {
+            if entry.node != spec.node
+                && new_node_keys + keys <= quota
+                && donor_load > mean
+                && keys > 0
+            {
                 loads.insert(entry.node, donor_load - keys);
                 entry.node = spec.node;
-                owned += keys;
+                new_node_keys += keys;
             }
         }
     }

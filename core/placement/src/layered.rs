@@ -150,7 +150,7 @@ impl Placement for Layered {
     }
 
     fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
-        self.table.node(self.partition(key.key))
+        self.table.owner_of(self.partition(key.key))
     }
 
     fn needs_key_bytes(&self) -> bool {

@@ -18,8 +18,8 @@ const FREE: u32 = u32::MAX;
 #[must_use]
 pub fn populate(size: u32, permutations: &[(u32, u32)], weights: &[u32]) -> Vec<u32> {
     let mut builder = TableBuilder::new(size, permutations, weights);
-    let mut work = u64::MAX;
-    while !builder.step(&mut work) {}
+    let mut work_budget = u64::MAX;
+    while !builder.step(&mut work_budget) {}
     builder.table
 }
 
@@ -37,7 +37,7 @@ struct TableBuilder {
     max_weight: u32,
     equal_weights: bool,
     /// Each node's next slot to probe.
-    next: Vec<u32>,
+    next_slots: Vec<u32>,
     /// Accumulated weight of each node; claiming a slot costs `max_weight`.
     credit: Vec<u32>,
     /// The node whose turn is next.
@@ -56,27 +56,28 @@ impl TableBuilder {
             weights: weights.to_vec(),
             max_weight,
             equal_weights: weights.iter().all(|weight| *weight == max_weight),
-            next: permutations.iter().map(|(offset, _)| offset % size.max(1)).collect(),
+            next_slots: permutations.iter().map(|(offset, _)| offset % size.max(1)).collect(),
             credit: alloc::vec![0; permutations.len()],
             node: 0,
             free_slots: if empty { 0 } else { size },
         }
     }
 
-    /// Spends one unit of `work` per turn or probe. Returns true when the table is full.
-    fn step(&mut self, work: &mut u64) -> bool {
+    /// Spends one unit of `work_budget` per turn or probe. Returns true when the table is full.
+    fn step(&mut self, work_budget: &mut u64) -> bool {
         match self.occupied.is_empty() {
-            true => self.fill_slots::<false>(work),
-            false => self.fill_slots::<true>(work),
+            true => self.fill_slots::<false>(work_budget),
+            false => self.fill_slots::<true>(work_budget),
         }
     }
 
     /// `USE_BITMAP` selects the bitmap. Loop state is copied to locals to keep it in registers.
-    fn fill_slots<const USE_BITMAP: bool>(&mut self, work: &mut u64) -> bool {
-        let Self { table, occupied, skips, weights, next, credit, .. } = self;
+    fn fill_slots<const USE_BITMAP: bool>(&mut self, work_budget: &mut u64) -> bool {
+        let Self { table, occupied, skips, weights, next_slots, credit, .. } = self;
         let (size, max_weight, equal_weights) =
             (table.len() as u32, self.max_weight, self.equal_weights);
-        let (mut next_node, mut free_slots, mut budget) = (self.node, self.free_slots, *work);
+        let (mut next_node, mut free_slots, mut budget) =
+            (self.node, self.free_slots, *work_budget);
         while free_slots > 0 && budget > 0 {
             budget -= 1;
             let node = next_node;
@@ -88,7 +89,7 @@ impl TableBuilder {
                 }
                 credit[node] -= max_weight;
             }
-            let (skip, mut slot, mut probes) = (skips[node], next[node], 0);
+            let (skip, mut slot, mut probes) = (skips[node], next_slots[node], 0);
             while if USE_BITMAP {
                 occupied[slot as usize / 64] >> (slot % 64) & 1 == 1
             } else {
@@ -106,10 +107,10 @@ impl TableBuilder {
             }
             table[slot as usize] = node as u32;
             slot += skip;
-            next[node] = if slot >= size { slot - size } else { slot };
+            next_slots[node] = if slot >= size { slot - size } else { slot };
             free_slots -= 1;
         }
-        (self.node, self.free_slots, *work) = (next_node, free_slots, budget);
+        (self.node, self.free_slots, *work_budget) = (next_node, free_slots, budget);
         free_slots == 0
     }
 }
@@ -165,10 +166,10 @@ impl Maglev {
         self.begin_rebuild();
     }
 
-    /// Continues the rebuild until `work` is spent. Returns true when finished.
-    pub fn advance(&mut self, work: &mut u64) -> bool {
+    /// Continues the rebuild until `work_budget` is spent. Returns true when finished.
+    pub fn advance(&mut self, work_budget: &mut u64) -> bool {
         let Some(builder) = &mut self.builder else { return true };
-        if !builder.step(work) {
+        if !builder.step(work_budget) {
             return false;
         }
         let nodes = &self.nodes;
@@ -178,8 +179,8 @@ impl Maglev {
     }
 
     fn finish(&mut self) {
-        let mut work = u64::MAX;
-        while !self.advance(&mut work) {}
+        let mut work_budget = u64::MAX;
+        while !self.advance(&mut work_budget) {}
     }
 
     fn begin_rebuild(&mut self) {

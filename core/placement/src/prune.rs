@@ -291,7 +291,7 @@ mod tests {
 
     #[test]
     fn pruning_keeps_matching_partitions() {
-        for (text, expected) in [
+        for (text, expected_touched) in [
             ("", 128),
             ("region = eu", 32),
             ("region = br", 32),
@@ -306,7 +306,7 @@ mod tests {
             ("region in ()", 0),
             ("color = red", 128),
         ] {
-            assert_eq!(touched_and_total(text), (expected, 128), "{text}");
+            assert_eq!(touched_and_total(text), (expected_touched, 128), "{text}");
         }
         let tree =
             prune(&levels(), &parse_conditions("region = eu").expect("conditions should parse"))

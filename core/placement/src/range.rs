@@ -29,7 +29,7 @@ pub struct Range {
 }
 
 /// Most keys retained in `sample`.
-const MAX_SIZE_SAMPLE: usize = 4_096;
+const MAX_RETAINED_SAMPLE_KEYS: usize = 4_096;
 /// Approximate number of keys that are sorted to choose the initial split points.
 const SPLIT_SAMPLE_SIZE: usize = 50_000;
 
@@ -148,7 +148,7 @@ impl Range {
             keys.step_by(stride).map(|key| (key_prefix(key), key)).collect();
         sorted.sort();
         let sorted: Vec<&[u8]> = sorted.into_iter().map(|(_, key)| key).collect();
-        let step = sorted.len().div_ceil(MAX_SIZE_SAMPLE).max(1);
+        let step = sorted.len().div_ceil(MAX_RETAINED_SAMPLE_KEYS).max(1);
         self.sample = Rc::new(sorted.iter().step_by(step).map(|key| Rc::from(*key)).collect());
         if self.partitions.len() > 1 || self.nodes.is_empty() || sorted.is_empty() {
             return;
@@ -218,12 +218,12 @@ impl Range {
             if deficit == 0 || sizes[index] == 0 || load(fullest) <= load(node) + 1 {
                 return;
             }
-            let surplus = (load(fullest) - load(node)).div_ceil(2).min(deficit).max(1);
-            if sizes[index] > surplus {
+            let keys_to_move = (load(fullest) - load(node)).div_ceil(2).min(deficit).max(1);
+            if sizes[index] > keys_to_move {
                 // Only the end of the range moves.
                 let end: usize = sizes[..=index].iter().sum();
-                let last_retained = self.sample[end - surplus - 1].clone();
-                let split_key = self.sample[end - surplus..end]
+                let last_retained = self.sample[end - keys_to_move - 1].clone();
+                let split_key = self.sample[end - keys_to_move..end]
                     .iter()
                     .find(|key| **key != last_retained)
                     .cloned();

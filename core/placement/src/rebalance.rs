@@ -66,18 +66,19 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
 /// Returns each shard's new owner; all `None` if no group has capacity.
 #[must_use]
 pub fn rebalance<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> Vec<Option<G>> {
-    let mut remaining = quotas(owners, members);
+    let mut unfilled_quotas = quotas(owners, members);
     let mut after: Vec<Option<G>> = owners
         .iter()
         .map(|owner| {
             let remaining =
-                remaining.get_mut(owner.as_ref()?).filter(|remaining| **remaining > 0)?;
+                unfilled_quotas.get_mut(owner.as_ref()?).filter(|remaining| **remaining > 0)?;
             *remaining -= 1;
             *owner
         })
         .collect();
-    let mut free =
-        remaining.iter().flat_map(|(group, remaining)| core::iter::repeat_n(*group, *remaining));
+    let mut free = unfilled_quotas
+        .iter()
+        .flat_map(|(group, remaining)| core::iter::repeat_n(*group, *remaining));
     for owner in after.iter_mut().filter(|owner| owner.is_none()) {
         *owner = free.next();
     }
@@ -113,10 +114,10 @@ mod tests {
         }) && owners.iter().all(|owner| members.iter().any(|member| Some(member.group) == *owner))
     }
 
-    fn random_case(rng: &mut Rng, shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
+    fn random_case(rng: &mut Rng, max_shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
         // Includes unassigned shards and owners that are no longer members.
         let owner = |rng: &mut Rng| Some(rng.below(groups + 2) as u32).filter(|group| *group > 0);
-        let owners = (0..rng.between(1, shards)).map(|_| owner(rng)).collect();
+        let owners = (0..rng.between(1, max_shards)).map(|_| owner(rng)).collect();
         let capacities: Vec<u32> = (0..groups)
             .map(|_| if rng.bernoulli(500_000) { 1 } else { rng.below(4) as u32 })
             .collect();

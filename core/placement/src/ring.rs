@@ -249,8 +249,8 @@ impl Ring {
             }
         }
         self.index.resize(1 << bits, len as u32);
-        let sentinel = self.entries.first().map_or(NO_OWNER, |(_, node)| *node);
-        self.entries.push((u64::MAX, sentinel));
+        let sentinel_owner = self.entries.first().map_or(NO_OWNER, |(_, node)| *node);
+        self.entries.push((u64::MAX, sentinel_owner));
     }
 
     /// Merges one node's sorted points in place, back to front.
@@ -263,16 +263,17 @@ impl Ring {
             // The index would have fewer than two buckets per point, so it is rebuilt.
             self.entries.pop();
             self.entries.extend_from_slice(points);
-            let (mut left, mut right, mut entry_index) =
+            let (mut old_remaining, mut new_remaining, mut entry_index) =
                 (old_len, points.len(), old_len + points.len());
-            while right > 0 {
+            while new_remaining > 0 {
                 entry_index -= 1;
-                if left > 0 && self.entries[left - 1] > points[right - 1] {
-                    self.entries[entry_index] = self.entries[left - 1];
-                    left -= 1;
+                if old_remaining > 0 && self.entries[old_remaining - 1] > points[new_remaining - 1]
+                {
+                    self.entries[entry_index] = self.entries[old_remaining - 1];
+                    old_remaining -= 1;
                 } else {
-                    self.entries[entry_index] = points[right - 1];
-                    right -= 1;
+                    self.entries[entry_index] = points[new_remaining - 1];
+                    new_remaining -= 1;
                 }
             }
             self.rebuild_index();

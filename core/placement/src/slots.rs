@@ -72,7 +72,7 @@ impl Placement for Slots {
     }
 
     fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
-        self.table.node(self.slot(key))
+        self.table.owner_of(self.slot(key))
     }
 
     fn needs_key_bytes(&self) -> bool {

@@ -27,7 +27,7 @@ impl PartitionTable {
     }
 
     #[must_use]
-    pub fn node(&self, partition: usize) -> Option<NodeId> {
+    pub fn owner_of(&self, partition: usize) -> Option<NodeId> {
         self.partition_owners.get(partition).copied().filter(|node| *node != NO_OWNER)
     }
 
@@ -35,7 +35,7 @@ impl PartitionTable {
     #[must_use]
     pub fn owners(&self, partition: usize, count: usize) -> Owners {
         let mut owners = Owners::NONE;
-        let Some(first) = self.node(partition) else { return owners };
+        let Some(first) = self.owner_of(partition) else { return owners };
         owners.add(first);
         let index = self.nodes.iter().position(|(node, _)| *node == first).unwrap_or(0);
         let nodes = self.nodes.iter().map(|(node, _)| *node);
@@ -110,8 +110,8 @@ impl PartitionTable {
         let mut cached_lookup: Option<(NodeId, usize)> = None;
         for (partition, owner) in self.partition_owners.iter().enumerate() {
             if cached_lookup.is_none_or(|(node, _)| node != *owner) {
-                let row = node_indexes.binary_search_by_key(owner, |(node, _)| *node);
-                cached_lookup = row.ok().map(|row| node_indexes[row]);
+                let position = node_indexes.binary_search_by_key(owner, |(node, _)| *node);
+                cached_lookup = position.ok().map(|row| node_indexes[row]);
             }
             match cached_lookup {
                 Some((_, index)) if remaining_quotas[index] > 0 => remaining_quotas[index] -= 1,
@@ -167,7 +167,7 @@ mod tests {
         assert_eq!(moved.count(), 25);
         table.leave(NodeId(1));
         table.leave(NodeId(2));
-        assert_eq!(table.node(5), None);
+        assert_eq!(table.owner_of(5), None);
         assert!(PartitionTable::new(0).owners(0, 3).is_empty());
     }
 }

@@ -119,19 +119,19 @@ mod tests {
             let mut rng = Rng::derive(seed, 5);
             let depth = rng.below(11) as u32;
             let (mut left, mut right) = (MerkleTree::new(depth), MerkleTree::new(depth));
-            let mut sets: [BTreeMap<u64, u64>; 2] = Default::default();
-            // `sets` mirrors each tree's entries, as digests by position. Each tree gets 99 % of
+            let mut entries_by_tree: [BTreeMap<u64, u64>; 2] = Default::default();
+            // `entries_by_tree` mirrors each tree's entries, as digests by position. Each tree gets 99 % of
             // the entries, and then 1 % of those change (`bernoulli` takes millionths).
             for _ in 0..rng.below(300) {
                 let (position, digest) = (rng.next_u64(), rng.next_u64());
-                for (set, tree) in sets.iter_mut().zip([&mut left, &mut right]) {
+                for (set, tree) in entries_by_tree.iter_mut().zip([&mut left, &mut right]) {
                     if rng.bernoulli(990_000) {
                         set.insert(position, digest);
                         tree.add(position, digest);
                     }
                 }
             }
-            for (set, tree) in sets.iter_mut().zip([&mut left, &mut right]) {
+            for (set, tree) in entries_by_tree.iter_mut().zip([&mut left, &mut right]) {
                 let changed: Vec<u64> =
                     set.keys().copied().filter(|_| rng.bernoulli(10_000)).collect();
                 for position in changed {
@@ -141,9 +141,13 @@ mod tests {
                     tree.add(position, digest);
                 }
             }
-            let differs = |position: &u64| sets[0].get(position) != sets[1].get(position);
-            let differing_positions =
-                sets.iter().flat_map(BTreeMap::keys).filter(|position| differs(position));
+            let differs = |position: &u64| {
+                entries_by_tree[0].get(position) != entries_by_tree[1].get(position)
+            };
+            let differing_positions = entries_by_tree
+                .iter()
+                .flat_map(BTreeMap::keys)
+                .filter(|position| differs(position));
             let expected: BTreeSet<u32> =
                 differing_positions.map(|position| left.leaf(*position)).collect();
             let difference = left.difference(&right).expect("the trees should have equal depths");
@@ -157,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn tree_is_independent_of_update_order() {
+    fn update_order_is_irrelevant_and_depth_is_checked() {
         let (mut forward, mut backward) = (MerkleTree::new(6), MerkleTree::new(6));
         for entry in 0..50 {
             forward.add(mix(entry), entry);

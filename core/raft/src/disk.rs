@@ -143,8 +143,8 @@ impl<P: Payload> Durable<P> {
     pub fn corrupt(&mut self, rng: &mut Rng) -> bool {
         let entries = self.log.len() as u64;
         let snapshots = u64::from(self.snapshot.is_some());
-        let hard_state = u64::from(self.hard_state.term > Term(0));
-        let records = entries + snapshots + hard_state;
+        let hard_state_records = u64::from(self.hard_state.term > Term(0));
+        let records = entries + snapshots + hard_state_records;
         if records == 0 {
             return false;
         }

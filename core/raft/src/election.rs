@@ -58,9 +58,11 @@ impl<P: Payload> Node<P> {
 
     /// Whether the node is a voter (promotable) and has applied all committed membership changes.
     fn can_campaign(&self) -> bool {
-        let unapplied =
-            self.memberships.iter().any(|(index, _)| *index > self.applied && *index <= self.commit);
-        self.is_promotable() && !unapplied
+        let has_unapplied_membership = self
+            .memberships
+            .iter()
+            .any(|(index, _)| *index > self.applied && *index <= self.commit);
+        self.is_promotable() && !has_unapplied_membership
     }
 
     #[cold]

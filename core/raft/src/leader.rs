@@ -393,7 +393,7 @@ impl<P: Payload> Node<P> {
         self.commit_to(quorum_index, Some(self.members().clone()), ctx);
         self.broadcast_commit(ctx);
         // Start the reads that were waiting for the first commit of this term.
-        self.release_early_reads(ctx);
+        self.start_deferred_reads(ctx);
         self.finish_membership_change(ctx);
     }
 

@@ -270,7 +270,7 @@ impl<P: Payload> Node<P> {
     pub fn receive(&mut self, from: NodeId, message: &Message<P>, ctx: &mut NodeContext<'_, P>) {
         // `replica` is the sender's replica id, and `to` is the one it believes this node has.
         let Message { term, replica, to, ref body } = *message;
-        let from_current = self.is_from_current_replica(from, replica, body);
+        let is_sender_replica_current = self.is_from_current_replica(from, replica, body);
         // Adopt a higher term even if the sender's replica id is not the expected one. Otherwise
         // the sender would keep rejecting this node's messages for their stale term.
         if term > self.term {
@@ -280,11 +280,11 @@ impl<P: Payload> Node<P> {
         } else if term < self.term && !self.on_stale_term(from, body, ctx) {
             return;
         }
-        let addressed_to_self = to == self.replica;
+        let addresses_current_replica = to == self.replica;
         match *body {
-            _ if !from_current => {}
+            _ if !is_sender_replica_current => {}
             // Never vote on behalf of a previous replica id.
-            Body::RequestVote { pre_vote, .. } if !addressed_to_self => {
+            Body::RequestVote { pre_vote, .. } if !addresses_current_replica => {
                 self.send(from, Body::Vote { pre_vote, granted: false }, ctx);
             }
             Body::RequestVote { pre_vote, last, forced } => {
@@ -293,14 +293,14 @@ impl<P: Payload> Node<P> {
             Body::Vote { pre_vote, granted } => self.on_vote(from, pre_vote, granted, ctx),
             // The leader has yet to learn that this node lost data. Ignore its entries and commit
             // index, but answer heartbeats, because the reply carries the new replica id.
-            Body::Append { .. } | Body::InstallSnapshot { .. } if !addressed_to_self => {
+            Body::Append { .. } | Body::InstallSnapshot { .. } if !addresses_current_replica => {
                 self.on_leader_contact(from, ctx);
             }
-            Body::Heartbeat { round, .. } if !addressed_to_self => {
+            Body::Heartbeat { round, .. } if !addresses_current_replica => {
                 self.on_leader_contact(from, ctx);
                 self.reply_to_heartbeat(from, round, ctx);
             }
-            Body::DataLost | Body::TimeoutNow if !addressed_to_self => {}
+            Body::DataLost | Body::TimeoutNow if !addresses_current_replica => {}
             Body::Append { prev, ref entries, commit, prev_acked } => {
                 self.on_leader_contact(from, ctx);
                 self.on_append(from, prev, entries, commit, prev_acked, ctx);

@@ -41,7 +41,7 @@ pub struct Progress<P: Payload> {
     /// time.
     catch_up_round: Option<(Index, Time)>,
     /// The last catch-up round finished within an election timeout.
-    last_round_in_time: bool,
+    last_catch_up_was_timely: bool,
     /// The last heartbeat round acknowledged.
     pub acked_heartbeat_round: u64,
     /// The highest commit index sent to the follower.
@@ -49,7 +49,7 @@ pub struct Progress<P: Payload> {
     /// Identifies the follower's persistent state. A follower that loses data takes a new id.
     pub replica: ReplicaId,
     /// The leader's heartbeat round when `replica` was first seen.
-    pub first_seen_round: u64,
+    pub first_seen_heartbeat_round: u64,
     /// The replica lost acknowledged entries. Replication pauses until a new replica id responds.
     pub data_lost: bool,
     /// A snapshot was sent since the last compaction.
@@ -72,11 +72,11 @@ impl<P: Payload> Progress<P> {
             active: false,
             last_contact: None,
             catch_up_round: None,
-            last_round_in_time: false,
+            last_catch_up_was_timely: false,
             acked_heartbeat_round: 0,
             sent_commit: Index(0),
             replica,
-            first_seen_round: 0,
+            first_seen_heartbeat_round: 0,
             data_lost: false,
             snapshot_sent: false,
             inflight: VecDeque::new(),
@@ -85,7 +85,8 @@ impl<P: Payload> Progress<P> {
     }
 
     pub fn reset_for_replica(&mut self, replica: ReplicaId, next: Index, round: u64) {
-        *self = Self { first_seen_round: round, active: true, ..Self::new(replica, next) };
+        *self =
+            Self { first_seen_heartbeat_round: round, active: true, ..Self::new(replica, next) };
     }
 
     pub fn record_contact(&mut self, now: Time) {
@@ -97,7 +98,7 @@ impl<P: Payload> Progress<P> {
     /// that the log held at its start.
     pub fn update_catch_up(&mut self, leader_last_index: Index, now: Time, timeout: Duration) {
         if self.catch_up_round.is_none_or(|(end, _)| self.matched >= end) {
-            self.last_round_in_time =
+            self.last_catch_up_was_timely =
                 self.catch_up_round.is_some_and(|(_, since)| now.since(since) <= timeout);
             self.catch_up_round = Some((leader_last_index, now));
         }
@@ -109,15 +110,16 @@ impl<P: Payload> Progress<P> {
     pub fn is_caught_up(&self, commit: Index, now: Time, timeout: Duration) -> bool {
         let is_recent = |time: Option<Time>| time.is_some_and(|it| now.since(it) <= timeout);
         let keeping_pace =
-            self.last_round_in_time && is_recent(self.catch_up_round.map(|(_, since)| since));
+            self.last_catch_up_was_timely && is_recent(self.catch_up_round.map(|(_, since)| since));
         let within_max_lag =
             self.matched > Index(0) && self.matched.0 + MAX_CAUGHT_UP_LAG >= commit.0;
         !self.data_lost && is_recent(self.last_contact) && (within_max_lag || keeping_pace)
     }
 
     pub fn mark_data_lost(&mut self) {
-        let (replica, next, round) = (self.replica, self.next, self.first_seen_round);
-        *self = Self { data_lost: true, first_seen_round: round, ..Self::new(replica, next) };
+        let (replica, next, round) = (self.replica, self.next, self.first_seen_heartbeat_round);
+        *self =
+            Self { data_lost: true, first_seen_heartbeat_round: round, ..Self::new(replica, next) };
     }
 
     #[must_use]

@@ -171,7 +171,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Starts the reads that arrived before the first commit of the term.
-    pub(super) fn release_early_reads(&mut self, ctx: &mut NodeContext<'_, P>) {
+    pub(super) fn start_deferred_reads(&mut self, ctx: &mut NodeContext<'_, P>) {
         if !self.has_committed_in_term()
             || self.reads.pending.iter().all(|read| read.round.is_some())
         {

@@ -84,7 +84,9 @@ impl<P: Payload> Node<P> {
         let next = self.log.last().index.next();
         let latest_round = self.leader_state.round;
         let Some(progress) = self.progress_mut(from) else { return };
-        if progress.replica == replica || round <= progress.first_seen_round || round > latest_round
+        if progress.replica == replica
+            || round <= progress.first_seen_heartbeat_round
+            || round > latest_round
         {
             return;
         }

@@ -110,11 +110,11 @@ impl Disk {
     pub fn write(
         &mut self,
         now: Time,
-        size: (u64, u32),
+        bytes_and_seeks: (u64, u32),
         slowdown_percent: u32,
         rng: &mut Rng,
     ) -> WriteTiming {
-        let transferred_at = self.transfer(now, size, slowdown_percent, rng);
+        let transferred_at = self.transfer(now, bytes_and_seeks, slowdown_percent, rng);
         let synced_at = self.schedule_sync(transferred_at, slowdown_percent, rng);
         let timing = match self.profile.durability_lag {
             None => WriteTiming { acked_at: synced_at, durable_at: synced_at },
@@ -185,8 +185,14 @@ mod tests {
     #[test]
     fn slowdown_scales_writes_and_syncs() {
         let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(1, 1));
-        assert_eq!(disk.write(Time(0), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at, Time(1_050));
-        assert_eq!(disk.write(Time(10_000), ONE_BYTE_ONE_SEEK, 1_000, &mut rng).durable_at, Time(20_500));
+        assert_eq!(
+            disk.write(Time(0), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at,
+            Time(1_050)
+        );
+        assert_eq!(
+            disk.write(Time(10_000), ONE_BYTE_ONE_SEEK, 1_000, &mut rng).durable_at,
+            Time(20_500)
+        );
     }
 
     #[test]
@@ -212,10 +218,10 @@ mod tests {
         assert_eq!((disk.pending_acks.len(), disk.peak_queue_len()), (1, 3));
     }
 
-    fn durable_times(sync_depth: u32, grouped: bool, writes: &[u64]) -> Vec<u64> {
-        let (write, sync) = (Duration::micros(10), Duration::millis(100));
+    fn durable_times(sync_depth: u32, grouped: bool, write_times: &[u64]) -> Vec<u64> {
+        let (seek, sync) = (Duration::micros(10), Duration::millis(100));
         let (access_latency, sync_latency) =
-            (DelayDistribution::Constant(write), DelayDistribution::Constant(sync));
+            (DelayDistribution::Constant(seek), DelayDistribution::Constant(sync));
         let profile = DiskProfile {
             access_latency,
             sync_latency,
@@ -224,18 +230,21 @@ mod tests {
             ..DiskProfile::default()
         };
         let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(1, 1));
-        writes.iter().map(|at| disk.write(Time(*at), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at.0).collect()
+        write_times
+            .iter()
+            .map(|at| disk.write(Time(*at), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at.0)
+            .collect()
     }
 
     #[test]
     fn group_commit_and_sync_depth() {
-        let writes = [0, 0, 50_000, 100_005, 300_000];
+        let write_times = [0, 0, 50_000, 100_005, 300_000];
         // Writes 2 and 3 arrive during the first sync and share the second; write 4 just misses it.
         let grouped = [100_010, 200_010, 200_010, 300_010, 400_010];
-        assert_eq!(durable_times(1, true, &writes), grouped);
+        assert_eq!(durable_times(1, true, &write_times), grouped);
         let ungrouped = [100_010, 200_010, 300_010, 400_010, 500_010];
-        assert_eq!(durable_times(1, false, &writes), ungrouped);
+        assert_eq!(durable_times(1, false, &write_times), ungrouped);
         let depth_two = [100_010, 100_020, 200_010, 200_020, 400_010];
-        assert_eq!(durable_times(2, false, &writes), depth_two);
+        assert_eq!(durable_times(2, false, &write_times), depth_two);
     }
 }

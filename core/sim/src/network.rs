@@ -350,9 +350,9 @@ impl Network {
 
     /// The link's profile under only the first `rules` rules.
     #[must_use]
-    pub fn profile_as_of(&self, rules: u32, from: NodeId, to: NodeId) -> LinkProfile {
+    pub fn profile_as_of(&self, rule_count: u32, from: NodeId, to: NodeId) -> LinkProfile {
         let mut profile = self.base;
-        for rule in self.rules.iter().take(rules as usize) {
+        for rule in self.rules.iter().take(rule_count as usize) {
             if rule.from.contains(from) && rule.to.contains(to) {
                 rule.change.apply(&mut profile);
             }

@@ -228,7 +228,7 @@ mod tests {
     fn matches_sorted_list() {
         let (mut rng, mut now) = (Rng::derive(1, 2), Time::ZERO);
         let (mut queue, mut list) = (EventQueue::default(), Vec::new());
-        let mut was_full = false;
+        let mut near_was_full = false;
         for number in 0..5_000_u64 {
             // Alternate between growing and draining.
             if rng.bernoulli(if number % 400 < 200 { 80 * PERCENT } else { 20 * PERCENT }) {
@@ -248,9 +248,9 @@ mod tests {
             }
             assert_eq!(queue.next_due(), list.first().map(|(due, _)| *due));
             assert_eq!((queue.len(), queue.iter().count()), (list.len(), list.len()));
-            was_full |= queue.near.len() == MAX_NEAR_KEYS;
+            near_was_full |= queue.near.len() == MAX_NEAR_KEYS;
         }
-        assert!(was_full);
+        assert!(near_was_full);
     }
 
     #[test]

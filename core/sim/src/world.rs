@@ -458,7 +458,7 @@ impl<M: Machine> World<M> {
         self.execute_effects(node, cause, out);
     }
 
-    fn defer_effects(&mut self) -> Vec<Effect<M>> {
+    fn take_remaining_effects(&mut self) -> Vec<Effect<M>> {
         core::mem::replace(&mut self.effects, self.buffer_pool.pop().unwrap_or_default())
     }
 
@@ -525,7 +525,7 @@ impl<M: Machine> World<M> {
                     self.nodes[node.index()].timers.retain(|(existing, _)| *existing != timer);
                 }
                 Effect::Persist(write) => {
-                    let deferred = self.defer_effects();
+                    let deferred = self.take_remaining_effects();
                     let slot = &mut self.nodes[node.index()];
                     let bytes = M::write_bytes(&write);
                     let bytes_and_seeks = (bytes, M::write_seeks(&write));
@@ -560,7 +560,7 @@ impl<M: Machine> World<M> {
                 }
                 Effect::Fence => {
                     if !self.nodes[node.index()].pending_writes.is_empty() {
-                        let deferred = self.defer_effects();
+                        let deferred = self.take_remaining_effects();
                         let slot = &mut self.nodes[node.index()];
                         let (due, incarnation) = (slot.disk.acked_at(), slot.incarnation);
                         let (write, delayed_sync, error) = (None, None, None);

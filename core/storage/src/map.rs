@@ -252,12 +252,12 @@ fn with_inserted<T: Clone>(bucket: &[T], offset: usize, entry: T) -> Rc<[T]> {
 
 impl<T: Keyed> CowMap<T> {
     /// The key's bucket index, and the number of entries in that bucket that are less than the key.
-    /// If `inclusive`, an equal entry counts too.
-    fn locate(&self, key: &Key, inclusive: bool) -> (usize, usize) {
+    /// If `count_equal`, an equal entry counts too.
+    fn locate(&self, key: &Key, count_equal: bool) -> (usize, usize) {
         let index = self.bucket(key.position());
         let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
         let offset = match Self::find(bucket, key) {
-            Ok(offset) => offset + usize::from(inclusive),
+            Ok(offset) => offset + usize::from(count_equal),
             Err(offset) => offset,
         };
         (index, offset)
@@ -281,20 +281,20 @@ impl<T: Keyed> OrderedStore for CowMap<T> {
     }
 
     fn scan<'a>(&'a self, (low, high): Bounds<'_, Key>) -> impl DoubleEndedIterator<Item = &'a T> {
-        let (first, from) = match low {
+        let (first_bucket, from) = match low {
             Bound::Included(key) => self.locate(key, false),
             Bound::Excluded(key) => self.locate(key, true),
             Bound::Unbounded => (0, 0),
         };
-        let (last, to) = match high {
+        let (last_bucket, to) = match high {
             Bound::Included(key) => self.locate(key, true),
             Bound::Excluded(key) => self.locate(key, false),
             Bound::Unbounded => (self.buckets.len(), 0),
         };
-        (first..=last).flat_map(move |index| {
+        (first_bucket..=last_bucket).flat_map(move |index| {
             let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
-            let from = if index == first { from } else { 0 };
-            let to = if index == last { to } else { bucket.len() };
+            let from = if index == first_bucket { from } else { 0 };
+            let to = if index == last_bucket { to } else { bucket.len() };
             bucket.get(from..to).unwrap_or(&[])
         })
     }

@@ -71,7 +71,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     }
 
     /// Splits off the upper half if the node is overfull.
-    fn split(&mut self) -> Option<Self> {
+    fn split_if_overfull(&mut self) -> Option<Self> {
         let half = self.fanout() / 2;
         if self.fanout() <= MAX_FANOUT {
             return None;
@@ -108,7 +108,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 old
             }
         };
-        (old, self.split().and_then(Self::into_child))
+        (old, self.split_if_overfull().and_then(Self::into_child))
     }
 
     fn delete(&mut self, key: &K) -> Option<V> {
@@ -148,7 +148,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
             // Unreachable: siblings have equal height.
             (Self::Leaf(_), Self::Inner(_)) | (Self::Inner(_), Self::Leaf(_)) => {}
         }
-        let upper = left.split().and_then(Self::into_child);
+        let upper = left.split_if_overfull().and_then(Self::into_child);
         children.splice(index..index, left.into_child().into_iter().chain(upper));
     }
 
@@ -422,7 +422,7 @@ mod tests {
         }
         let copy = tree.clone();
         tree.put((15_000, 1));
-        let shared = |a: &Node<u64, u64>, b: &Node<u64, u64>| match (a, b) {
+        let shared_child_count = |a: &Node<u64, u64>, b: &Node<u64, u64>| match (a, b) {
             (Node::Inner(left_children), Node::Inner(right_children)) => left_children
                 .iter()
                 .zip(right_children)
@@ -431,7 +431,7 @@ mod tests {
             _ => 0,
         };
         let Node::Inner(children) = &*tree.root else { panic!("expected an inner root node") };
-        assert_eq!(shared(&tree.root, &copy.root), children.len() - 1);
+        assert_eq!(shared_child_count(&tree.root, &copy.root), children.len() - 1);
         assert_eq!(copy.get(&15_000), Some(&(15_000, 0)));
     }
 }

@@ -35,8 +35,8 @@ fn time_round(text: &str) -> (Duration, Vec<(String, Duration)>) {
         session.compute(STEP_BUDGET);
         let progress = session.startup_progress();
         let clusters_done = progress.map_or(times.len(), |progress| progress.clusters_done);
-        let placing =
-            clusters_done > current_cluster || progress.is_some_and(|progress| progress.is_placing_keys);
+        let placing = clusters_done > current_cluster
+            || progress.is_some_and(|progress| progress.is_placing_keys);
         let time = if placing { &mut times[current_cluster] } else { &mut keygen_time };
         *time += started.elapsed();
         current_cluster = clusters_done;

@@ -96,7 +96,7 @@ impl Case {
             model: ModelKind::Store,
             histories: (0..5).flat_map(history_pair).collect(),
             baseline: workload
-                .has_baseline()
+                .has_porcupine_baseline()
                 .then_some((TEN_KEYS_SECONDS, BaselineScope::SlowestHistory)),
         }
     }

@@ -14,39 +14,110 @@ const MIN_STALENESS_STEPS: u32 = 2_000;
 pub(crate) struct Workload {
     keys: u64,
     /// Percentages of appends, puts and compare-and-sets. The rest are reads.
-    appends: u64,
-    puts: u64,
-    cas: u64,
+    append_percent: u64,
+    put_percent: u64,
+    cas_percent: u64,
     /// Number of distinct values; unbounded if `None`.
-    values: Option<u64>,
+    distinct_values: Option<u64>,
     /// Percentage of responses lost.
-    lost: u64,
+    lost_percent: u64,
 }
 
 impl Workload {
     /// Whether `check.rs` has a recorded time of the Porcupine checker for this workload.
-    pub(crate) fn has_baseline(self) -> bool {
-        self.keys == 10 && self.puts + self.cas == 0
+    pub(crate) fn has_porcupine_baseline(self) -> bool {
+        self.keys == 10 && self.put_percent + self.cas_percent == 0
     }
 }
 
 pub(crate) const WORKLOADS: [(&str, Workload); 8] = [
     (
         "ten keys, append",
-        Workload { keys: 10, appends: 50, puts: 0, cas: 0, values: None, lost: 0 },
+        Workload {
+            keys: 10,
+            append_percent: 50,
+            put_percent: 0,
+            cas_percent: 0,
+            distinct_values: None,
+            lost_percent: 0,
+        },
     ),
-    ("one key, append", Workload { keys: 1, appends: 50, puts: 0, cas: 0, values: None, lost: 0 }),
-    ("ten keys, all", Workload { keys: 10, appends: 20, puts: 15, cas: 15, values: None, lost: 2 }),
-    ("ten keys, put", Workload { keys: 10, appends: 0, puts: 50, cas: 0, values: None, lost: 2 }),
-    ("one key, put", Workload { keys: 1, appends: 0, puts: 50, cas: 0, values: None, lost: 0 }),
-    ("one key, all", Workload { keys: 1, appends: 20, puts: 15, cas: 15, values: None, lost: 0 }),
+    (
+        "one key, append",
+        Workload {
+            keys: 1,
+            append_percent: 50,
+            put_percent: 0,
+            cas_percent: 0,
+            distinct_values: None,
+            lost_percent: 0,
+        },
+    ),
+    (
+        "ten keys, all",
+        Workload {
+            keys: 10,
+            append_percent: 20,
+            put_percent: 15,
+            cas_percent: 15,
+            distinct_values: None,
+            lost_percent: 2,
+        },
+    ),
+    (
+        "ten keys, put",
+        Workload {
+            keys: 10,
+            append_percent: 0,
+            put_percent: 50,
+            cas_percent: 0,
+            distinct_values: None,
+            lost_percent: 2,
+        },
+    ),
+    (
+        "one key, put",
+        Workload {
+            keys: 1,
+            append_percent: 0,
+            put_percent: 50,
+            cas_percent: 0,
+            distinct_values: None,
+            lost_percent: 0,
+        },
+    ),
+    (
+        "one key, all",
+        Workload {
+            keys: 1,
+            append_percent: 20,
+            put_percent: 15,
+            cas_percent: 15,
+            distinct_values: None,
+            lost_percent: 0,
+        },
+    ),
     (
         "one key, cas of 5",
-        Workload { keys: 1, appends: 0, puts: 30, cas: 30, values: Some(5), lost: 0 },
+        Workload {
+            keys: 1,
+            append_percent: 0,
+            put_percent: 30,
+            cas_percent: 30,
+            distinct_values: Some(5),
+            lost_percent: 0,
+        },
     ),
     (
         "ten keys, cas of 5",
-        Workload { keys: 10, appends: 0, puts: 30, cas: 30, values: Some(5), lost: 0 },
+        Workload {
+            keys: 10,
+            append_percent: 0,
+            put_percent: 30,
+            cas_percent: 30,
+            distinct_values: Some(5),
+            lost_percent: 0,
+        },
     ),
 ];
 
@@ -78,7 +149,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
     // `Err(())` is a compare-and-set mismatch.
     type PendingOp = (usize, u64, String, String, u32, Option<Result<String, ()>>);
     let mut pending: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
-    let mut names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
+    let mut client_names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
     let (mut invoked, mut step, mut injected) = (0, 0, false);
     // Operands of operations whose response was lost. A checker lets these take effect at any later
     // time, so reading such a value would not be provably stale.
@@ -86,21 +157,21 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
     while invoked < OPERATIONS || pending.iter().any(Option::is_some) {
         step += 1;
         let client = rng.below(CLIENTS) as usize;
-        let Some((key, op_roll, operand, cas_value, started, result)) = pending[client].clone()
+        let Some((key, op_roll, operand, cas_new_value, started, result)) = pending[client].clone()
         else {
             if invoked == OPERATIONS {
                 continue;
             }
             let key = rng.below(workload.keys) as usize;
             let op_roll = rng.below(100);
-            let mut value = || match workload.values {
+            let mut value = || match workload.distinct_values {
                 Some(values) => rng.below(values).to_string(),
                 None => format!("{invoked}."),
             };
             let (operand, cas_value) = (value(), value());
             // With unique values, a compare-and-set must expect the current one to ever succeed.
-            let operand = match workload.values {
-                None if op_roll >= workload.appends + workload.puts => {
+            let operand = match workload.distinct_values {
+                None if op_roll >= workload.append_percent + workload.put_percent => {
                     store[key].last().map_or(String::new(), |(text, _)| text.clone())
                 }
                 _ => operand,
@@ -112,16 +183,21 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             let (first, second) =
                 (intern(&mut recorder, &operand), intern(&mut recorder, &cas_value));
             let input = match op_roll {
-                op_roll if op_roll < workload.appends => Input::Append(first),
-                op_roll if op_roll < workload.appends + workload.puts => Input::Put(first),
-                op_roll if op_roll < workload.appends + workload.puts + workload.cas => {
+                op_roll if op_roll < workload.append_percent => Input::Append(first),
+                op_roll if op_roll < workload.append_percent + workload.put_percent => {
+                    Input::Put(first)
+                }
+                op_roll
+                    if op_roll
+                        < workload.append_percent + workload.put_percent + workload.cas_percent =>
+                {
                     Input::Cas { expected: first, new: second }
                 }
                 _ => Input::Get,
             };
             let key_symbol = recorder.intern(&keys[key]);
             recorder
-                .call(&names[client], key_symbol, input, invoked)
+                .call(&client_names[client], key_symbol, input, invoked)
                 .expect("the client has no pending operation");
             pending[client] = Some((key, op_roll, operand, cas_value, step, None));
             invoked += 1;
@@ -131,15 +207,18 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
         let current = versions.last().map_or(String::new(), |(text, _)| text.clone());
         let Some(result) = result else {
             let (next, result) = match op_roll {
-                op_roll if op_roll < workload.appends => {
+                op_roll if op_roll < workload.append_percent => {
                     (Some(format!("{current}{operand}")), Ok(String::new()))
                 }
-                op_roll if op_roll < workload.appends + workload.puts => {
+                op_roll if op_roll < workload.append_percent + workload.put_percent => {
                     (Some(operand.clone()), Ok(String::new()))
                 }
-                op_roll if op_roll < workload.appends + workload.puts + workload.cas => {
+                op_roll
+                    if op_roll
+                        < workload.append_percent + workload.put_percent + workload.cas_percent =>
+                {
                     if current == operand {
-                        (Some(cas_value.clone()), Ok(String::new()))
+                        (Some(cas_new_value.clone()), Ok(String::new()))
                     } else {
                         (None, Err(()))
                     }
@@ -147,18 +226,19 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
                 _ => (None, Ok(current)),
             };
             versions.extend(next.map(|next| (next, step)));
-            pending[client] = Some((key, op_roll, operand, cas_value, started, Some(result)));
+            pending[client] = Some((key, op_roll, operand, cas_new_value, started, Some(result)));
             continue;
         };
         pending[client] = None;
-        let is_read = op_roll >= workload.appends + workload.puts + workload.cas;
-        if rng.below(100) < workload.lost {
+        let is_read =
+            op_roll >= workload.append_percent + workload.put_percent + workload.cas_percent;
+        if rng.below(100) < workload.lost_percent {
             recorder
-                .complete(&names[client], Output::Unknown, invoked)
+                .complete(&client_names[client], Output::Unknown, invoked)
                 .expect("the client has a pending operation");
             // The outcome stays unknown forever, so the client continues under a new name.
-            names[client].push('\'');
-            possibly_written_values.extend([operand, cas_value]);
+            client_names[client].push('\'');
+            possibly_written_values.extend([operand, cas_new_value]);
             continue;
         }
         let output = match result {
@@ -167,7 +247,10 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             Ok(found) => {
                 let mut found = found;
                 // Pick a value overwritten long before this read that cannot have been rewritten.
-                let cutoff = versions.iter().rposition(|(_, at)| at + MIN_STALENESS_STEPS < started).unwrap_or(0);
+                let cutoff = versions
+                    .iter()
+                    .rposition(|(_, at)| at + MIN_STALENESS_STEPS < started)
+                    .unwrap_or(0);
                 let stale = versions[..cutoff].iter().rev().find(|(text, _)| {
                     !possibly_written_values.contains(text)
                         && versions[cutoff..].iter().all(|(other, _)| other != text)
@@ -186,7 +269,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             }
         };
         recorder
-            .complete(&names[client], output, invoked)
+            .complete(&client_names[client], output, invoked)
             .expect("the client has a pending operation");
     }
     (recorder.into_history(), injected)

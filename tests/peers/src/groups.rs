@@ -19,7 +19,7 @@ use shardlab::sim::{DiskProfile, Event, LinkProfile, SimEventKind, World};
 use crate::measure::report_target;
 
 const HOSTS: u32 = 3;
-const ROUNDS: usize = 3;
+const TIMED_RUNS: usize = 3;
 const LOAD_MILLIS: u64 = 2_000;
 const PROPOSALS_PER_MILLI: u64 = 64;
 
@@ -60,7 +60,6 @@ fn cpu_time() -> std::time::Duration {
     std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
-
 /// A group quiesces after `quiesce_after` idle heartbeats, or never if that is zero. Hosts batch
 /// writes and messages for `linger`.
 fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
@@ -70,13 +69,8 @@ fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
     let mut out = Vec::new();
     for host in 0..HOSTS {
         let seed = Rng::derive(1, u64::from(host)).next_u64();
-        let config = Config {
-            groups: groups.clone(),
-            seed,
-            quiesce_after,
-            linger,
-            ..Config::default()
-        };
+        let config =
+            Config { groups: groups.clone(), seed, quiesce_after, linger, ..Config::default() };
         world.add(u64::from(host), Rc::new(config), DiskProfile::default());
     }
     for host in 0..HOSTS {
@@ -128,7 +122,7 @@ fn leader(world: &HostWorld, group: u32) -> Option<NodeId> {
 
 fn measure_load(groups: u32) -> LoadStats {
     let mut best = LoadStats::default();
-    for _ in 0..ROUNDS {
+    for _ in 0..TIMED_RUNS {
         let mut world = build_world(groups, Config::default().quiesce_after, Duration::micros(500));
         let mut out = Vec::new();
         advance(&mut world, Duration::seconds(4), &mut out, |_| {});
@@ -172,9 +166,8 @@ fn measure_load(groups: u32) -> LoadStats {
     best
 }
 
-
 /// Runs the benchmark and returns whether it met all targets.
-pub(crate) fn groups() -> bool {
+pub(crate) fn run_benchmark() -> bool {
     let quiesce_after = Config::default().quiesce_after;
     let (one_group, unquiesced_100) = (idle_event_rate(1, 0), idle_event_rate(100, 0));
     let (quiesced_100, quiesced_1000) =

@@ -15,7 +15,9 @@ const GROWTH_MAX: f64 = 15.0;
 
 /// Prints the timings and returns whether they meet their targets.
 pub(crate) fn isolation() -> bool {
-    println!("isolation: {ACCESSES_PER_TXN} list accesses per transaction; no native baseline available");
+    println!(
+        "isolation: {ACCESSES_PER_TXN} list accesses per transaction; no native baseline available"
+    );
     let (small_seconds, large_seconds) =
         (time_checker(TRANSACTIONS / 10), time_checker(TRANSACTIONS));
     let growth = large_seconds / small_seconds;
@@ -48,8 +50,9 @@ fn serial_history(count: u32) -> TxnHistory {
     for txn_index in 0..count {
         let accesses = (0..ACCESSES_PER_TXN).map(|access_index| {
             // Switch to 20 fresh keys every 200 transactions to keep the lists short.
-            let key =
-                history.symbols.intern(&format!("k{}", txn_index / 200 * 20 + rng.below(20) as u32));
+            let key = history
+                .symbols
+                .intern(&format!("k{}", txn_index / 200 * 20 + rng.below(20) as u32));
             let list: &mut Vec<_> = lists.entry(key).or_default();
             let read_probability_ppm = 500_000;
             if rng.bernoulli(read_probability_ppm) {
@@ -61,7 +64,8 @@ fn serial_history(count: u32) -> TxnHistory {
         });
         let accesses = accesses.collect();
         let client = history.symbols.intern(&format!("c{}", txn_index % 10));
-        let (call_time, return_time, outcome) = (2 * txn_index, 2 * txn_index + 1, TxnOutcome::Committed);
+        let (call_time, return_time, outcome) =
+            (2 * txn_index, 2 * txn_index + 1, TxnOutcome::Committed);
         history.transactions.push(Transaction {
             client,
             call_time,

@@ -53,7 +53,7 @@ fn main() {
         passed &= kernel::kernel();
     }
     if selected("placement") {
-        passed &= placement::placement();
+        passed &= placement::bench_placement();
         passed &= bulk_placement::bulk_placement();
     }
     if names.iter().any(|name| name == "survey") {
@@ -63,7 +63,7 @@ fn main() {
         passed &= raft::raft();
     }
     if selected("groups") {
-        passed &= groups::groups();
+        passed &= groups::run_benchmark();
     }
     if selected("shards") {
         passed &= shards::shards();

@@ -170,7 +170,8 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
     let ring = with_nodes(Ring::new(VNODES), nodes);
     let replica_ring = ring.clone();
     let mut hashring_default: hashring::HashRing<Vnode> = hashring::HashRing::new();
-    let mut hashring_mix: hashring::HashRing<Vnode, BuildMix> = hashring::HashRing::with_hasher(BuildMix);
+    let mut hashring_mix: hashring::HashRing<Vnode, BuildMix> =
+        hashring::HashRing::with_hasher(BuildMix);
     let vnodes = || (0..nodes).flat_map(|node| (0..VNODES).map(move |number| Vnode(node, number)));
     hashring_default.batch_add(vnodes().collect());
     hashring_mix.batch_add(vnodes().collect());
@@ -186,8 +187,8 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
         conhash_ring.add(&NamedNode(format!("n{node}")), VNODES as usize);
     }
     let mut hash_rings_mix = hash_rings::consistent::Ring::with_hasher(BuildMix);
-    let all: &'static [u32] = ids.clone().leak();
-    for node in all {
+    let leaked_ids: &'static [u32] = ids.clone().leak();
+    for node in leaked_ids {
         hash_rings_mix.insert_node(node, VNODES as usize);
     }
     let jumper = jumphash::JumpHasher::new();
@@ -206,8 +207,14 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
             "hashring 0.3.6, mix",
             batch_lookup(move |key| node_or_zero(hashring_mix.get(&key).map(|node| node.0))),
         ),
-        ("consistent_hash_ring 0.8.0, as shipped", batch_lookup(move |key| (*consistent_ring_default.get(key)).into())),
-        ("consistent_hash_ring 0.8.0, mix", batch_lookup(move |key| (*consistent_ring_mix.get(key)).into())),
+        (
+            "consistent_hash_ring 0.8.0, as shipped",
+            batch_lookup(move |key| (*consistent_ring_default.get(key)).into()),
+        ),
+        (
+            "consistent_hash_ring 0.8.0, mix",
+            batch_lookup(move |key| (*consistent_ring_mix.get(key)).into()),
+        ),
         (
             "conhash 0.5.1",
             batch_lookup(move |key| {
@@ -246,7 +253,10 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
                 table
             }),
         ),
-        ("maglev 0.2.1, mix", batch_lookup(move |key| node_or_zero(published_maglev.get(&key).copied()))),
+        (
+            "maglev 0.2.1, mix",
+            batch_lookup(move |key| node_or_zero(published_maglev.get(&key).copied())),
+        ),
         ("anchor", owner_lookup(with_nodes(Anchor::new(nodes * 2), nodes))),
         ("rendezvous", owner_lookup(with_nodes(Rendezvous::default(), nodes))),
     ]
@@ -293,7 +303,7 @@ fn median(values: &mut [f64]) -> f64 {
 }
 
 /// Alternates both closures. Returns the median of subject / baseline time, and the subject's µs.
-fn ratio(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64, f64) {
+fn compare_times(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64, f64) {
     let (mut ratios, mut micros) = (Vec::new(), Vec::new());
     for _ in 0..2 * ROUNDS + 1 {
         let start = cpu_time();
@@ -333,7 +343,7 @@ fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
 }
 
 /// Runs the benchmarks and returns whether all of them met their targets.
-pub(crate) fn placement() -> bool {
+pub(crate) fn bench_placement() -> bool {
     let mut passed = true;
     for (nodes, max_ratio) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
         let all = contestants(nodes);
@@ -368,14 +378,16 @@ pub(crate) fn placement() -> bool {
             "at least 4 times",
             fastest / ring >= 4.0,
         );
-        let replicas_ratio =
+        let vs_reference_replicas =
             ratio_of("three replicas: ring") / ratio_of("three replicas: reference");
-        let replicas_to_lookup = ratio_of("three replicas: ring");
+        let vs_reference_lookup = ratio_of("three replicas: ring");
         passed &= report_target(
             "three distinct replicas",
-            &format!("{replicas_to_lookup:.2}"),
-            &format!("at most 2x a reference lookup ({replicas_ratio:.2}x its replica lookup)"),
-            replicas_to_lookup <= 2.0,
+            &format!("{vs_reference_lookup:.2}"),
+            &format!(
+                "at most 2x a reference lookup ({vs_reference_replicas:.2}x its replica lookup)"
+            ),
+            vs_reference_lookup <= 2.0,
         );
     }
     passed &= bench_joins();
@@ -391,7 +403,7 @@ fn bench_joins() -> bool {
         // Cloning is excluded from the timing, as is freeing (hence `forget`). Computing the points
         // is included.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
-        let (ratio, micros) = ratio(
+        let (ratio, micros) = compare_times(
             || {
                 if let Some(mut ring) = copies.pop() {
                     ring.join(black_box(&new_node));
@@ -429,7 +441,7 @@ fn bench_maglev_tables() -> bool {
             })
             .collect();
         let weights = vec![100; nodes as usize];
-        let (ratio, micros) = ratio(
+        let (ratio, micros) = compare_times(
             || drop(black_box(populate(size, black_box(&permutations), &weights))),
             || drop(black_box(plain_maglev(size, black_box(&permutations)))),
         );

@@ -90,7 +90,11 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
     let program = scratch.join("porcupine");
     std::fs::write(&scratch_go_mod, go_mod_text).map_err(|error| error.to_string())?;
     let mut go = Command::new("go");
-    go.args(["build", "-mod=mod", "-modfile"]).arg(&scratch_go_mod).arg("-o").arg(&program).arg(".");
+    go.args(["build", "-mod=mod", "-modfile"])
+        .arg(&scratch_go_mod)
+        .arg("-o")
+        .arg(&program)
+        .arg(".");
     let built = go.current_dir(driver).output().map_err(|error| format!("go: {error}"))?;
     if built.status.success() {
         return Ok(program);
@@ -138,7 +142,8 @@ fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
     let (symbol_count, initial_value) = (history.symbols.len() as u32, history.initial_value.0);
     let (count, has_appends) = (events.len(), u8::from(has_appends));
     let limit_ms = (limit * 1e3) as u64;
-    let mut text = format!("history {limit_ms} {symbol_count} {count} {initial_value} {has_appends}\n");
+    let mut text =
+        format!("history {limit_ms} {symbol_count} {count} {initial_value} {has_appends}\n");
     for symbol in (0..symbol_count).map(Symbol) {
         for byte in history.symbols.text(symbol).bytes() {
             let _ = write!(text, "{byte:02x}");

@@ -46,7 +46,7 @@ struct Cost {
 
 struct RaftRsCluster {
     nodes: Vec<RawNode<MemStorage>>,
-    committed: [usize; 3],
+    committed_per_node: [usize; 3],
     queue: VecDeque<Message>,
     messages: u64,
 }
@@ -71,7 +71,7 @@ impl RaftRsCluster {
                 RawNode::new(&config, storage, &logger)
             })
             .collect::<Result<_, _>>()?;
-        Ok(Self { nodes, committed: [0; 3], queue: VecDeque::new(), messages: 0 })
+        Ok(Self { nodes, committed_per_node: [0; 3], queue: VecDeque::new(), messages: 0 })
     }
 
     fn add_committed(committed: &mut usize, entries: &[Entry]) {
@@ -88,7 +88,10 @@ impl RaftRsCluster {
                 idle = false;
                 let mut ready = node.ready();
                 self.queue.extend(ready.take_messages());
-                Self::add_committed(&mut self.committed[index], &ready.take_committed_entries());
+                Self::add_committed(
+                    &mut self.committed_per_node[index],
+                    &ready.take_committed_entries(),
+                );
                 let store = node.raft.raft_log.store.clone();
                 if !ready.entries().is_empty() {
                     store.wl().append(ready.entries())?;
@@ -99,7 +102,10 @@ impl RaftRsCluster {
                 self.queue.extend(ready.take_persisted_messages());
                 let mut light = node.advance(ready);
                 self.queue.extend(light.take_messages());
-                Self::add_committed(&mut self.committed[index], &light.take_committed_entries());
+                Self::add_committed(
+                    &mut self.committed_per_node[index],
+                    &light.take_committed_entries(),
+                );
                 node.advance_apply();
             }
             while let Some(message) = self.queue.pop_front() {
@@ -128,13 +134,13 @@ impl RaftRsCluster {
             done += batch_len;
             cluster.run_until_idle()?;
             assert_eq!(
-                cluster.committed[0], done,
+                cluster.committed_per_node[0], done,
                 "the raft-rs leader should have committed the batch"
             );
         }
         let time = cpu_time() - started;
         assert_eq!(
-            cluster.committed, [PROPOSALS; 3],
+            cluster.committed_per_node, [PROPOSALS; 3],
             "every raft-rs node should have committed all entries"
         );
         Ok(Cost { time, messages: cluster.messages })
@@ -151,9 +157,9 @@ fn entry_payload(number: usize) -> Vec<u8> {
 
 /// Selects byte strings as Raft commands, with no state machine to snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
-pub(crate) struct Bytes;
+pub(crate) struct BytesPayload;
 
-impl ours::Payload for Bytes {
+impl ours::Payload for BytesPayload {
     type Command = Vec<u8>;
     type State = ();
     fn command_bytes(command: &Vec<u8>) -> u64 {
@@ -167,13 +173,13 @@ impl ours::Payload for Bytes {
     }
 }
 
-type Node = ours::Node<Bytes>;
+type Node = ours::Node<BytesPayload>;
 
 struct ShardlabCluster {
-    nodes: Vec<(Node, ours::Durable<Bytes>, Rng)>,
-    committed: [usize; 3],
+    nodes: Vec<(Node, ours::Durable<BytesPayload>, Rng)>,
+    committed_per_node: [usize; 3],
     /// Undelivered messages as (sender, receiver, message).
-    queue: VecDeque<(NodeId, NodeId, ours::Message<Bytes>)>,
+    queue: VecDeque<(NodeId, NodeId, ours::Message<BytesPayload>)>,
     effects: Vec<Effect<Node>>,
     messages: u64,
 }
@@ -198,7 +204,7 @@ impl ShardlabCluster {
         });
         let nodes = nodes.collect();
         effects.clear();
-        Self { nodes, committed: [0; 3], queue: VecDeque::new(), effects, messages: 0 }
+        Self { nodes, committed_per_node: [0; 3], queue: VecDeque::new(), effects, messages: 0 }
     }
 
     /// Runs `act` on one node, carries out its effects and counts its newly committed commands.
@@ -210,25 +216,26 @@ impl ShardlabCluster {
         // A `Stored` timer tells the node that a disk write is durable, which here is immediate.
         // Other timers, such as election timeouts, never fire.
         while !effects.is_empty() {
-            let mut fired = None;
+            let mut stored_timer = None;
             for effect in effects.drain(..) {
                 match effect {
                     Effect::Send { to, message } => self.queue.push_back((id, to, message)),
                     Effect::Persist(write) => write.apply(durable),
                     Effect::SetTimer { timer: timer @ ours::Timer::Stored(_), .. } => {
-                        fired = Some(timer)
+                        stored_timer = Some(timer)
                     }
                     Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}
                     Effect::Fence | Effect::Reply { .. } | Effect::Trace(_) => {}
                     Effect::Halt | Effect::ReadDisk { .. } => {}
                 }
             }
-            if let Some(timer) = fired {
+            if let Some(timer) = stored_timer {
                 node.on_timer(timer, &mut Context::new(id, Time(0), rng, &mut effects));
             }
         }
         while let Some((_, entry)) = node.next_committed() {
-            self.committed[index] += usize::from(matches!(entry.data, ours::EntryData::Command(_)));
+            self.committed_per_node[index] +=
+                usize::from(matches!(entry.data, ours::EntryData::Command(_)));
         }
         self.effects = effects;
     }
@@ -253,11 +260,14 @@ impl ShardlabCluster {
             cluster.with_node(0, |node, ctx| assert!(node.propose(commands, ctx).is_ok()));
             done += batch_len;
             cluster.run_until_idle();
-            assert_eq!(cluster.committed[0], done, "the leader should have committed the batch");
+            assert_eq!(
+                cluster.committed_per_node[0], done,
+                "the leader should have committed the batch"
+            );
         }
         let time = cpu_time() - started;
         assert_eq!(
-            cluster.committed, [PROPOSALS; 3],
+            cluster.committed_per_node, [PROPOSALS; 3],
             "every node should have committed all entries"
         );
         Cost { time, messages: cluster.messages }
@@ -279,20 +289,20 @@ fn simulate_cluster(proposals: u64) -> u64 {
     let mut world: World<Node> = World::new(7, LinkProfile::default());
     let members = ours::Membership::from_voters((0..5).map(NodeId)).into();
     let config: Rc<_> = ours::Config { members, ..ours::Config::default() }.into();
-    let mut out = Vec::new();
+    let mut discarded_events = Vec::new();
     for node in 0..5 {
         world.add(node, config.clone(), DiskProfile::default());
     }
     for node in 0..5 {
-        world.start(NodeId(node), &mut out);
+        world.start(NodeId(node), &mut discarded_events);
     }
     let mut until = world.now();
     let mut run = |world: &mut World<Node>, span: Duration| {
         until += span;
         while world.next_due().is_some_and(|due| due <= until) {
-            world.step(&mut out);
-            if out.len() > 4_096 {
-                out.clear();
+            world.step(&mut discarded_events);
+            if discarded_events.len() > 4_096 {
+                discarded_events.clear();
             }
         }
         world.advance_to(until);

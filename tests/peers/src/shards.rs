@@ -18,7 +18,6 @@ at 2s move s3 to g7
 end 60s
 ";
 
-
 /// Prints the measurements and returns whether seeks to random times met their latency target.
 /// The page takes checkpoints of the simulation so that it can seek; the CLI does not.
 pub(crate) fn shards() -> bool {

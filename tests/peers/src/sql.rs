@@ -43,7 +43,7 @@ pub(crate) fn median(times: &[f64]) -> f64 {
 }
 
 /// Median of the per-round ratios.
-fn ratio(numerator: &[f64], denominator: &[f64]) -> f64 {
+fn median_ratio(numerator: &[f64], denominator: &[f64]) -> f64 {
     median(
         &numerator
             .iter()
@@ -135,11 +135,17 @@ pub(crate) fn sql() -> bool {
     copy_tables(&mut single, &sqlite, &mut duck);
     println!("SQL vs SQLite {}, single-thread CPU time", rusqlite::version());
     let mut passed = true;
-    let mut compare = |label: &str, ours: &[f64], peer: &[f64], max_ratio: f64| {
-        let (ratio, expected) =
-            (ratio(ours, peer), format!("{max_ratio:.2}x at most; {:.1} ms", median(peer)));
-        passed &=
-            report_target(&format!("  {label}"), &format!("{ratio:.2}x"), &expected, ratio <= max_ratio);
+    let mut compare = |label: &str, ours: &[f64], baseline: &[f64], max_ratio: f64| {
+        let (ratio, expected) = (
+            median_ratio(ours, baseline),
+            format!("{max_ratio:.2}x at most; {:.1} ms", median(baseline)),
+        );
+        passed &= report_target(
+            &format!("  {label}"),
+            &format!("{ratio:.2}x"),
+            &expected,
+            ratio <= max_ratio,
+        );
     };
     for (label, query) in QUERIES {
         let [mut sqlite_ms, mut single_ms, mut sharded_ms, mut duckdb_ms] =
@@ -178,7 +184,8 @@ pub(crate) fn sql() -> bool {
         let count_complete_rows = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
             while let Some(row) = rows.next().expect("row access failed") {
-                count += (0..ORDER_COLUMNS).filter(|index| row.get_ref(*index).is_ok()).count() / ORDER_COLUMNS;
+                count += (0..ORDER_COLUMNS).filter(|index| row.get_ref(*index).is_ok()).count()
+                    / ORDER_COLUMNS;
             }
             count
         };
@@ -188,7 +195,11 @@ pub(crate) fn sql() -> bool {
             // ours unprepared.
             let variants: [(f64, usize); 4] = [
                 time_ms(|| {
-                    keys().map(|it| count_complete_rows(sqlite_prepared.query([it]).expect("query failed"))).sum()
+                    keys()
+                        .map(|it| {
+                            count_complete_rows(sqlite_prepared.query([it]).expect("query failed"))
+                        })
+                        .sum()
                 }),
                 time_ms(|| {
                     keys()
@@ -217,11 +228,14 @@ pub(crate) fn sql() -> bool {
                 }),
             ];
             let (_, expected_rows) = variants[0];
-            assert!(variants.iter().all(|(_, rows)| *rows == expected_rows), "{label}: {variants:?}");
+            assert!(
+                variants.iter().all(|(_, rows)| *rows == expected_rows),
+                "{label}: {variants:?}"
+            );
             times.iter_mut().zip(variants).for_each(|(series, (ms, _))| series.push(ms));
         }
         let [sqlite_prepared_ms, prepared_ms, sqlite_unprepared_ms, unprepared_ms] = times;
-        let unprepared_ratio = ratio(&unprepared_ms, &sqlite_unprepared_ms);
+        let unprepared_ratio = median_ratio(&unprepared_ms, &sqlite_unprepared_ms);
         println!(
             "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {unprepared_ratio:.2}x of SQLite's",
             median(&prepared_ms)

@@ -104,12 +104,14 @@ pub(crate) fn sqllogictest() -> bool {
             Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
         let sqlite = Connection::open_in_memory().expect("failed to open SQLite");
         for batch in records.chunks(500) {
-            let (elapsed_ms, ()) = time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql))));
+            let (elapsed_ms, ()) =
+                time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql))));
             our_ms += elapsed_ms;
             let run_sqlite = |text: &str| {
                 sqlite.prepare(text)?.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()
             };
-            let (elapsed_ms, ()) = time_ms(|| batch.iter().for_each(|it| drop(run_sqlite(&it.sql))));
+            let (elapsed_ms, ()) =
+                time_ms(|| batch.iter().for_each(|it| drop(run_sqlite(&it.sql))));
             sqlite_ms += elapsed_ms;
         }
         for record in &records {

@@ -37,7 +37,6 @@ const ACCESSES_PER_TXN: u32 = 4;
 /// In parts per million.
 const FIFTY_PERCENT: u32 = 500_000;
 
-
 /// Runs the benchmarks and returns whether they met all targets.
 pub(crate) fn txn() -> bool {
     println!("txn: {ROWS} rows in memory; {STATEMENTS_PER_TXN} statements in each transaction");
@@ -288,7 +287,13 @@ fn time_checker(count: u32) -> f64 {
             let key = symbols.intern(&format!("k{}", rng.below(1_000)));
             if rng.bernoulli(FIFTY_PERCENT) {
                 version_number += 1;
-                versions.push(Version { writer: Some(txn), key, number: version_number, value, is_retained: true });
+                versions.push(Version {
+                    writer: Some(txn),
+                    key,
+                    number: version_number,
+                    value,
+                    is_retained: true,
+                });
                 newest.insert(key, version_number);
             } else {
                 let visible = newest.get(&key).map(|number| (key, *number)).into_iter().collect();

@@ -15,7 +15,7 @@ const LOADS: usize = 9;
 const MAX_FIRST_PAINT_MS: f64 = 100.0;
 
 /// The baseline: a page without CSS, JavaScript or WebAssembly.
-const ONE_LINE: &str =
+const BASELINE_HTML: &str =
     "<!doctype html><html lang=en><title>One line</title><p>One line.</p></html>";
 
 /// Milliseconds from the last byte of HTML to first contentful paint.
@@ -53,13 +53,14 @@ const INSTRUMENTATION: &str = "
 
 /// Benchmarks the built site in `dist`. Returns whether all targets were met.
 pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
-    let plain = paths::scratch().join("one-line");
-    paths::create_dir(&plain)?;
-    std::fs::write(plain.join("index.html"), ONE_LINE).map_err(|error| error.to_string())?;
-    let (plain, page) = (StaticServer::open(&plain)?, StaticServer::open(dist)?);
+    let baseline = paths::scratch().join("one-line");
+    paths::create_dir(&baseline)?;
+    std::fs::write(baseline.join("index.html"), BASELINE_HTML)
+        .map_err(|error| error.to_string())?;
+    let (baseline, page) = (StaticServer::open(&baseline)?, StaticServer::open(dist)?);
     let mut samples = [Vec::new(), Vec::new()];
     for _ in 0..LOADS {
-        for (site, samples) in [&plain, &page].into_iter().zip(&mut samples) {
+        for (site, samples) in [&baseline, &page].into_iter().zip(&mut samples) {
             let window = Window::open(Engine::Chromium)?;
             window.resize(1440, 900)?;
             window.navigate(&site.address())?;
@@ -67,11 +68,11 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
             samples.push(first_paint_ms.as_f64().ok_or("the browser reported no paint timing")?);
         }
     }
-    let [plain, page] = samples.map(SampleStats::new);
+    let [baseline, page] = samples.map(SampleStats::new);
     println!("page load: {LOADS} loads from localhost, each in a fresh Chromium");
-    let baseline_median = format!("{:.0} ms", plain.median);
+    let baseline_median = format!("{:.0} ms", baseline.median);
     println!(
-        "  {:<42} {baseline_median:>16}   {plain}",
+        "  {:<42} {baseline_median:>16}   {baseline}",
         "one line of text, first paint after HTML"
     );
     let measured = format!("{:.0} ms", page.median);

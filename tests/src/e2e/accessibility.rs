@@ -31,7 +31,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         Ok(lab.0.window.find_all("[data-role='shortcuts']")?.is_empty())
     })?;
     // From the top of the page, Tab reaches a node, and Enter opens it.
-    let mut steps = 0;
+    let mut tab_presses = 0;
     loop {
         lab.0.window.key("Tab")?;
         // Storage nodes on the stage have the role `storage`.
@@ -39,8 +39,8 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         if role == "storage" {
             break;
         }
-        steps += 1;
-        ensure(steps < 80, "80 tabs do not reach a node on the stage")?;
+        tab_presses += 1;
+        ensure(tab_presses < 80, "80 tabs do not reach a node on the stage")?;
     }
     lab.0.window.key("Enter")?;
     lab.0.window.find("[data-role='node-panel']").map(drop)

@@ -122,7 +122,9 @@ pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(
     let is_preparing = |lab: &lab::LabPage<'_, '_>| {
         Ok(!lab.0.window.find_all("[data-role='preparing']")?.is_empty())
     };
-    lab.wait_for("the initial placement to finish", |lab| is_preparing(lab).map(|is_preparing| !is_preparing))?;
+    lab.wait_for("the initial placement to finish", |lab| {
+        is_preparing(lab).map(|is_preparing| !is_preparing)
+    })?;
     // Seeking to the end is slow; rewinding must not wait for it.
     lab.0.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
     lab.0.window.key("End")?;

@@ -34,14 +34,14 @@ fn select_replica(lab: &LabPage<'_, '_>, node: &str) -> Result<(), String> {
 }
 
 /// Plays until an event's description contains the given text.
-fn run_until(lab: &LabPage<'_, '_>, content: &str) -> Result<(), String> {
+fn run_until(lab: &LabPage<'_, '_>, event_text: &str) -> Result<(), String> {
     let before = lab.time_micros()?;
     let script = "const field = document.querySelector('[data-role=until]');
         field.value = arguments[0];
         field.dispatchEvent(new Event('input', { bubbles: true }));
         await new Promise(resolve => setTimeout(resolve, 100));
         field.form.requestSubmit();";
-    lab.0.window.run_async(script, &[content.into()])?;
+    lab.0.window.run_async(script, &[event_text.into()])?;
     lab.wait_for("the run to stop", |lab| Ok(lab.time_micros()? > before && !lab.is_playing()?))
 }
 

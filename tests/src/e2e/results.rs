@@ -58,18 +58,18 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
         Ok(content.contains("p99"))
     })?;
     // Arrow keys move the chart's cursor, which announces the value of each cluster.
-    let cursor = "document.querySelector('.chart-hit-area')";
-    lab.0.window.run(&format!("{cursor}.focus()"), &[])?;
+    let chart_js = "document.querySelector('.chart-hit-area')";
+    lab.0.window.run(&format!("{chart_js}.focus()"), &[])?;
     for _ in 0..3 {
         lab.0.window.key("ArrowRight")?;
     }
-    let value_text = eval_string(&lab, &format!("{cursor}.getAttribute('aria-valuetext')"))?;
+    let value_text = eval_string(&lab, &format!("{chart_js}.getAttribute('aria-valuetext')"))?;
     ensure(
         value_text.contains("near ") && value_text.contains("far "),
         format!("a chart reads {value_text:?}"),
     )?;
     // `r` toggles between results and nodes. A `.small` stage is a thumbnail.
-    lab.0.window.run(&format!("{cursor}.blur()"), &[])?;
+    lab.0.window.run(&format!("{chart_js}.blur()"), &[])?;
     lab.0.window.key("r")?;
     lab.0.window.find(".stage:not(.small) [data-role='storage']")?;
     lab.0.window.key("r")?;
@@ -149,7 +149,7 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     accessibility::audit_both_themes(lab.0)
 }
 
-pub(super) fn defers_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, CAPTIONED_SCENARIO)?;
     // Wait for the "Show verdicts now" button and a node's load gauge.
     lab.0.window.find("[data-role='reveal']")?;

@@ -110,7 +110,8 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
                 area.value.slice(area.selectionStart, area.selectionEnd),
                 box.checkVisibility() && area.checkVisibility() && !area.disabled ? 'visible' : 'hidden'];";
     let output = lab.0.window.run(script, &[])?;
-    let (role, message, selected_text, visibility) = (&output[0], &output[1], &output[2], &output[3]);
+    let (role, message, selected_text, visibility) =
+        (&output[0], &output[1], &output[2], &output[3]);
     ensure(*role == "alert", format!("the crash dialog is not an alert: {output}"))?;
     let content = message.as_str().unwrap_or_default();
     ensure(
@@ -165,10 +166,10 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.wait_for_scenario_text("Four still nodes")?;
     lab.pause()?;
     lab.0.window.click("[data-role='play']")?;
-    let (steps, _) = count_updates()?;
+    let (reduced_updates, _) = count_updates()?;
     ensure(
-        (2..=7).contains(&steps),
-        format!("expected a clock update every 0.5 s, found {steps} in 2.6 s"),
+        (2..=7).contains(&reduced_updates),
+        format!("expected a clock update every 0.5 s, found {reduced_updates} in 2.6 s"),
     )
 }
 

@@ -51,13 +51,13 @@ pub fn compare_clusters<'m>(
     metrics: impl Iterator<Item = Measurement<'m>>,
     cluster_count: usize,
     spec: &ComparisonSpec,
-    expected: &[String],
+    asserted_metrics: &[String],
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
-    let is_expected = |name: &str| expected.iter().any(|metric| metric == name);
+    let is_expected = |name: &str| asserted_metrics.iter().any(|metric| metric == name);
     let header = |name: &str| {
         spec.primary.iter().find(|(metric, _)| *metric == name).map_or("", |(_, header)| *header)
     };
-    let mut primary_names: Vec<&str> = expected.iter().map(String::as_str).collect();
+    let mut primary_names: Vec<&str> = asserted_metrics.iter().map(String::as_str).collect();
     primary_names
         .extend(spec.primary.iter().map(|(name, _)| *name).filter(|name| !is_expected(name)));
     let mut compared: Vec<ComparedMetric> = Vec::new();

@@ -121,12 +121,12 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
             bars.len()
         ];
     let mut rows = Vec::new();
-    let mut lanes = 0;
+    let mut lane_count = 0;
     for client in clients {
         // End time and index of each lane's last bar. A call that never returned overlaps later
         // ones.
         let mut lane_ends: Vec<(u64, usize)> = Vec::new();
-        let row_top = top + lanes as f64 * LANE_HEIGHT;
+        let row_top = top + lane_count as f64 * LANE_HEIGHT;
         rows.push(ClientRow {
             client: client.to_owned(),
             y: row_top + LABEL_HEIGHT + BAR_HEIGHT / 2.0,
@@ -172,7 +172,7 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
             positions[index] =
                 BarLayout { x, width: end - x, y, max_chars, align_end, point: None };
         }
-        lanes += lane_ends.len();
+        lane_count += lane_ends.len();
     }
     let mut ordered: Vec<usize> =
         (0..bars.len()).filter(|index| bars[*index].linearization_position.is_some()).collect();
@@ -187,14 +187,14 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
             Some(scale.x(time).clamp(position.x + edge, position.x + position.width - edge));
     }
     // Shift overlapping points left, and hide those that no longer touch their bar.
-    let mut next_point_x = vec![f64::INFINITY; lanes];
+    let mut next_point_x = vec![f64::INFINITY; lane_count];
     for position in positions.iter_mut().rev() {
         let next_point_x = &mut next_point_x[((position.y - top) / LANE_HEIGHT) as usize];
         let point = position.point.map(|point| point.min(*next_point_x - 2.0 * POINT_RADIUS));
         position.point = point.filter(|point| point + POINT_RADIUS > position.x);
         *next_point_x = position.point.unwrap_or(*next_point_x);
     }
-    HistoryLayout { scale, rows, positions, height: top + lanes as f64 * LANE_HEIGHT + 8.0 }
+    HistoryLayout { scale, rows, positions, height: top + lane_count as f64 * LANE_HEIGHT + 8.0 }
 }
 
 /// Sorts `c2` before `c10`.

@@ -230,8 +230,11 @@ mod tests {
         for node in &geometry.nodes {
             assert!(node.center.y - geometry.node_radius > above.y + 46.0, "{node:?}");
             assert!(node.center.y + geometry.node_radius < below.y, "{node:?}");
-            let end = if node.anchor == "start" { 70.0 } else { -70.0 };
-            assert!((FRAME.x..FRAME.x + FRAME.width).contains(&(node.label.x + end)), "{node:?}");
+            let signed_label_width = if node.anchor == "start" { 70.0 } else { -70.0 };
+            assert!(
+                (FRAME.x..FRAME.x + FRAME.width).contains(&(node.label.x + signed_label_width)),
+                "{node:?}"
+            );
         }
     }
 

@@ -63,8 +63,8 @@ pub fn fit(frame: Rect, title_height: f64, angles: &[f64]) -> RingGeometry {
     if side >= MIN_FRAME_SIDE_FOR_LABELS && angles.len() <= MAX_LABELED_NODES {
         let [beside, stacked] =
             [false, true].map(|stacked| lay_out(frame, title_height, angles, Some(stacked)));
-        let is_larger = stacked.radius > beside.radius + MIN_STACKED_RADIUS_GAIN;
-        let candidates = if is_larger { [stacked, beside] } else { [beside, stacked] };
+        let prefers_stacked = stacked.radius > beside.radius + MIN_STACKED_RADIUS_GAIN;
+        let candidates = if prefers_stacked { [stacked, beside] } else { [beside, stacked] };
         if let Some(geometry) =
             candidates.into_iter().find(|it| !labels_overlap(&it.nodes, it.node_radius))
         {

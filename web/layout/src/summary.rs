@@ -181,7 +181,7 @@ pub fn summarize_violation(expectation: &str, reason: &str) -> String {
 /// Describes up to two metrics that appear in expectations and differ between clusters.
 /// `primary` holds the metrics of the main comparison table, each with one cell per cluster.
 #[must_use]
-pub fn summarize_expected(
+pub fn summarize_metrics_in_expectations(
     primary: &[ComparedMetric],
     cluster_names: &[String],
     expected_metrics: &[String],
@@ -216,16 +216,18 @@ pub fn summarize_expected(
         let with_cluster =
             |(cell, name): &(&MetricCell, &String)| format!("{} with {name}", cell.formatted);
         let text = if cells.len() > MAX_LISTED_CLUSTERS {
-            let ties = |extreme: &MetricCell| {
+            let other_cells_equal_to = |extreme: &MetricCell| {
                 cells.iter().filter(|it| it.0.formatted == extreme.formatted).count() - 1
             };
-            let describe_extreme = |extreme: &(&MetricCell, &String)| match ties(extreme.0) {
-                0 => with_cluster(extreme),
-                more => format!("{} ({} and {more} more)", extreme.0.formatted, extreme.1),
-            };
+            let describe_extreme =
+                |extreme: &(&MetricCell, &String)| match other_cells_equal_to(extreme.0) {
+                    0 => with_cluster(extreme),
+                    more => format!("{} ({} and {more} more)", extreme.0.formatted, extreme.1),
+                };
             // One extreme is an outlier if all remaining clusters tie with the opposite extreme.
-            let is_outlier =
-                |(_, rest): &(_, &(&MetricCell, &String))| ties(rest.0) + 2 == cells.len();
+            let is_outlier = |(_, rest): &(_, &(&MetricCell, &String))| {
+                other_cells_equal_to(rest.0) + 2 == cells.len()
+            };
             match [(min, max), (max, min)].into_iter().find(is_outlier) {
                 Some((outlier, rest)) => {
                     format!("{}, {} with all others", with_cluster(outlier), rest.0.formatted)
@@ -372,7 +374,7 @@ mod tests {
             metric("moved", vec![("9 %", 9), ("10 %", 10), ("89 %", 89), ("11 %", 11)]),
         ];
         assert_eq!(
-            summarize_expected(&primary, &names, &expected),
+            summarize_metrics_in_expectations(&primary, &names, &expected),
             "Write cost: 7 with a and 4 with b. Keys moved: from 9 % with a to 89 % with c."
         );
         let summarize = |values: [(i64, Option<Rank>); 4]| {
@@ -380,7 +382,7 @@ mod tests {
                 |(value, rank): (i64, _)| MetricCell { rank, ..cell((&value.to_string(), value)) };
             let moved =
                 ComparedMetric { cells: values.map(cell).into(), ..metric("moved", Vec::new()) };
-            summarize_expected(&[moved], &names, &expected)
+            summarize_metrics_in_expectations(&[moved], &names, &expected)
         };
         let summarize_unranked = |values: [i64; 4]| summarize(values.map(|it| (it, None)));
         assert_eq!(summarize_unranked([1, 0, 1, 1]), "Keys moved: 0 with b, 1 with all others.");

@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_have_two_to_four_digits() {
+    fn durations_use_a_readable_unit() {
         assert_eq!(time(950.0), "950 µs");
         assert_eq!(time(1_250.0), "1.25 ms");
         assert_eq!(time(12_500_000.0), "12.5 s");

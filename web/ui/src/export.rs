@@ -95,7 +95,7 @@ const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 /// Captures the visible drawing: the stage (the picture of the clusters), a space-time diagram, a
 /// history or a chart. `overlay_svg` converts the stage's HTML overlays to SVG.
 #[must_use]
-pub fn capture_stage(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImage> {
+pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImage> {
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
     let chart = source.closest(".chart").ok()?;
     let heading = chart.as_ref().and_then(|it| it.query_selector("h3").ok()??.text_content());
@@ -106,17 +106,17 @@ pub fn capture_stage(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImag
         Some(format!("{footer}, at {}", shardlab_layout::unit::timestamp(micros)))
     })?;
     let legend = document().query_selector(".lab .legend").ok()?.filter(|_| chart.is_none());
-    let extra_height = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
+    let legend_height = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
     let mut image = SvgImage::capture(
         &source,
         Captions { title: &title, footer: &footer, link: &link },
-        (extra_height, ""),
+        (legend_height, ""),
     )?;
     // Overlays and the legend are HTML outside the SVG element.
     let mut overlays =
         source.closest(".stage").ok()?.map_or_else(String::new, |it| overlay_svg(&it));
-    let top = source.get_bounding_client_rect().height();
-    overlays.extend(legend.map(|it| overlay::legend(&it, top)));
+    let legend_top = source.get_bounding_client_rect().height();
+    overlays.extend(legend.map(|it| overlay::legend(&it, legend_top)));
     image.text.insert_str(image.text.rfind("</svg>")?, &overlays);
     Some(image)
 }
@@ -135,12 +135,12 @@ impl SvgImage {
         let bounds = source.get_bounding_client_rect();
         let (width, mut height) = (bounds.width(), bounds.height() + extra_height);
         // The title lies at negative y, so that the drawing keeps its coordinates.
-        let top = CAPTION_HEIGHT;
+        let title_height = CAPTION_HEIGHT;
         let background = document().create_element_ns(Some(SVG_NAMESPACE), "rect").ok()?;
         let root = document().body()?.parent_element()?;
         let colors = window().get_computed_style(&root).ok()??;
         let set = |name, value: &str| background.set_attribute(name, value).ok();
-        set("y", &format!("{}", -top as i64))?;
+        set("y", &format!("{}", -title_height as i64))?;
         set("width", "100%")?;
         set("height", "100%")?;
         set("fill", &colors.get_property_value("background-color").ok()?)?;
@@ -162,17 +162,20 @@ impl SvgImage {
                 fitting_prefix.rfind(' ').map_or(rest.len(), |at| at + 1)
             });
             height += LINE_HEIGHT;
-            copy.append_child(&text_line(&rest[..line_end], height - 4.0, NORMAL_FONT_WEIGHT)?).ok()?;
+            copy.append_child(&text_line(&rest[..line_end], height - 4.0, NORMAL_FONT_WEIGHT)?)
+                .ok()?;
             rest = &rest[line_end..];
         }
         let link = document().create_element_ns(Some(SVG_NAMESPACE), "a").ok()?;
         link.set_attribute("href", captions.link).ok()?;
-        link.append_child(&text_line(captions.footer, height + LINE_HEIGHT, NORMAL_FONT_WEIGHT)?).ok()?;
+        link.append_child(&text_line(captions.footer, height + LINE_HEIGHT, NORMAL_FONT_WEIGHT)?)
+            .ok()?;
         copy.append_child(&text_line(captions.title, -9.0, BOLD_FONT_WEIGHT)?).ok()?;
         copy.append_child(&link).ok()?;
         height += 2.0 * CAPTION_HEIGHT;
         copy.set_attribute("xmlns", SVG_NAMESPACE).ok()?;
-        let view_box = [0.0, -top, width, height].map(|edge| (edge.round() as i64).to_string());
+        let view_box =
+            [0.0, -title_height, width, height].map(|edge| (edge.round() as i64).to_string());
         copy.set_attribute("viewBox", &view_box.join(" ")).ok()?;
         copy.set_attribute("width", &view_box[2]).ok()?;
         copy.set_attribute("height", &view_box[3]).ok()?;

@@ -147,8 +147,8 @@ fn inspect_artifacts(dist: &Path) -> Result<()> {
 /// Validates the URL of a directory and adds the trailing slash.
 pub(crate) fn parse_public_url(url: &str) -> Result<String> {
     let absolute = url.starts_with("https://") || url.starts_with("http://");
-    let special = url.contains(|c: char| c.is_whitespace() || "\"'<>&#?".contains(c));
-    ensure!(absolute && !special, "expected a URL such as https://example.org/lab/");
+    let has_unsafe_char = url.contains(|c: char| c.is_whitespace() || "\"'<>&#?".contains(c));
+    ensure!(absolute && !has_unsafe_char, "expected a URL such as https://example.org/lab/");
     Ok(format!("{}/", url.trim_end_matches('/')))
 }
 

@@ -96,7 +96,7 @@ fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlCommandError
 /// The first mismatch with DuckDB's rows. DuckDB divides in floating point, so quotients get a
 /// tolerance; all other values must match exactly.
 #[must_use]
-pub fn difference(actual: &[Row], expected: &[String]) -> Option<String> {
+pub fn first_mismatch(actual: &[Row], expected: &[String]) -> Option<String> {
     let values_match = |(actual, expected): (&Value, &str)| match (actual, expected.parse::<f64>())
     {
         // Only a quotient has more than six decimal places.
@@ -153,7 +153,7 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
                 seconds * 1e3
             );
             if let Some((duckdb_seconds, rows)) = duckdb_results.get(index) {
-                let difference = difference(&reply.rows, rows);
+                let difference = first_mismatch(&reply.rows, rows);
                 passed &= difference.is_none();
                 log_ratio_sum += (seconds / duckdb_seconds).ln();
                 print!(

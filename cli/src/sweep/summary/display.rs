@@ -57,7 +57,7 @@ impl SweepSummary {
             "range": [self.range.start, self.range.end],
             "seeds": self.records_by_seed.len(),
             "duplicates": self.duplicates,
-            "passed": self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Passed).len(),
+            "passed": self.seeds_where(|record| SeedOutcome::of(record) == SeedOutcome::Passed).len(),
             "failing": self.failing(),
             "undecided": self.undecided(),
             "untested": self.untested(),

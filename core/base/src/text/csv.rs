@@ -20,7 +20,7 @@ struct CellReader {
     length: usize,
     /// `None` until the cell's first byte is seen.
     quoted: Option<bool>,
-    complete: bool,
+    is_cell_complete: bool,
 }
 
 impl CellReader {
@@ -40,16 +40,22 @@ impl CellReader {
         }
         let best = (0..DELIMITERS.len()).max_by_key(|index| counts[*index]).unwrap_or(0);
         let reader = ReaderBuilder::new().delimiter(DELIMITERS[best]).build();
-        Self { reader, text: vec![0; INITIAL_CAPACITY], length: 0, quoted: None, complete: false }
+        Self {
+            reader,
+            text: vec![0; INITIAL_CAPACITY],
+            length: 0,
+            quoted: None,
+            is_cell_complete: false,
+        }
     }
 
     /// Reads a cell and returns whether it ends the row; `None` if the chunk is exhausted.
-    fn next(&mut self, chunk: &mut &[u8], is_last: bool) -> Option<bool> {
-        if self.complete {
-            (self.length, self.quoted, self.complete) = (0, None, false);
+    fn next(&mut self, chunk: &mut &[u8], is_last_chunk: bool) -> Option<bool> {
+        if self.is_cell_complete {
+            (self.length, self.quoted, self.is_cell_complete) = (0, None, false);
         }
         // `csv_core` treats empty input as end of file, so pass it only for the last chunk.
-        while is_last || !chunk.is_empty() {
+        while is_last_chunk || !chunk.is_empty() {
             if self.quoted.is_none() {
                 let first = chunk.iter().find(|byte| !SKIPPED_PREFIX.contains(byte));
                 self.quoted = first.map(|byte| *byte == b'"');
@@ -63,7 +69,7 @@ impl CellReader {
                 ReadFieldResult::End => break,
                 ReadFieldResult::OutputFull => self.text.resize(self.text.len() * 2, 0),
                 ReadFieldResult::Field { record_end } => {
-                    self.complete = true;
+                    self.is_cell_complete = true;
                     return Some(record_end);
                 }
             }
@@ -94,24 +100,24 @@ impl CellReader {
 pub struct RowReader {
     cells: CellReader,
     row: Vec<Vec<u8>>,
-    complete: bool,
+    is_row_complete: bool,
 }
 
 impl RowReader {
     /// `prefix` is the start of the input, used to detect the delimiter.
     #[must_use]
     pub fn new(prefix: &[u8]) -> Self {
-        Self { cells: CellReader::new(prefix), row: Vec::new(), complete: false }
+        Self { cells: CellReader::new(prefix), row: Vec::new(), is_row_complete: false }
     }
 
     /// The next row, or `None` if the chunk is exhausted. The last chunk may be empty.
-    pub fn next(&mut self, chunk: &mut &[u8], is_last: bool) -> Option<&[Vec<u8>]> {
-        if self.complete {
+    pub fn next(&mut self, chunk: &mut &[u8], is_last_chunk: bool) -> Option<&[Vec<u8>]> {
+        if self.is_row_complete {
             self.row.clear();
-            self.complete = false;
+            self.is_row_complete = false;
         }
-        while !self.complete {
-            self.complete = self.cells.next(chunk, is_last)?;
+        while !self.is_row_complete {
+            self.is_row_complete = self.cells.next(chunk, is_last_chunk)?;
             self.row.push(self.cells.cell().to_vec());
         }
         Some(&self.row)
@@ -120,7 +126,7 @@ impl RowReader {
     /// Length of the incomplete cell; grows without bound after an unclosed quote.
     #[must_use]
     pub fn pending_bytes(&self) -> usize {
-        if self.cells.complete { 0 } else { self.cells.length }
+        if self.cells.is_cell_complete { 0 } else { self.cells.length }
     }
 }
 
@@ -156,9 +162,9 @@ impl ColumnReader {
     }
 
     /// The next non-empty cell, or `None` if the chunk is exhausted. The last chunk may be empty.
-    pub fn next(&mut self, chunk: &mut &[u8], is_last: bool) -> Option<&[u8]> {
+    pub fn next(&mut self, chunk: &mut &[u8], is_last_chunk: bool) -> Option<&[u8]> {
         loop {
-            let ends_row = self.cells.next(chunk, is_last)?;
+            let ends_row = self.cells.next(chunk, is_last_chunk)?;
             let current_column = self.current_column;
             if self.first_multiline_row.is_none() && self.cells.cell().contains(&b'\n') {
                 self.first_multiline_row = Some(self.completed_rows + 1);
@@ -193,7 +199,7 @@ impl ColumnReader {
     /// Length of the incomplete cell; grows without bound after an unclosed quote.
     #[must_use]
     pub fn pending_bytes(&self) -> usize {
-        if self.cells.complete { 0 } else { self.cells.length }
+        if self.cells.is_cell_complete { 0 } else { self.cells.length }
     }
 }
 
@@ -276,8 +282,8 @@ mod tests {
             let (first, second) = TABLE.as_bytes().split_at(boundary);
             let (mut column, mut found) =
                 (ColumnReader::new(TABLE.as_bytes(), "user id"), Vec::new());
-            for (mut chunk, is_last) in [(first, false), (second, true)] {
-                while let Some(cell) = column.next(&mut chunk, is_last) {
+            for (mut chunk, is_last_chunk) in [(first, false), (second, true)] {
+                while let Some(cell) = column.next(&mut chunk, is_last_chunk) {
                     found.push(cell.to_vec());
                 }
             }
@@ -290,8 +296,8 @@ mod tests {
         for boundary in 3..=TABLE.len() {
             let (first, second) = TABLE.as_bytes().split_at(boundary);
             let (mut rows, mut found) = (RowReader::new(TABLE.as_bytes()), Vec::new());
-            for (mut chunk, is_last) in [(first, false), (second, true)] {
-                while let Some(row) = rows.next(&mut chunk, is_last) {
+            for (mut chunk, is_last_chunk) in [(first, false), (second, true)] {
+                while let Some(row) = rows.next(&mut chunk, is_last_chunk) {
                     found.push((row.len(), row.last().cloned().unwrap_or_default()));
                 }
             }

@@ -15,7 +15,7 @@ use core::ops::Range;
 pub struct ErrorReported;
 
 /// Spelling suggestions stop after this many diagnostics.
-const MAX_SUGGESTIONS: usize = 50;
+const MAX_DIAGNOSTICS_WITH_SUGGESTIONS: usize = 50;
 /// Maximum number of alternatives listed for an unknown keyword.
 const MAX_LISTED_KEYWORDS: usize = 12;
 
@@ -167,13 +167,13 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// The closest keyword. Disabled after many diagnostics to bound the time spent on garbage.
     pub fn suggest(&self, word: &str, keywords: &[KeywordDoc]) -> Option<&'static str> {
-        let within_limit = self.diagnostics.len() < MAX_SUGGESTIONS;
+        let within_limit = self.diagnostics.len() < MAX_DIAGNOSTICS_WITH_SUGGESTIONS;
         within_limit.then(|| nearest(word, keywords.iter().map(|(word, _)| *word))).flatten()
     }
 
     /// Rejects the last token, listing the alternatives and suggesting the closest.
     pub fn fail_not_one_of<T>(&mut self, word: &str, keywords: &[&str]) -> ParseResult<T> {
-        let within_limit = self.diagnostics.len() < MAX_SUGGESTIONS;
+        let within_limit = self.diagnostics.len() < MAX_DIAGNOSTICS_WITH_SUGGESTIONS;
         let suggestion = within_limit.then(|| nearest(word, keywords.iter().copied())).flatten();
         let mut message = format!("expected one of `{}`, found `{word}`", keywords.join("`, `"));
         if let Some(suggestion) = suggestion {

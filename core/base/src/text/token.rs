@@ -81,7 +81,7 @@ pub fn tokenize(text: &str) -> Vec<Line<'_>> {
         start += source_line.len() + 1;
         let is_continuation =
             source_line.starts_with([' ', '\t']) && !source_line.trim().is_empty();
-        let mut scanned = scan(source_line, line_start);
+        let mut scanned = scan_physical_line(source_line, line_start);
         scanned.number = number as u32 + 1;
         match lines.last_mut() {
             Some(previous) if is_continuation && !previous.tokens.is_empty() => {
@@ -109,7 +109,7 @@ pub fn tokenize(text: &str) -> Vec<Line<'_>> {
     lines
 }
 
-fn scan(source_line: &str, line_start: u32) -> Line<'_> {
+fn scan_physical_line(source_line: &str, line_start: u32) -> Line<'_> {
     let mut line = Line { start: line_start, ..Line::default() };
     let mut offset = 0;
     while let Some(next) = source_line[offset..].chars().next() {

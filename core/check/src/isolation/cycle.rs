@@ -35,7 +35,7 @@ const MAX_WORK: u64 = 200_000_000;
 
 /// The weakest isolation level that forbids a cycle with session edges (first row) or real-time
 /// edges (second row). The second column is for two adjacent `rw`, which snapshot isolation allows.
-const ORDERED_LEVELS: [[Level; 2]; 2] = [
+const WEAKEST_FORBIDDING_LEVELS: [[Level; 2]; 2] = [
     ["strong-session-snapshot-isolation", "strong-session-serializable"],
     ["strong-snapshot-isolation", "strict-serializable"],
 ];
@@ -73,7 +73,7 @@ pub(super) fn find(
             }
             // A session or real-time cycle adds nothing if the level that forbids it is already
             // violated. The search with data edges only (`order` 0) is never skipped for this.
-            let levels = order.checked_sub(1).map(|order| ORDERED_LEVELS[order]);
+            let levels = order.checked_sub(1).map(|order| WEAKEST_FORBIDDING_LEVELS[order]);
             let adjacent = usize::from(class.shape == CycleShape::Adjacent);
             if levels.is_some_and(|levels| is_violated(anomalies, levels[adjacent])) {
                 continue;
@@ -119,7 +119,7 @@ struct CycleSearch<'g> {
     generation: u32,
     /// Component ID by node.
     component: Vec<u32>,
-    component_id: u32,
+    current_component_id: u32,
     /// Height by node, such that no allowed edge leads upward. A node lower than the start of the
     /// cycle cannot lead back to it, so the search skips that node.
     heights: Vec<u32>,
@@ -136,7 +136,7 @@ impl<'g> CycleSearch<'g> {
             predecessor: alloc::vec![[(0, 0); PATH_STATES]; nodes],
             generation: 0,
             component: alloc::vec![0; nodes],
-            component_id: 0,
+            current_component_id: 0,
             heights: graph.heights(kinds),
         }
     }
@@ -148,15 +148,17 @@ impl<'g> CycleSearch<'g> {
         first: EdgeKind,
         work: &mut u64,
     ) -> Option<Vec<Edge>> {
-        self.component_id += 1;
+        self.current_component_id += 1;
         for node in component {
-            self.component[*node as usize] = self.component_id;
+            self.component[*node as usize] = self.current_component_id;
         }
         let graph = self.graph;
         for node in component.iter().filter(|node| !graph.is_hub(**node)) {
             for edge_index in graph.out_edges(*node) {
                 let edge = graph.edges[edge_index];
-                if edge.kind != first || self.component[edge.to as usize] != self.component_id {
+                if edge.kind != first
+                    || self.component[edge.to as usize] != self.current_component_id
+                {
                     continue;
                 }
                 if let Some(cycle) = self.shortest_cycle(edge, work) {
@@ -241,7 +243,7 @@ impl<'g> CycleSearch<'g> {
                 *work += 1;
                 let edge = graph.edges[edge_index];
                 if !self.kinds.contains(edge.kind)
-                    || self.component[edge.to as usize] != self.component_id
+                    || self.component[edge.to as usize] != self.current_component_id
                 {
                     continue;
                 }

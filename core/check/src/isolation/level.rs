@@ -137,7 +137,7 @@ pub fn weakest(violated: &[Level]) -> Vec<Level> {
 /// G-SIb and G-SI depend on the snapshot start points that the database chose, which a history does
 /// not record. They are reported only if they occur for every possible choice: G-single implies
 /// G-SIb, and G-nonadjacent implies G-SI (Cerone and Gotsman, 2016).
-const IMPLIES: [(&str, &[&str]); 18] = [
+const ANOMALY_IMPLICATIONS: [(&str, &[&str]); 18] = [
     ("G0", &["G1c"]),
     ("G1a", &["G1"]),
     ("G1b", &["G1"]),
@@ -167,8 +167,10 @@ pub fn implied_anomalies(anomaly: &str) -> Vec<String> {
     let mut closure = Vec::from([&anomaly[..anomaly.len() - order_suffix.len()]]);
     let mut index = 0;
     while let Some(name) = closure.get(index).copied() {
-        for next in
-            IMPLIES.iter().filter(|(premise, _)| *premise == name).flat_map(|(_, next)| *next)
+        for next in ANOMALY_IMPLICATIONS
+            .iter()
+            .filter(|(premise, _)| *premise == name)
+            .flat_map(|(_, next)| *next)
         {
             if !closure.contains(next) {
                 closure.push(next);

@@ -96,7 +96,9 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
 
 impl<'h> Analyzer<'h> {
     /// Transactions whose client saw the commit. Excludes inferred commits, whose reads are unknown.
-    fn committed_transactions(&self) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
+    fn acknowledged_transactions(
+        &self,
+    ) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
         let transactions = (0..).zip(&self.history.transactions);
         transactions.filter(|(txn_index, it)| {
             it.outcome == TxnOutcome::Committed && self.committed[*txn_index as usize]
@@ -137,7 +139,7 @@ impl<'h> Analyzer<'h> {
     /// An indeterminate transaction committed if a committed one read its write.
     fn infer_commits(&mut self) {
         let mut observed = Vec::new();
-        for (_, transaction) in self.committed_transactions() {
+        for (_, transaction) in self.acknowledged_transactions() {
             for access in &transaction.accesses {
                 let (key, values) = match access {
                     MicroOp::ReadList { key, values } => (*key, values.as_slice()),
@@ -155,7 +157,7 @@ impl<'h> Analyzer<'h> {
 
     /// Checks each transaction's internal consistency and the origin of the values it read.
     fn check_transactions(&mut self) {
-        let transactions: Vec<_> = self.committed_transactions().collect();
+        let transactions: Vec<_> = self.acknowledged_transactions().collect();
         for (txn_index, transaction) in transactions {
             // Per key: the whole expected value (true), or only the suffix this transaction
             // appended (false).
@@ -328,7 +330,7 @@ impl<'h> Analyzer<'h> {
     fn infer_list_edges(&mut self) {
         let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
         let mut appends: BTreeMap<Symbol, Vec<(u32, Symbol)>> = BTreeMap::new();
-        for (txn_index, transaction) in self.committed_transactions() {
+        for (txn_index, transaction) in self.acknowledged_transactions() {
             for (statement_index, access) in transaction.accesses.iter().enumerate() {
                 match access {
                     MicroOp::ReadList { key, values } => {
@@ -375,7 +377,7 @@ impl<'h> Analyzer<'h> {
                 .map(|(txn, _)| *txn)
                 .collect();
             unobserved_appenders.dedup();
-            let mut last_readers = Vec::new();
+            let mut longest_list_readers = Vec::new();
             for (txn_index, statement_index, values) in reads {
                 if !order.starts_with(values) {
                     self.report_once("incompatible-order", |this| {
@@ -409,7 +411,7 @@ impl<'h> Analyzer<'h> {
                     }
                     // No transaction wrote the next element; `check_read` reports that.
                     Some(None) => {}
-                    None => last_readers.push((txn_index, read)),
+                    None => longest_list_readers.push((txn_index, read)),
                 }
             }
             let last_writer = writers
@@ -419,7 +421,7 @@ impl<'h> Analyzer<'h> {
                 .map(|txn| (txn, order_evidence(order[order.len() - 1])));
             self.add_unobserved_append_edges(
                 key,
-                (last_writer, &last_readers),
+                (last_writer, &longest_list_readers),
                 &unobserved_appenders,
             );
         }
@@ -460,7 +462,7 @@ impl<'h> Analyzer<'h> {
         let mut readers: BTreeMap<(Symbol, Symbol), Vec<(u32, usize)>> = BTreeMap::new();
         let mut overwriters: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
         let mut writers: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
-        for (txn_index, transaction) in self.committed_transactions() {
+        for (txn_index, transaction) in self.acknowledged_transactions() {
             // Per key: the first value read, or `None` once the transaction has written the key.
             let mut first_reads: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
             for (statement_index, access) in transaction.accesses.iter().enumerate() {

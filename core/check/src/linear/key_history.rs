@@ -52,7 +52,7 @@ impl Effect {
     }
 
     /// Whether the effect may move the key out of the `UNOBSERVED` state.
-    pub(super) fn may_leave_unobserved(self) -> bool {
+    pub(super) fn may_exit_unobserved_state(self) -> bool {
         matches!(self, Self::Set(_) | Self::Sequence(_))
     }
 
@@ -93,7 +93,7 @@ pub(super) struct KeyHistory {
     /// be linearized directly before any overwrite, where nothing can observe it.
     pub(super) may_be_dead: Vec<bool>,
     /// Number of operations that may move the key out of the `UNOBSERVED` state.
-    pub(super) resets: u32,
+    pub(super) unobserved_exit_count: u32,
     /// False if `producers` is incomplete and must not be used for pruning.
     pub(super) producers_known: bool,
     /// Whether any `Append` remains after `bind_appends` has replaced those whose result is known.
@@ -134,14 +134,14 @@ impl KeyHistory {
             (operation.call_time <= cutoff_time && operation.output != Output::Failed)
                 .then_some((*index, operation))
         };
-        let rows = || operations.iter().filter_map(truncate);
-        let versioned = rows().any(|(_, operation)| {
+        let operations_until_cutoff = || operations.iter().filter_map(truncate);
+        let versioned = operations_until_cutoff().any(|(_, operation)| {
             matches!(operation.input, Input::PutIfVersion { .. })
                 || matches!(operation.output, Output::FoundVersioned { .. })
         });
         let mut observed = Vec::new();
         let mut has_appends = false;
-        for (_, operation) in rows() {
+        for (_, operation) in operations_until_cutoff() {
             for access in history.accesses_of(&operation).filter(|access| access.key == key) {
                 match access.input {
                     Input::Cas { expected: from, .. } => observed.push(from),
@@ -164,7 +164,7 @@ impl KeyHistory {
             consumers: Vec::new(),
             producers: Vec::new(),
             may_be_dead: Vec::new(),
-            resets: 0,
+            unobserved_exit_count: 0,
             producers_known: true,
             has_appends,
             space: StateSpace::new(observed, symbols),
@@ -174,7 +174,7 @@ impl KeyHistory {
             false => key_history.space.value_state(history.initial_value, symbols),
         };
         let mut open_ops = Vec::new();
-        for (index, operation) in rows() {
+        for (index, operation) in operations_until_cutoff() {
             let accesses = history.accesses_of(&operation).filter(|access| access.key == key);
             let Some(effect) = key_history.net_effect(accesses, history) else { continue };
             if operation.is_open() {
@@ -423,8 +423,8 @@ impl KeyHistory {
             for state in &self.produced_states[from as usize..to as usize] {
                 self.producers[*state as usize] += op_count;
             }
-            if self.class_effects[class as usize].may_leave_unobserved() {
-                self.resets += op_count;
+            if self.class_effects[class as usize].may_exit_unobserved_state() {
+                self.unobserved_exit_count += op_count;
             }
         }
     }

@@ -272,9 +272,9 @@ impl LinearizabilityChecker {
             self.verdict = Some(Verdict::Unknown);
             return;
         }
-        let decided =
+        let is_already_linearizable =
             |task: &Task| self.partitions[task.partition()].verdict == Some(Verdict::Linearizable);
-        if self.search.is_none() && self.tasks.front().is_some_and(decided) {
+        if self.search.is_none() && self.tasks.front().is_some_and(is_already_linearizable) {
             self.untried = self.untried.saturating_sub(1);
             self.tasks.pop_front();
             return;
@@ -305,8 +305,8 @@ impl LinearizabilityChecker {
             remaining.min(work_limit.min(self.budget.work).saturating_sub(self.work)),
         );
         self.work += search.work() - work_before + 1;
-        let exhausted = self.untried > 0 && search.work() >= FIRST_ATTEMPT_WORK;
-        if outcome.is_none() && !exhausted {
+        let first_attempt_exhausted = self.untried > 0 && search.work() >= FIRST_ATTEMPT_WORK;
+        if outcome.is_none() && !first_attempt_exhausted {
             return;
         }
         self.untried = self.untried.saturating_sub(1);

@@ -37,7 +37,7 @@ pub(super) struct MultiKeyModel {
     /// Concatenated state tuples.
     key_states: Vec<StateId>,
     /// Open-addressing index of the tuples: state ID plus one, or 0 if free.
-    table: Vec<u32>,
+    intern_table: Vec<u32>,
     /// Scratch tuple for the successor state.
     next_states: Vec<StateId>,
     /// Key index, required state, and whether that state may be reachable.
@@ -88,7 +88,7 @@ impl MultiKeyModel {
         }
         entries.sort();
         let mut rows = OperationTable::default();
-        let (mut effects, mut open, mut open_effects): (
+        let (mut effects, mut open_calls, mut open_effects): (
             Vec<KeyEffects>,
             Vec<(u32, u32)>,
             Vec<KeyEffects>,
@@ -98,7 +98,7 @@ impl MultiKeyModel {
             let operation = &history.operations[op_index as usize];
             let op_effects = op_entries.iter().map(|(_, key, class)| (*key, *class)).collect();
             if operation.return_time == OPEN || operation.return_time > cutoff_time {
-                open.push((op_index, operation.call_time));
+                open_calls.push((op_index, operation.call_time));
                 open_effects.push(op_effects);
             } else {
                 rows.push(op_index, operation.call_time, operation.return_time);
@@ -106,7 +106,7 @@ impl MultiKeyModel {
             }
         }
         effects.append(&mut open_effects);
-        let (effects, _) = rows.classify(effects, open.into_iter());
+        let (effects, _) = rows.classify(effects, open_calls.into_iter());
         let mut model = Self {
             rows,
             next_states: key_models
@@ -116,7 +116,7 @@ impl MultiKeyModel {
             key_models,
             effects,
             key_states: Vec::new(),
-            table: alloc::vec![0; 64],
+            intern_table: alloc::vec![0; 64],
             targets: Vec::new(),
         };
         // The initial tuple is interned first, so it gets state ID 0.
@@ -130,10 +130,12 @@ impl MultiKeyModel {
     }
 
     fn slot(&self, key_states: &[StateId]) -> usize {
-        let mask = self.table.len() - 1;
+        let mask = self.intern_table.len() - 1;
         let hash = key_states.iter().fold(1, |hash, state| mix(hash ^ u64::from(*state)));
         let mut slot = hash as usize & mask;
-        while self.table[slot] > 0 && self.key_states(self.table[slot] - 1) != key_states {
+        while self.intern_table[slot] > 0
+            && self.key_states(self.intern_table[slot] - 1) != key_states
+        {
             slot = (slot + 1) & mask;
         }
         slot
@@ -143,19 +145,19 @@ impl MultiKeyModel {
     fn intern_next(&mut self) -> StateId {
         let mut slot = self.slot(&self.next_states);
         let count = self.key_states.len() / self.key_models.len().max(1);
-        if self.table[slot] == 0 {
-            if count * 2 >= self.table.len() {
-                self.table = alloc::vec![0; self.table.len() * 2];
+        if self.intern_table[slot] == 0 {
+            if count * 2 >= self.intern_table.len() {
+                self.intern_table = alloc::vec![0; self.intern_table.len() * 2];
                 for state in 0..count as StateId {
                     let slot = self.slot(self.key_states(state));
-                    self.table[slot] = state + 1;
+                    self.intern_table[slot] = state + 1;
                 }
                 slot = self.slot(&self.next_states);
             }
             self.key_states.extend_from_slice(&self.next_states);
-            self.table[slot] = count as u32 + 1;
+            self.intern_table[slot] = count as u32 + 1;
         }
-        self.table[slot] - 1
+        self.intern_table[slot] - 1
     }
 
     /// Yields (model, key index, per-key class) for each key that the class accesses.
@@ -313,6 +315,6 @@ impl SearchModel for MultiKeyModel {
     }
 
     fn memory_words(&self) -> usize {
-        self.key_states.len() + self.table.len()
+        self.key_states.len() + self.intern_table.len()
     }
 }

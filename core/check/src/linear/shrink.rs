@@ -25,7 +25,7 @@ pub(super) struct Shrinker {
     culprit: u32,
     cutoff_time: u32,
     chunk_size: usize,
-    cursor: usize,
+    chunk_start: usize,
     /// Whether anything was removed since the last single-operation pass began.
     changed: bool,
     candidate: Vec<u32>,
@@ -55,7 +55,7 @@ impl Shrinker {
             culprit,
             cutoff_time,
             chunk_size,
-            cursor: 0,
+            chunk_start: 0,
             changed: false,
             candidate: Vec::new(),
         }
@@ -68,20 +68,21 @@ impl Shrinker {
     /// The next subset to check, or `None` at the fixed point.
     pub(super) fn next_candidate(&mut self, history: &History) -> Option<Vec<u32>> {
         loop {
-            if self.cursor >= self.remaining.len() {
+            if self.chunk_start >= self.remaining.len() {
                 if self.chunk_size == 1 && !self.changed {
                     return None;
                 }
                 if self.chunk_size == 1 {
                     self.changed = false;
                 }
-                self.cursor = 0;
+                self.chunk_start = 0;
                 self.chunk_size = (self.chunk_size / 2).max(1);
             }
-            let chunk = self.cursor..(self.cursor + self.chunk_size).min(self.remaining.len());
+            let chunk =
+                self.chunk_start..(self.chunk_start + self.chunk_size).min(self.remaining.len());
             let removed: Vec<u32> = self.removable(history, chunk.clone());
             if removed.is_empty() {
-                self.cursor = chunk.end;
+                self.chunk_start = chunk.end;
                 continue;
             }
             let mut rest = self.remaining.clone();
@@ -97,14 +98,14 @@ impl Shrinker {
             self.remaining = core::mem::take(&mut self.candidate);
             self.changed = true;
         } else {
-            self.cursor += self.chunk_size;
+            self.chunk_start += self.chunk_size;
         }
     }
 
     /// The operations in `range` that can be removed together.
     fn removable(&self, history: &History, range: core::ops::Range<usize>) -> Vec<u32> {
         let collect_accesses = |index: u32, accesses: &mut Vec<TimedAccess>| {
-            let operation = self.truncate(&history.operations[index as usize]);
+            let operation = self.as_of_cutoff(&history.operations[index as usize]);
             let is_checked_key = |access: &Access| self.keys.binary_search(&access.key).is_ok();
             let (call_time, return_time) = (operation.call_time, operation.return_time);
             let timed = |access| TimedAccess { access, call_time, return_time };
@@ -121,7 +122,7 @@ impl Shrinker {
         // Iterate backwards: a retained write, such as a compare-and-set, may observe an earlier
         // one, which must then stay too. The chunk's reads are all removed, so they need no write.
         let writes = |index: u32| {
-            let operation = self.truncate(&history.operations[index as usize]);
+            let operation = self.as_of_cutoff(&history.operations[index as usize]);
             history.accesses_of(&operation).any(|access| may_write(&access))
         };
         let chunk_ops =
@@ -142,7 +143,7 @@ impl Shrinker {
     }
 
     /// Treats an operation that returns after `cutoff_time` as open.
-    fn truncate(&self, operation: &Operation) -> Operation {
+    fn as_of_cutoff(&self, operation: &Operation) -> Operation {
         let mut operation = *operation;
         if operation.return_time > self.cutoff_time {
             (operation.output, operation.return_time) = (Output::Unknown, OPEN);

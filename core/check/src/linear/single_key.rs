@@ -30,7 +30,7 @@ pub(super) struct SingleKeyModel {
     /// Remaining operations that may move the key out of the `UNOBSERVED` state.
     resets: u32,
     /// Number of states that have consumers but no producer left.
-    unproducible: u32,
+    unproducible_count: u32,
     zones: Zones,
     /// The state required by the earliest-returning operation that is not yet linearized.
     target: Option<StateId>,
@@ -44,15 +44,16 @@ impl SingleKeyModel {
             consumers: key_history.consumers.clone(),
             producers: key_history.producers.clone(),
             total_consumers: key_history.consumers.iter().sum(),
-            resets: key_history.resets,
-            unproducible: 0,
+            resets: key_history.unobserved_exit_count,
+            unproducible_count: 0,
             zones: Zones::new(&key_history),
             target: None,
             target_reachable: true,
             key_history,
         };
         let states = 0..model.consumers.len() as StateId;
-        model.unproducible = states.filter(|state| model.is_unproducible(*state)).count() as u32;
+        model.unproducible_count =
+            states.filter(|state| model.is_unproducible(*state)).count() as u32;
         model
     }
 
@@ -79,8 +80,8 @@ impl SingleKeyModel {
 
     fn update_unproducible(&mut self, state: StateId, was_unproducible: bool) {
         match (was_unproducible, self.is_unproducible(state)) {
-            (false, true) => self.unproducible += 1,
-            (true, false) => self.unproducible -= 1,
+            (false, true) => self.unproducible_count += 1,
+            (true, false) => self.unproducible_count -= 1,
             _ => {}
         }
     }
@@ -165,7 +166,7 @@ impl SearchModel for SingleKeyModel {
         if effect.is_read_only() {
             return;
         }
-        if effect.may_leave_unobserved() {
+        if effect.may_exit_unobserved_state() {
             adjust_count(&mut self.resets, is_linearized);
         }
         for index in 0..self.key_history.produces(class).len() {
@@ -183,7 +184,7 @@ impl SearchModel for SingleKeyModel {
         // `UNOBSERVED`.
         let exempt_count =
             u32::from(self.key_history.producers_known && self.is_unproducible(state));
-        self.key_history.producers_known && self.unproducible > exempt_count
+        self.key_history.producers_known && self.unproducible_count > exempt_count
             || state == UNOBSERVED && self.total_consumers > 0 && self.resets == 0
     }
     /// The memory of states that counts against the search's limit. This model reports none.

@@ -75,14 +75,14 @@ impl HistoryGenerator {
             history.clients.push(name);
         }
         // Per client: the running operation's index and, once applied, its correct output.
-        let mut open: Vec<Option<(usize, Option<Output>)>> = alloc::vec![None; clients as usize];
+        let mut running: Vec<Option<(usize, Option<Output>)>> = alloc::vec![None; clients as usize];
         let (mut state, mut version) = (ABSENT, 0_u32);
         let mut time = 0;
-        while history.operations.len() < operations || open.iter().any(Option::is_some) {
+        while history.operations.len() < operations || running.iter().any(Option::is_some) {
             let client = self.rng.below(clients) as usize;
-            match open[client] {
+            match running[client] {
                 None if history.operations.len() < operations => {
-                    open[client] = Some((history.operations.len(), None));
+                    running[client] = Some((history.operations.len(), None));
                     let input = self.input(&values, unused_values.pop(), (state, version));
                     history.operations.push(Operation {
                         client: client as u32,
@@ -133,10 +133,10 @@ impl HistoryGenerator {
                         Input::PutIfVersion { .. } => Output::Mismatch,
                         Input::Transaction(_) | Input::Batch { .. } => Output::Failed,
                     };
-                    open[client] = Some((index, Some(output)));
+                    running[client] = Some((index, Some(output)));
                 }
                 Some((index, Some(output))) => {
-                    open[client] = None;
+                    running[client] = None;
                     if self.rng.below(100) < self.loss_percent {
                         continue;
                     }
@@ -175,21 +175,21 @@ impl HistoryGenerator {
     ) -> Input {
         let mut value = || values[self.rng.below(values.len() as u64) as usize];
         let (first_value, second_value) = (value(), value());
-        let write = unique.unwrap_or(first_value);
+        let written_value = unique.unwrap_or(first_value);
         match (self.model_kind, self.rng.below(10)) {
             (_, 0..4) => Input::Get,
             (ModelKind::Versioned, _) => Input::PutIfVersion {
                 version: (version + self.rng.below(2) as u32).saturating_sub(1),
-                value: write,
+                value: written_value,
             },
-            (ModelKind::Register, _) | (_, 4 | 5) => Input::Put(write),
-            (ModelKind::CasRegister, 6) => Input::Cas { expected: ABSENT, new: write },
+            (ModelKind::Register, _) | (_, 4 | 5) => Input::Put(written_value),
+            (ModelKind::CasRegister, 6) => Input::Cas { expected: ABSENT, new: written_value },
             (ModelKind::CasRegister, _) | (_, 6) => unique
                 .map_or(Input::Cas { expected: first_value, new: second_value }, |unique| {
                     Input::Cas { expected: current, new: unique }
                 }),
             (ModelKind::Store, 7) => Input::Delete,
-            (ModelKind::Store, _) => Input::Append(write),
+            (ModelKind::Store, _) => Input::Append(written_value),
         }
     }
 }

@@ -34,8 +34,8 @@ impl Zones {
     /// gets none, because it is also current before its producer runs. `producers` and `consumers`
     /// are counts by state; `producers_known` is false if the former is incomplete.
     pub(super) fn new(key_history: &KeyHistory) -> Self {
-        let states = key_history.producers.len();
-        let mut bounds = alloc::vec![(OPEN, 0); states];
+        let state_count = key_history.producers.len();
+        let mut bounds = alloc::vec![(OPEN, 0); state_count];
         let mut include = |state: StateId, call_time: u32, return_time: u32| {
             let (min_return, max_call) = &mut bounds[state as usize];
             (*min_return, *max_call) = ((*min_return).min(return_time), (*max_call).max(call_time));
@@ -67,10 +67,12 @@ impl Zones {
                 && key_history.producers[*state] == 1
                 && *state != key_history.initial_state as usize
         };
-        let mut sorted: Vec<(u32, u32)> =
-            (0..states).filter(has_zone).map(|state| (bounds[state].0, state as u32)).collect();
+        let mut sorted: Vec<(u32, u32)> = (0..state_count)
+            .filter(has_zone)
+            .map(|state| (bounds[state].0, state as u32))
+            .collect();
         sorted.sort();
-        let mut zone_of = alloc::vec![NONE; states];
+        let mut zone_of = alloc::vec![NONE; state_count];
         for (index, (_, state)) in (0..).zip(&sorted) {
             zone_of[*state as usize] = index;
         }

@@ -28,7 +28,7 @@ pub fn parse_transactions(
     let is_json = text.contains("\"type\"");
     let mut forms = FormParser::new(text, is_json);
     let mut history = TxnHistory::default();
-    let mut pending: BTreeMap<String, usize> = BTreeMap::new();
+    let mut pending_txn_by_process: BTreeMap<String, usize> = BTreeMap::new();
     // Logical time: the number of client events read so far.
     let mut time = 0;
     while let Some((line, form)) = forms.next()? {
@@ -43,19 +43,19 @@ pub fn parse_transactions(
         let kind = EventType::parse(text("type").unwrap_or_default())
             .map_err(|message| error(line, message))?;
         let ops = form.get("value").unwrap_or(&Form::Nil);
-        let accesses = |symbols: &mut SymbolTable| {
+        let parse_accesses = |symbols: &mut SymbolTable| {
             parse_micro_ops(ops, is_list_append, symbols).map_err(|message| error(line, message))
         };
         time += 1;
         if kind == EventType::Invoke {
             let index = history.transactions.len();
-            if pending.insert(process.to_string(), index).is_some() {
+            if pending_txn_by_process.insert(process.to_string(), index).is_some() {
                 return Err(error(
                     line,
                     format!("process {process} already has a pending transaction"),
                 ));
             }
-            let accesses = accesses(&mut history.symbols)?;
+            let accesses = parse_accesses(&mut history.symbols)?;
             let client = history.symbols.intern(process);
             let (call_time, return_time, outcome) = (time, OPEN, TxnOutcome::Unknown);
             let display_id = index as u32 + 1;
@@ -69,14 +69,14 @@ pub fn parse_transactions(
             });
             continue;
         }
-        let Some(index) = pending.remove(process) else {
+        let Some(index) = pending_txn_by_process.remove(process) else {
             return Err(error(
                 line,
                 format!("process {process} has no pending transaction to complete"),
             ));
         };
         let completed_ops =
-            if kind == EventType::Ok { Some(accesses(&mut history.symbols)?) } else { None };
+            if kind == EventType::Ok { Some(parse_accesses(&mut history.symbols)?) } else { None };
         let transaction = &mut history.transactions[index];
         match (kind, completed_ops) {
             (EventType::Fail, _) => {

@@ -170,10 +170,10 @@ impl HistoryGenerator {
             let name = self.history.symbols.intern(["c1", "c2", "c3", "c4"][client as usize]);
             self.history.clients.push(name);
         }
-        let mut open: Vec<Option<(usize, Progress)>> = vec![None; clients as usize];
-        while self.history.operations.len() < count || open.iter().any(Option::is_some) {
+        let mut in_flight: Vec<Option<(usize, Progress)>> = vec![None; clients as usize];
+        while self.history.operations.len() < count || in_flight.iter().any(Option::is_some) {
             let client = self.rng.below(clients) as usize;
-            open[client] = match open[client] {
+            in_flight[client] = match in_flight[client] {
                 None if self.history.operations.len() < count => {
                     self.call(client as u32);
                     Some((self.history.operations.len() - 1, Progress::Called))

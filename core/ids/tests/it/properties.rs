@@ -129,7 +129,7 @@ proptest! {
         prop_assert_eq!(leaves.leaf_sizes().sum::<usize>(), expected.len());
         // A capacity below 2 is raised to 2, so that a leaf can split.
         prop_assert!(leaves.leaf_sizes().all(|size| size <= capacity.max(2)));
-        prop_assert!(leaves.fill_ppm() <= 1_000_000 && leaves.rightmost_ppm() <= 1_000_000);
+        prop_assert!(leaves.fill_ppm() <= 1_000_000 && leaves.rightmost_insert_ppm() <= 1_000_000);
         prop_assert_eq!(leaves.leaf_count(), leaves.splits() + 1);
     }
 }

@@ -242,7 +242,7 @@ fn reused_timestamp_is_caught() {
             histories,
             txn_count: 3,
             rows,
-            aborted: true,
+            had_conflict_abort: true,
             accesses,
             initial_versions,
         };
@@ -251,7 +251,7 @@ fn reused_timestamp_is_caught() {
 }
 
 #[test]
-fn each_level_violates_the_next_stronger_one() {
+fn weak_levels_violate_stronger_models() {
     for (level, stronger_model) in [
         (IsolationLevel::LockingReadUncommitted, "read-committed"),
         (IsolationLevel::LockingReadCommitted, "repeatable-read"),
@@ -293,7 +293,7 @@ fn ssi_aborts_all_anomalies_with_few_false_positives() {
                 .map(|level| random_run(level, &mut Rng::derive(seed, 19)));
         let differs = without_ssi.committed != with_ssi.committed;
         let is_serializable = check_run(&without_ssi).allows("serializable");
-        assert!(is_serializable || with_ssi.aborted, "{seed}");
+        assert!(is_serializable || with_ssi.had_conflict_abort, "{seed}");
         necessary += u32::from(!is_serializable);
         false_positives += u32::from(is_serializable && differs);
     }
@@ -308,14 +308,14 @@ fn assert_guarantees(levels: &[Guarantee]) {
     let rounds = shardlab_test_scale::count(1_000, 4_000) as u32;
     for (level, guarantee, serializable) in levels.iter().copied() {
         let mut rng = Rng::derive(15, 16);
-        let (mut rejected, mut false_positives, mut runs_with_aborts) = (0, 0, 0);
+        let (mut non_serializable_runs, mut false_positives, mut runs_with_aborts) = (0, 0, 0);
         for round in 0..rounds {
             let mut run = random_run(level, &mut rng);
             let report = check_run(&run);
-            let passes = report.allows("serializable");
+            let is_reported_serializable = report.allows("serializable");
             let has_order = has_serial_order(&mut run.histories, &mut Vec::new(), &run.rows);
             assert!(
-                has_order || !passes,
+                has_order || !is_reported_serializable,
                 "{level:?} {round}: {:?} {:?}\n{:?}",
                 run.histories,
                 run.rows,
@@ -330,16 +330,16 @@ fn assert_guarantees(levels: &[Guarantee]) {
                 "{level:?} {round}: {report:?}\n{:?}",
                 run.accesses
             );
-            rejected += u32::from(!passes);
-            false_positives += u32::from(!passes && has_order);
-            runs_with_aborts += u32::from(run.aborted);
+            non_serializable_runs += u32::from(!is_reported_serializable);
+            false_positives += u32::from(!is_reported_serializable && has_order);
+            runs_with_aborts += u32::from(run.had_conflict_abort);
         }
-        assert_eq!(rejected == 0, serializable, "{level:?}: {rejected}");
+        assert_eq!(non_serializable_runs == 0, serializable, "{level:?}: {non_serializable_runs}");
         // The checker compares versions, but the search compares only values. If two versions have
         // equal values, a run with a dependency cycle may therefore still have a serial order.
         assert!(
-            false_positives * 2 <= rejected.max(1),
-            "{level:?}: {false_positives} of {rejected}"
+            false_positives * 2 <= non_serializable_runs.max(1),
+            "{level:?}: {false_positives} of {non_serializable_runs}"
         );
         assert!(
             !serializable || runs_with_aborts > rounds / 40,

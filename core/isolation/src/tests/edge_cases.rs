@@ -119,8 +119,8 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
         if seed % 2 == 1 {
             engine.observe(Timestamp::from_wall_micros(round / 4));
         }
-        let slot = &mut sessions[rng.below(4) as usize];
-        let id = *slot.get_or_insert_with(|| {
+        let session_txn = &mut sessions[rng.below(4) as usize];
+        let id = *session_txn.get_or_insert_with(|| {
             txn_count += 1;
             let level = levels[rng.below(levels.len() as u64) as usize];
             let modes = [
@@ -142,7 +142,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
         let statement = random_statement(&mut rng);
         let status = match rng.below(16) {
             0..4 => {
-                *slot = None;
+                *session_txn = None;
                 engine.commit(id)
             }
             4 => engine.savepoint(id, SavepointOp::Set(1)),
@@ -183,7 +183,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
         histories: Vec::new(),
         txn_count,
         rows,
-        aborted: false,
+        had_conflict_abort: false,
         accesses,
         initial_versions,
     }

@@ -94,7 +94,11 @@ struct TestClient {
 }
 
 /// Runs and checks four random transactions. Returns the number of conflict reports.
-fn run(level: IsolationLevel, deadlock_policy: DeadlockPolicy, seed: u64) -> u32 {
+fn run_random_transactions(
+    level: IsolationLevel,
+    deadlock_policy: DeadlockPolicy,
+    seed: u64,
+) -> u32 {
     let (mut rng, mut engine) = (Rng::derive(seed, 21), Engine::new(INITIAL_ROWS));
     engine.set_deadlock_policy(deadlock_policy);
     engine.enable_conflict_reports();
@@ -218,7 +222,8 @@ fn all_options_preserve_serializability_and_report_conflicts() {
         for deadlock_policy in
             [DeadlockPolicy::Detect, DeadlockPolicy::WoundWait, DeadlockPolicy::WaitDie]
         {
-            let report_count: u32 = (0..runs).map(|seed| run(level, deadlock_policy, seed)).sum();
+            let report_count: u32 =
+                (0..runs).map(|seed| run_random_transactions(level, deadlock_policy, seed)).sum();
             assert!(
                 u64::from(report_count) > runs / 30,
                 "{level:?} {deadlock_policy:?}: {report_count}"

@@ -209,11 +209,11 @@ fn partial_rollbacks_preserve_serializability() {
             non_serializable += u32::from(!has_serial_order);
             total_rollbacks += rollbacks;
         }
-        let serializable =
+        let level_is_serializable =
             !matches!(level, IsolationLevel::ReadCommitted | IsolationLevel::RepeatableRead);
         assert_eq!(
             non_serializable == 0,
-            serializable,
+            level_is_serializable,
             "{level:?}: {non_serializable} runs have no serial order"
         );
         assert!(total_rollbacks > 500, "{level:?}: {total_rollbacks}");

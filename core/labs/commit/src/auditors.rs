@@ -80,7 +80,7 @@ impl Clients {
         ctx.trace(BankEvent::without_cost(audit, BankEventKind::AuditStarted));
         ctx.set_timer(Timer::Audit { auditor_id }, self.config.attempt_timeout);
         let (read_ts, uncertainty_limit) =
-            match (self.config.settings.clock, self.config.timestamp_source) {
+            match (self.config.settings.clock, self.config.timestamp_node) {
                 (TimestampSource::Oracle, Some(to)) => {
                     return self.router.send(
                         to,

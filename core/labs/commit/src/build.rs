@@ -203,7 +203,7 @@ impl Setup for Spec {
             auditors: self.auditors,
             // Audits take their snapshot from the oracle, or else from a coordinator that sequences
             // transactions.
-            timestamp_source: oracle.or(coordinator).filter(|_| self.snapshot_reads),
+            timestamp_node: oracle.or(coordinator).filter(|_| self.snapshot_reads),
             debit_shared_account: self.initial_shared_balance.is_some()
                 || self.protocol.has_shared_account(),
             accounts: self.accounts,
@@ -305,8 +305,8 @@ impl InspectionHooks for Spec {
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
         // In a lab with several Raft groups, the rank is the number of groups that the node leads;
-        // here a node is in only one. `member.leader` is the state that it keeps while leading.
-        member.leader.as_ref().map(|_| 1)
+        // here a node is in only one. `member.hosted_node` is the state that it keeps while leading.
+        member.hosted_node.as_ref().map(|_| 1)
     }
 }
 

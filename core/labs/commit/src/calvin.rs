@@ -109,14 +109,16 @@ impl BankNode {
     pub(super) fn run_queue(&mut self, ctx: Ctx<'_, '_>) {
         self.begin_batch();
         while let Some(next) = self.reorder_buffer.remove(&self.state.max_timestamp) {
-            self.log_unforced(WalRecord::Queued(next), ctx);
+            self.log_uncounted(WalRecord::Queued(next), ctx);
         }
-        let (mut reserved_accounts, mut events, mut acks) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut accounts_of_earlier_transfers, mut events, mut acks) =
+            (Vec::new(), Vec::new(), Vec::new());
         let (settings, this_node) = (self.settings.clone(), ctx.id);
         for sequenced in self.state.queue.clone() {
             let accounts = sequenced.transfer.legs.iter().map(|leg| leg.account);
             let accounts = accounts.filter(|account| settings.initial_shard(*account) == this_node);
-            let is_blocked = accounts.clone().any(|account| reserved_accounts.contains(&account));
+            let is_blocked =
+                accounts.clone().any(|account| accounts_of_earlier_transfers.contains(&account));
             if !is_blocked && let Some(commit) = self.execute(&sequenced, &mut events, ctx) {
                 self.read_results.remove(&sequenced.transfer.txn);
                 acks.push((
@@ -124,7 +126,7 @@ impl BankNode {
                     Message::Ack { txn: sequenced.transfer.txn, committed: commit },
                 ));
             } else {
-                reserved_accounts.extend(accounts);
+                accounts_of_earlier_transfers.extend(accounts);
             }
         }
         self.end_batch(ctx);
@@ -166,11 +168,11 @@ impl BankNode {
                 }
             }
             if !has_funds {
-                self.log_unforced(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
+                self.log_uncounted(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
                 events.push((txn, BankEventKind::Rejected(TransferOutcome::InsufficientFunds)));
                 return Some(false);
             }
-            self.log_unforced(
+            self.log_uncounted(
                 WalRecord::Prepared(PreparedTxn { branch, prepared_at: ctx.now, min_commit_ts: 0 }),
                 ctx,
             );

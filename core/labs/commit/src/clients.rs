@@ -37,7 +37,7 @@ pub struct ClientsConfig {
     pub migration_clients: u32,
     pub auditors: u32,
     /// The oracle or sequencer that timestamps audits.
-    pub timestamp_source: Option<NodeId>,
+    pub timestamp_node: Option<NodeId>,
     /// Whether every background transfer debits `SHARED_ACCOUNT`.
     pub debit_shared_account: bool,
     pub accounts: u32,

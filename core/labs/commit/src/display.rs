@@ -34,28 +34,29 @@ pub fn audit_name(audit: AttemptId) -> String {
 
 /// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
-pub fn legs(legs: &[Leg]) -> String {
-    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *legs {
+pub fn format_legs(format_legs: &[Leg]) -> String {
+    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *format_legs
+    {
         return format!("account {} to n{}", account + 1, u32::from(to) + 1);
     }
     let names = |predicate: fn(&&Leg) -> bool| -> Vec<String> {
-        legs.iter().filter(predicate).map(|leg| (leg.account + 1).to_string()).collect()
+        format_legs.iter().filter(predicate).map(|leg| (leg.account + 1).to_string()).collect()
     };
-    let amount: i64 = legs.iter().filter(|leg| leg.delta > 0).map(|leg| leg.delta).sum();
+    let amount: i64 = format_legs.iter().filter(|leg| leg.delta > 0).map(|leg| leg.delta).sum();
     let (from, to) = (names(|leg| leg.delta < 0), names(|leg| leg.delta > 0));
     match (from.is_empty(), to.is_empty()) {
         (false, false) => format!("{amount} from {} to {}", from.join(" and "), to.join(" and ")),
         (true, _) => format!("{amount} to {}", to.join(" and ")),
         (false, true) => {
-            let debited: i64 = legs.iter().map(|leg| -leg.delta).sum();
+            let debited: i64 = format_legs.iter().map(|leg| -leg.delta).sum();
             format!("{debited} from {}", from.join(" and "))
         }
     }
 }
 
 #[must_use]
-pub fn outcome(outcome: TransferOutcome) -> &'static str {
-    match outcome {
+pub fn format_outcome(format_outcome: TransferOutcome) -> &'static str {
+    match format_outcome {
         TransferOutcome::Committed => "committed",
         TransferOutcome::Conflict => "aborted (lock or write conflict)",
         TransferOutcome::InsufficientFunds => "aborted (insufficient funds)",
@@ -68,7 +69,7 @@ pub fn outcome(outcome: TransferOutcome) -> &'static str {
     }
 }
 
-pub(super) fn vote(outcome: TransferOutcome) -> &'static str {
+pub(super) fn format_vote(outcome: TransferOutcome) -> &'static str {
     match outcome {
         TransferOutcome::Committed => "yes",
         TransferOutcome::Conflict => "no (lock or write conflict)",
@@ -82,17 +83,19 @@ pub(super) fn vote(outcome: TransferOutcome) -> &'static str {
     }
 }
 
-fn prepare_request(branch_legs: &[Leg]) -> String {
+fn describe_prepare(branch_legs: &[Leg]) -> String {
     match *branch_legs {
         [Leg { account, location: AccountLocation::Incoming { .. }, delta }] => {
             format!("prepare to receive account {} with balance {delta}", account + 1)
         }
-        [leg] if leg.destination().is_some() => format!("prepare to migrate {}", legs(branch_legs)),
+        [leg] if leg.destination().is_some() => {
+            format!("prepare to migrate {}", format_legs(branch_legs))
+        }
         // `destination` is `None` if the account is already on the requested shard.
         [Leg { account, location: AccountLocation::Outgoing { .. }, .. }] => {
             format!("verify the location of account {}", account + 1)
         }
-        _ => format!("prepare {}", legs(branch_legs)),
+        _ => format!("prepare {}", format_legs(branch_legs)),
     }
 }
 
@@ -100,11 +103,13 @@ fn prepare_request(branch_legs: &[Leg]) -> String {
 pub fn message(message: &Message, _: &NodeTable) -> String {
     let (txn, text) = match message {
         Message::Transfer { transfer, .. } => {
-            (transfer.txn, format!("pay {}", legs(&transfer.legs)))
+            (transfer.txn, format!("pay {}", format_legs(&transfer.legs)))
         }
-        Message::Response { txn, outcome: result, .. } => (*txn, String::from(outcome(*result))),
-        Message::Prepare(branch) => (branch.txn, prepare_request(&branch.legs)),
-        Message::Vote(txn, result) => (*txn, format!("vote {}", vote(*result))),
+        Message::Response { txn, outcome: result, .. } => {
+            (*txn, String::from(format_outcome(*result)))
+        }
+        Message::Prepare(branch) => (branch.txn, describe_prepare(&branch.legs)),
+        Message::Vote(txn, result) => (*txn, format!("vote {}", format_vote(*result))),
         Message::Decision { txn, commit: true, .. } => (*txn, String::from("commit")),
         Message::Decision { txn, commit: false, .. } => (*txn, String::from("abort")),
         Message::Ack { txn, committed: true } => (*txn, String::from("commit acknowledged")),
@@ -112,13 +117,19 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::QueryOutcome(txn) => (*txn, String::from("query outcome")),
         Message::GetTimestamp(txn, _) => (*txn, String::from("request timestamp")),
         Message::Timestamp { txn, timestamp, .. } => (*txn, format!("timestamp {timestamp}")),
-        Message::ExecuteStep(branch) => (branch.txn, format!("execute {}", legs(&branch.legs))),
-        Message::Compensate(branch) => (branch.txn, format!("compensate {}", legs(&branch.legs))),
-        Message::StepResult((txn, _), result) => (*txn, format!("step {}", outcome(*result))),
+        Message::ExecuteStep(branch) => {
+            (branch.txn, format!("execute {}", format_legs(&branch.legs)))
+        }
+        Message::Compensate(branch) => {
+            (branch.txn, format!("compensate {}", format_legs(&branch.legs)))
+        }
+        Message::StepResult((txn, _), result) => {
+            (*txn, format!("step {}", format_outcome(*result)))
+        }
         Message::QueryVote(txn) => (*txn, String::from("query vote")),
         Message::Compensated((txn, _)) => (*txn, String::from("step compensated")),
         Message::TimestampedVote { txn, outcome: result, min_commit_ts: timestamp } => {
-            (*txn, format!("vote {}, timestamp {timestamp}", vote(*result)))
+            (*txn, format!("vote {}, timestamp {timestamp}", format_vote(*result)))
         }
         Message::MigrationVote { txn, balance, .. } => {
             (*txn, format!("vote yes, balance {balance}"))
@@ -142,7 +153,11 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::ReadPositions(audit, _) => (*audit, String::from("sequence numbers to read at")),
         Message::Execute(sequenced) => (
             sequenced.transfer.txn,
-            format!("sequence number {}, {}", sequenced.sequence, legs(&sequenced.transfer.legs)),
+            format!(
+                "sequence number {}, {}",
+                sequenced.sequence,
+                format_legs(&sequenced.transfer.legs)
+            ),
         ),
         Message::ReadResult { txn, has_funds: true } => (*txn, String::from("sufficient funds")),
         Message::ReadResult { txn, has_funds: false } => (*txn, String::from("insufficient funds")),
@@ -190,7 +205,7 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::Transfer(transfer_legs) => format!("pay {}", legs(transfer_legs)),
+        Request::Transfer(transfer_legs) => format!("pay {}", format_legs(transfer_legs)),
         Request::Audit => String::from("audit all accounts"),
         Request::Resolve { commit: true } => String::from("commit all in-doubt transfers"),
         Request::Resolve { commit: false } => String::from("abort all in-doubt transfers"),
@@ -205,11 +220,11 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
         BankEventKind::Requested(transfer) => (
             TimelineLane::Network,
             "transfer-requested",
-            format!("requests {name}: {}", legs(&transfer.legs)),
+            format!("requests {name}: {}", format_legs(&transfer.legs)),
         ),
         BankEventKind::Prepared => (TimelineLane::Network, "prepared", format!("prepares {name}")),
         BankEventKind::Rejected(result) => {
-            (TimelineLane::Network, "rejected", format!("{name}: votes {}", vote(*result)))
+            (TimelineLane::Network, "rejected", format!("{name}: votes {}", format_vote(*result)))
         }
         BankEventKind::InDoubt => (
             TimelineLane::Protocol,
@@ -247,7 +262,7 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
         BankEventKind::Completed(result, latency) => (
             TimelineLane::Operation,
             "completed",
-            format!("{name}, after {latency}: {}", outcome(*result)),
+            format!("{name}, after {latency}: {}", format_outcome(*result)),
         ),
         BankEventKind::AuditStarted => {
             (TimelineLane::Network, "audit-started", format!("begins {name}"))

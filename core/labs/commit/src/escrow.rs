@@ -135,7 +135,7 @@ impl BankNode {
         if peer == previous {
             return;
         }
-        self.log_unforced(WalRecord::Reconciled { peer: from, counters: Rc::new(peer) }, ctx);
+        self.log_uncounted(WalRecord::Reconciled { peer: from, counters: Rc::new(peer) }, ctx);
         if peer.granted > previous.granted {
             self.send_counters(from, ctx);
         }

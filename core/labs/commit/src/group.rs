@@ -66,7 +66,7 @@ pub struct GroupMember {
     settings: Rc<BankSettings>,
     pub(super) replica: Replica<ReplicatedWal>,
     /// The term and the hosted node, while this replica leads.
-    pub(super) leader: Option<(Term, BankNode)>,
+    pub(super) hosted_node: Option<(Term, BankNode)>,
     /// Each effect waits for the given log index to commit.
     deferred_effects: VecDeque<(Index, Effect<Process>)>,
     /// Messages received while no leader is ready.
@@ -119,7 +119,7 @@ impl GroupMember {
         Self {
             settings: settings.clone(),
             replica: Replica::new(raft_node, initial_state.clone(), ()),
-            leader: None,
+            hosted_node: None,
             deferred_effects: VecDeque::new(),
             buffered_inputs: Vec::new(),
             router: LeaderRouter::new(settings),
@@ -150,7 +150,7 @@ impl GroupMember {
         self.apply_committed(ctx);
         let is_follower = self.replica.node().leader().is_some_and(|leader| leader != ctx.id);
         // A leader handles the buffered messages. On a follower, `step_leader` discards them.
-        if self.leader.is_some() || is_follower {
+        if self.hosted_node.is_some() || is_follower {
             for input in core::mem::take(&mut self.buffered_inputs) {
                 self.step_leader(Some(input), ctx);
             }
@@ -167,8 +167,8 @@ impl GroupMember {
         while self.replica.apply().is_some() {}
         let (raft_node, applied) = (self.replica.node(), self.replica.applied());
         let term = (raft_node.role() == Role::Leader).then(|| raft_node.term());
-        if self.leader.as_ref().map(|(leader_term, _)| *leader_term) != term {
-            self.leader = None;
+        if self.hosted_node.as_ref().map(|(leader_term, _)| *leader_term) != term {
+            self.hosted_node = None;
             self.deferred_effects.clear();
             // Once its own first entry is applied, a leader has applied all entries of earlier
             // terms.
@@ -201,13 +201,13 @@ impl GroupMember {
                 ctx.send(*node, Message::NewLeader(incarnation));
             }
         }
-        self.leader = Some((term, BankNode::new(&self.settings, state, incarnation)));
+        self.hosted_node = Some((term, BankNode::new(&self.settings, state, incarnation)));
         self.step_leader(None, ctx);
     }
 
     /// Steps the hosted node (`None` runs recovery) and proposes its writes.
     fn step_leader(&mut self, input: Option<Input<Process>>, ctx: Ctx<'_, '_>) {
-        let Some((_, node)) = &mut self.leader else { return };
+        let Some((_, node)) = &mut self.hosted_node else { return };
         let (group, mut effects) = (self.settings.group_address(ctx.id), Vec::new());
         let mut inner = Context::new(group, ctx.now, ctx.rng, &mut effects);
         inner.wall = ctx.wall;

@@ -43,7 +43,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
             let raft_node = member.replica.node();
             row("Role", format!("{} in term {}", raft_node.role().name(), raft_node.term().0));
             row("Applied", pluralize(member.replica.state().next_lsn, "record"));
-            member.leader.as_ref().map(|(_, node)| node)
+            member.hosted_node.as_ref().map(|(_, node)| node)
         }
     };
     if let Some(node) = node {

@@ -32,15 +32,15 @@ struct TransferRecord {
     legs: Rc<[Leg]>,
     /// Shards that committed. Saga progress is read from node state instead, because steps can be
     /// compensated.
-    applied: usize,
+    applied_shard_count: usize,
     /// Shards that aborted after preparing.
-    aborted: u32,
+    aborted_shard_count: u32,
     /// Shards that prepared, have not committed and still remember the transfer.
     prepared_shards: Vec<NodeId>,
     /// Shards that lost their prepare in a crash.
     lost_prepares: Vec<NodeId>,
     /// Whether the client was told that the transfer committed; `None` if unknown.
-    client_outcome: Option<bool>,
+    reported_committed: Option<bool>,
 }
 
 impl TransferRecord {
@@ -78,9 +78,9 @@ pub struct BankMonitor {
     /// Acquisition time of the oldest lock on a running shard, as of `oldest_lock_event`.
     oldest_lock_since: Option<Time>,
     oldest_lock_event: u32,
-    prepared: u64,
-    applied: u64,
-    responses: u64,
+    prepare_count: u64,
+    shard_commit_count: u64,
+    response_count: u64,
     partial_commit: FirstViolation,
     false_response: FirstViolation,
     overdrawn: FirstViolation,
@@ -148,21 +148,21 @@ impl BankMonitor {
             }
             BankEventKind::Applied { .. } => {
                 record.forget_prepare(shard);
-                record.applied += 1;
+                record.applied_shard_count += 1;
             }
-            BankEventKind::Aborted => record.aborted += 1,
+            BankEventKind::Aborted => record.aborted_shard_count += 1,
             BankEventKind::Completed(TransferOutcome::Unknown, _) => return false,
             BankEventKind::Completed(outcome, _) => {
-                record.client_outcome = Some(*outcome == TransferOutcome::Committed);
+                record.reported_committed = Some(*outcome == TransferOutcome::Committed);
             }
             _ => {}
         }
         record.detect_lost_prepares(event.txn, ledger);
         let record = record.clone();
         match event.kind {
-            BankEventKind::Prepared => self.prepared += 1,
-            BankEventKind::Applied { .. } => self.applied += 1,
-            BankEventKind::Completed(..) => self.responses += 1,
+            BankEventKind::Prepared => self.prepare_count += 1,
+            BankEventKind::Applied { .. } => self.shard_commit_count += 1,
+            BankEventKind::Completed(..) => self.response_count += 1,
             _ => {}
         }
         let is_negative = match event.kind {
@@ -227,7 +227,7 @@ impl BankMonitor {
         ledger: &GlobalLedger<'_>,
     ) -> bool {
         let applied_saga_legs = ledger.applied_saga_legs(txn, &record.legs);
-        let applied = applied_saga_legs.unwrap_or(record.applied);
+        let applied = applied_saga_legs.unwrap_or(record.applied_shard_count);
         // A finished saga will never run its missing steps.
         let is_abandoned = applied_saga_legs.is_some_and(|count| count < record.legs.len())
             && !ledger.is_in_flight(txn);
@@ -238,7 +238,7 @@ impl BankMonitor {
                 violated = true;
             }
         };
-        let partial_commit = applied > 0 && record.aborted > 0;
+        let partial_commit = applied > 0 && record.aborted_shard_count > 0;
         report(
             &mut self.partial_commit,
             partial_commit,
@@ -249,8 +249,8 @@ impl BankMonitor {
             is_abandoned && applied > 0,
             "was abandoned while partly applied",
         );
-        let aborted_after_commit_response =
-            record.client_outcome == Some(true) && (record.aborted > 0 || is_abandoned);
+        let aborted_after_commit_response = record.reported_committed == Some(true)
+            && (record.aborted_shard_count > 0 || is_abandoned);
         report(
             &mut self.false_response,
             aborted_after_commit_response,
@@ -263,13 +263,13 @@ impl BankMonitor {
             partly_lost,
             "committed on one shard, but another lost its prepare",
         );
-        let lost_commit = has_lost_prepare && record.client_outcome == Some(true);
+        let lost_commit = has_lost_prepare && record.reported_committed == Some(true);
         report(
             &mut self.false_response,
             lost_commit,
             "was reported as committed, but a shard lost its prepare",
         );
-        let applied_after_abort_response = record.client_outcome == Some(false) && applied > 0;
+        let applied_after_abort_response = record.reported_committed == Some(false) && applied > 0;
         report(
             &mut self.false_response,
             applied_after_abort_response,
@@ -434,14 +434,16 @@ impl Invariant<Process> for BankInvariant {
         let monitor = input.monitor;
         match self {
             Self::TotalConserved | Self::NoOverdraft => {
-                (monitor.applied == 0).then_some("no money was moved")
+                (monitor.shard_commit_count == 0).then_some("no money was moved")
             }
-            Self::Atomic => (monitor.applied + monitor.prepared == 0)
+            Self::Atomic => (monitor.shard_commit_count + monitor.prepare_count == 0)
                 .then_some("no shard took part in a transfer"),
             Self::TruthfulResponses => {
-                (monitor.responses == 0).then_some("no client received a response")
+                (monitor.response_count == 0).then_some("no client received a response")
             }
-            Self::LocksReleased => (monitor.prepared == 0).then_some("no shard ever held a lock"),
+            Self::LocksReleased => {
+                (monitor.prepare_count == 0).then_some("no shard ever held a lock")
+            }
             Self::ConsistentAudits => (monitor.audits.audits_after_begin == 0)
                 .then_some("no audit ended after a transfer had begun"),
             Self::FreshAudits => {
@@ -479,13 +481,13 @@ impl Invariant<Process> for BankInvariant {
                 format!("total unchanged at {total}")
             }
             Self::Atomic | Self::NoOverdraft => {
-                pluralize(sum(|monitor| monitor.applied), "shard commit")
+                pluralize(sum(|monitor| monitor.shard_commit_count), "shard commit")
             }
             Self::TruthfulResponses => {
-                pluralize(sum(|monitor| monitor.responses), "correct response")
+                pluralize(sum(|monitor| monitor.response_count), "correct response")
             }
             Self::LocksReleased => {
-                format!("{} acquired", pluralize(sum(|monitor| monitor.prepared), "lock"))
+                format!("{} acquired", pluralize(sum(|monitor| monitor.prepare_count), "lock"))
             }
             Self::ConsistentAudits => {
                 pluralize(sum(|monitor| monitor.audits.audits_after_begin), "audit")

@@ -46,10 +46,10 @@ fn group_state<'w>(
     let Some(latest_disk) = latest_disk else { return (None, Cow::Borrowed(initial_state)) };
     for replica in replicas {
         if let Some(Process::Replica(member)) = cluster.machine(*replica)
-            && let Some((term, node)) = &member.leader
+            && let Some((term, hosted_node)) = &member.hosted_node
             && *term >= latest_disk.log.last().term
         {
-            return (Some(*replica), Cow::Borrowed(node.state()));
+            return (Some(*replica), Cow::Borrowed(hosted_node.state()));
         }
     }
     // The log may overlap the snapshot; `replay` skips such entries by their log sequence number.

@@ -173,7 +173,7 @@ pub struct BankMetrics {
     max_lock_time: Duration,
     max_in_doubt_time: Duration,
     imbalance: ImbalanceTracker,
-    first_in_doubt_event: Option<u32>,
+    first_in_doubt_seq: Option<u32>,
     pub last_audit: Option<Rc<AuditResult>>,
     audit_latency: Histogram,
     audits_begun: u64,
@@ -407,7 +407,7 @@ impl MetricsCollector for BankMetrics {
                 if let Some(lock) = self.locks.get_mut(&(txn, node)) {
                     lock.in_doubt_since = Some(lock.since);
                 }
-                self.first_in_doubt_event = self.first_in_doubt_event.or(Some(seq));
+                self.first_in_doubt_seq = self.first_in_doubt_seq.or(Some(seq));
             }
             BankEventKind::Applied { delta, .. } => {
                 let unlocked = u32::from(self.unlock(txn, node, at));
@@ -534,6 +534,6 @@ impl MetricsCollector for BankMetrics {
 
     /// The trace position of the event that explains the metric's value.
     fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
-        self.first_in_doubt_event.filter(|_| metric == "in-doubt-time")
+        self.first_in_doubt_seq.filter(|_| metric == "in-doubt-time")
     }
 }

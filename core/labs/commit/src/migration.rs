@@ -171,7 +171,7 @@ impl BankNode {
         &mut self,
         from: NodeId,
         txn: AttemptId,
-        (balance, timestamp): (i64, u64),
+        (balance, min_commit_ts): (i64, u64),
         ctx: Ctx<'_, '_>,
     ) {
         // A migration's participants are its source and then its destination.
@@ -186,7 +186,7 @@ impl BankNode {
             Message::TimestampedVote {
                 txn,
                 outcome: TransferOutcome::Committed,
-                min_commit_ts: timestamp,
+                min_commit_ts: min_commit_ts,
             },
             ctx,
         );

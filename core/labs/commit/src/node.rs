@@ -158,12 +158,12 @@ impl BankNode {
     /// durable.
     pub(super) fn log_forced(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
         self.unreported_writes += 1;
-        self.log_unforced(record, ctx);
+        self.log_uncounted(record, ctx);
     }
 
     /// Logs a record that the protocol's cost metric does not count as a forced write. Only the
     /// accounting differs from `log_forced`: later effects of this step still wait for the write.
-    pub(super) fn log_unforced(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
+    pub(super) fn log_uncounted(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
         if let Some(batch) = &mut self.batch {
             self.state.apply(&record);
             return batch.push(record);
@@ -311,7 +311,7 @@ impl BankNode {
     ) {
         self.last_timestamp += 1;
         if self.last_timestamp > self.state.max_timestamp {
-            self.log_unforced(WalRecord::MaxTimestamp(self.last_timestamp + TIMESTAMP_BATCH), ctx);
+            self.log_uncounted(WalRecord::MaxTimestamp(self.last_timestamp + TIMESTAMP_BATCH), ctx);
         } else {
             // The reservation covering this timestamp may not be durable yet, so hold the reply
             // until all earlier writes complete.

@@ -157,7 +157,7 @@ impl BankNode {
         self.schedule_wakeup(ctx);
         let keeps_outcome = self.keeps_outcome(&branch, ctx);
         if !commit {
-            self.log_unforced(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);
+            self.log_uncounted(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);
             return Some(BankEventKind::Aborted);
         }
         let commit_record = WalRecord::Committed { txn, commit_ts, keep_outcome: keeps_outcome };
@@ -165,7 +165,7 @@ impl BankNode {
         if is_secondary || matches!(self.settings.protocol, Protocol::Parallel | Protocol::Calvin) {
             // No forced write is needed. If a crash loses this record, the branch recovers as
             // prepared and learns the outcome from the other shards again.
-            self.log_unforced(commit_record, ctx);
+            self.log_uncounted(commit_record, ctx);
         } else {
             self.log_forced(commit_record, ctx);
         }

@@ -192,8 +192,8 @@ impl BankNode {
             Some(_) => ctx.fence(),
         }
         let timestamp = outcome.flatten();
-        let is_shard = from != ctx.id && self.settings.shards.contains(&from);
-        let reply = match is_shard {
+        let is_from_secondary = from != ctx.id && self.settings.shards.contains(&from);
+        let reply = match is_from_secondary {
             true => Message::Decision {
                 txn,
                 commit: timestamp.is_some(),

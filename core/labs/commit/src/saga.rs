@@ -199,7 +199,7 @@ impl BankNode {
             BankEventKind::Decided { commit: outcome == TransferOutcome::Committed },
             ctx,
         );
-        self.log_unforced(WalRecord::Ended(txn), ctx);
+        self.log_uncounted(WalRecord::Ended(txn), ctx);
     }
 
     /// Aborts the saga if the unanswered step only debits, and otherwise resends the step. A saga

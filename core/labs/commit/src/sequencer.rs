@@ -109,7 +109,7 @@ impl BankNode {
             self.active.remove(&txn);
             self.read_results.remove(&txn);
             ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
-            self.log_unforced(WalRecord::Ended(txn), ctx);
+            self.log_uncounted(WalRecord::Ended(txn), ctx);
         }
     }
 

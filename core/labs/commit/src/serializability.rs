@@ -40,7 +40,7 @@ enum Successor {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct DependencyOrigin {
     /// Value of the checker's logical clock.
-    step: u64,
+    logical_time: u64,
     txn: AttemptId,
 }
 
@@ -67,7 +67,7 @@ pub(super) struct SerializabilityChecker {
     reads: Vec<PreparedRead>,
     partials: BTreeMap<AttemptId, PartialTxn>,
     /// Logical clock: advances whenever a shard applies legs of a transfer.
-    steps: u64,
+    logical_clock: u64,
     pub(super) completed_transfers: u64,
     pub(super) exceeded_partial_limit: bool,
     pub(super) anomaly: FirstViolation,
@@ -143,8 +143,8 @@ impl SerializabilityChecker {
     /// Records a write, making `txn` a successor of everything that precedes these accounts.
     fn apply(&mut self, txn: AttemptId, accounts: &[u32], leg_count: usize) -> Option<String> {
         let mut current = self.partials.remove(&txn).unwrap_or_default();
-        self.steps += 1;
-        let this_write = DependencyOrigin { step: self.steps, txn };
+        self.logical_clock += 1;
+        let this_write = DependencyOrigin { logical_time: self.logical_clock, txn };
         for account in accounts {
             let previous = current.successors.insert(Successor::Account(*account), this_write);
             // If another transfer's write had already made this account a successor of `txn`, then

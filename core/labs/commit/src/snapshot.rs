@@ -77,7 +77,7 @@ impl BankNode {
         if self.settings.clock != TimestampSource::Oracle
             && query.read_ts > self.state.max_timestamp
         {
-            self.log_unforced(WalRecord::MaxTimestamp(query.read_ts), ctx);
+            self.log_uncounted(WalRecord::MaxTimestamp(query.read_ts), ctx);
         }
         let blockers = self.state.prepared.keys().copied().collect();
         self.pending_reads.insert(query.audit.client, PendingRead { from, query, blockers });

@@ -187,7 +187,7 @@ impl Spec {
             matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
         let is_calvin = self.protocol == Protocol::Calvin;
         let is_parallel = self.protocol == Protocol::Parallel;
-        let (node_timeout, _overall_deadline) = common.timeout;
+        let (attempt_timeout, _overall_deadline) = common.timeout;
         Some(match self.timestamp_source {
             TimestampSource::Hybrid(_) if !supports_timestamps && !is_parallel => {
                 "`hybrid` requires `two-phase`, `percolator` or `parallel`"
@@ -197,7 +197,7 @@ impl Spec {
             }
             // A commit waits out twice the clock error, plus the lead of another node's clock,
             // which can be twice the error again.
-            TimestampSource::CommitWait(max_offset) if max_offset.0 >= node_timeout.0 / 4 => {
+            TimestampSource::CommitWait(max_offset) if max_offset.0 >= attempt_timeout.0 / 4 => {
                 "the timeout must exceed four times the `commit-wait` clock error"
             }
             TimestampSource::Oracle if self.snapshot_reads && is_parallel => {
@@ -300,8 +300,8 @@ impl Spec {
             return Ok(());
         }
         if common.parse_timeout(reader)? {
-            let (node_timeout, _overall_deadline) = common.timeout;
-            if node_timeout < MIN_TIMEOUT {
+            let (attempt_timeout, _overall_deadline) = common.timeout;
+            if attempt_timeout < MIN_TIMEOUT {
                 return reader.fail(String::from("the timeout must be at least 1ms"));
             }
             return Ok(());

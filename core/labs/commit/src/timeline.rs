@@ -64,7 +64,7 @@ fn lane(
         _ => None,
     });
     let failover_at = time_of(|kind| matches!(kind, BankEventKind::BecameLeader(_)));
-    let holder = node_steps().rev().find_map(|step| match step.kind {
+    let lock_holder = node_steps().rev().find_map(|step| match step.kind {
         BankEventKind::LockWait(holder) => Some(holder),
         _ => None,
     });
@@ -76,7 +76,7 @@ fn lane(
     let lock_interval = prepared_at.map(|from| (from, until));
     let locked_for = lock_interval.map(|(from, until)| Duration(until.0.saturating_sub(from.0)));
     let summary = match (rejection, locked_for) {
-        (Some(reason), _) => format!("voted {}", display::vote(reason)),
+        (Some(reason), _) => format!("voted {}", display::format_vote(reason)),
         // Calvin can lock and apply in the same instant.
         (None, Some(Duration::ZERO)) if applied_at.is_some() => {
             String::from("applied in sequence order")
@@ -97,7 +97,7 @@ fn lane(
         (None, None) if compensated_at.is_some() => String::from("applied, then compensated"),
         (None, None) if applied_at.is_some() => String::from("applied without locking"),
         (None, None) if is_sequenced => String::from("sequenced, not yet executed"),
-        (None, None) => match holder {
+        (None, None) => match lock_holder {
             Some(holder) => format!("waiting for a lock held by {}", display::txn_name(holder)),
             None => String::from("no request received yet"),
         },
@@ -132,7 +132,9 @@ impl TransferView {
         };
         let summary = match completion {
             None => String::from("in flight"),
-            Some((outcome, duration)) => format!("{} after {duration}", display::outcome(outcome)),
+            Some((outcome, duration)) => {
+                format!("{} after {duration}", display::format_outcome(outcome))
+            }
         };
         let decision =
             timeline.steps.iter().find(|step| matches!(step.kind, BankEventKind::Decided { .. }));
@@ -150,7 +152,7 @@ impl TransferView {
         };
         Self {
             name: display::txn_name(timeline.transfer.txn),
-            description: display::legs(&timeline.transfer.legs),
+            description: display::format_legs(&timeline.transfer.legs),
             state,
             summary,
             duration: end.since(start),

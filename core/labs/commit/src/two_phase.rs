@@ -52,7 +52,7 @@ impl BankNode {
         self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
         if self.has_bug(Bug::ForgetCommit) {
-            self.log_unforced(WalRecord::Ended(txn), ctx);
+            self.log_uncounted(WalRecord::Ended(txn), ctx);
         }
     }
 
@@ -75,7 +75,7 @@ impl BankNode {
         *shards = shards.iter().copied().filter(|shard| *shard != from).collect();
         if shards.is_empty() {
             ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
-            self.log_unforced(WalRecord::Ended(txn), ctx);
+            self.log_uncounted(WalRecord::Ended(txn), ctx);
         }
     }
 

@@ -124,7 +124,7 @@ impl MetricsCollector for IdMetrics {
             }
             "fill" => Number::fraction(min_of(|metrics| metrics.leaves.fill_ppm()) as i64),
             "rightmost-inserts" => {
-                Number::fraction(min_of(|metrics| metrics.leaves.rightmost_ppm()) as i64)
+                Number::fraction(min_of(|metrics| metrics.leaves.rightmost_insert_ppm()) as i64)
             }
             _ => return None,
         })

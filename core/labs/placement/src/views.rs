@@ -141,8 +141,8 @@ fn analyzer(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<&PlacementAna
 pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
     let name = |index: u32| {
         // The index just past `report.nodes` denotes the removed node.
-        let load = report.nodes.get(index as usize).map(|load| &load.name);
-        load.or(report.removed_node.as_ref()).map_or_else(String::new, ToString::to_string)
+        let node_name = report.nodes.get(index as usize).map(|node_name| &node_name.name);
+        node_name.or(report.removed_node.as_ref()).map_or_else(String::new, ToString::to_string)
     };
     report.moves.iter().map(|(from, to, count)| (name(*from), name(*to), *count)).collect()
 }
@@ -249,7 +249,7 @@ pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) ->
 pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<ComparisonRow> {
     let analyzer = analyzer(cluster)?;
     let report = analyzer.report()?;
-    let (balance, spread) = balance_and_load_cv(report);
+    let (balance, load_cv) = balance_and_load_cv(report);
     let (moved_on_join, moved_on_leave) = analyzer.join_and_leave_movement();
     let number = |millionths, unit| Number { millionths, unit };
     Some(ComparisonRow {
@@ -257,7 +257,7 @@ pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Com
         strategy: analyzer.strategy().keyword(),
         cells: alloc::vec![
             number(balance, DisplayUnit::Ratio),
-            number(spread, DisplayUnit::Ratio),
+            number(load_cv, DisplayUnit::Ratio),
             number(i64::from(moved_on_join), DisplayUnit::Percent),
             number(i64::from(moved_on_leave), DisplayUnit::Percent),
             // The fan-out is in thousandths.

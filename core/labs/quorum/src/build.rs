@@ -267,8 +267,8 @@ impl InspectionHooks for Spec {
         let key = Key::new(key);
         let replicas = state.layout.preference_list(&key).replicas;
         let owners = replicas.into_iter().map(|node| cluster.node_table().name(node)).collect();
-        let steps = explain::ring_steps(key.position(), state.layout.points());
-        Some(KeyLocation { position: key.position(), steps, owners })
+        let explanation_steps = explain::ring_steps(key.position(), state.layout.points());
+        Some(KeyLocation { position: key.position(), steps: explanation_steps, owners })
     }
 
     /// Short status labels that the page draws at a node.

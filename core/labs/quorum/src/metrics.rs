@@ -27,7 +27,7 @@ pub struct QuorumMetrics {
     pub hints_stored: u64,
     pub hints_delivered: u64,
     pub hints_expired: u64,
-    pub tree_comparisons: u64,
+    pub merkle_comparisons: u64,
     /// Records updated by read repair or anti-entropy.
     pub repaired_records: u64,
     pub tombstones_purged: u64,
@@ -130,7 +130,7 @@ impl MetricsCollector for QuorumMetrics {
                     self.untrack_hint(node, *hint_id, at, common);
                 }
             }
-            QuorumEvent::TreesCompared { .. } => self.tree_comparisons += 1,
+            QuorumEvent::TreesCompared { .. } => self.merkle_comparisons += 1,
             QuorumEvent::QuorumFailed { .. } => self.quorum_failures += 1,
             QuorumEvent::ReadInvoked { .. }
             | QuorumEvent::WriteInvoked(_)
@@ -173,7 +173,7 @@ impl MetricsCollector for QuorumMetrics {
             "hints" => sum(|metrics| metrics.hints_stored),
             "hints-delivered" => sum(|metrics| metrics.hints_delivered),
             "expired-hints" => sum(|metrics| metrics.hints_expired),
-            "merkle-comparisons" => sum(|metrics| metrics.tree_comparisons),
+            "merkle-comparisons" => sum(|metrics| metrics.merkle_comparisons),
             "repaired-records" => sum(|metrics| metrics.repaired_records),
             "tombstones-purged" => sum(|metrics| metrics.tombstones_purged),
             "quorum-failures" => sum(|metrics| metrics.quorum_failures),

@@ -67,7 +67,7 @@ pub struct Node {
     puts: BTreeMap<u32, PendingPut>,
     scans: BTreeMap<u32, PendingScan>,
     /// IDs of the hints being delivered, by token.
-    handoffs: BTreeMap<u32, u64>,
+    in_flight_hints: BTreeMap<u32, u64>,
     /// Tombstones that await confirmation from other nodes before they are removed.
     pending_purges: BTreeMap<u32, PendingPurge>,
     /// When this incarnation first saw each tombstone, by ring position.
@@ -111,7 +111,7 @@ impl Node {
             gets: BTreeMap::new(),
             puts: BTreeMap::new(),
             scans: BTreeMap::new(),
-            handoffs: BTreeMap::new(),
+            in_flight_hints: BTreeMap::new(),
             pending_purges: BTreeMap::new(),
             tombstone_since: BTreeMap::new(),
             suspects: Vec::new(),
@@ -321,7 +321,7 @@ impl Node {
         ctx: &ProcessContext<'_>,
     ) -> Option<Record> {
         let existing = self.records.get(&record.key);
-        let needs_copy = match reason {
+        let stores_if_absent = match reason {
             // Store even a tombstone that has expired by the local clock. The sender of a write or
             // hint relies on this copy, and a rebuild may be restoring one of only a few copies.
             ReplicationReason::Write
@@ -334,7 +334,7 @@ impl Node {
                 !record.is_expired_tombstone(self.config.spec.gc_grace, ctx.wall)
             }
         };
-        if existing.is_none() && !needs_copy {
+        if existing.is_none() && !stores_if_absent {
             return None;
         }
         let mut cells = existing.map(|existing| (*existing.cells).clone()).unwrap_or_default();

@@ -168,7 +168,12 @@ impl QuorumRouter {
             live_count: live_count as u32,
             copies: responding_replicas,
         });
-        self.observe(&key, cells.context(), newest_version(cells), /* read_since_write */ true);
+        self.observe(
+            &key,
+            cells.context(),
+            newest_version(cells),
+            /* read_since_write */ true,
+        );
         match newest(cells) {
             Some(cell) if cell.value != Value::Tombstone => {
                 let (version, value) = (cell.version, cell.value.clone());
@@ -311,11 +316,11 @@ impl Router for QuorumRouter {
         let (remote, mut candidates): (Vec<NodeId>, Vec<NodeId>) =
             candidates.into_iter().partition(is_remote);
         // A remote coordinator would form its local quorum in the wrong region.
-        let is_local = route.level.is_some_and(ConsistencyLevel::is_local);
-        if !is_local || candidates.is_empty() {
+        let is_local_level = route.level.is_some_and(ConsistencyLevel::is_local);
+        if !is_local_level || candidates.is_empty() {
             candidates.extend(remote);
         }
-        if route.level == Some(ConsistencyLevel::Any) || *sloppy && !is_local {
+        if route.level == Some(ConsistencyLevel::Any) || *sloppy && !is_local_level {
             candidates.extend(preference.fallbacks);
         }
         let coordinator = candidates[route.attempts as usize % candidates.len()];
@@ -417,11 +422,11 @@ impl Router for QuorumRouter {
         }
     }
 
-    fn retry(&mut self, operation: &mut InFlightOp<Self>, _: &mut ProcessContext<'_>) {
+    fn before_retry(&mut self, operation: &mut InFlightOp<Self>, _: &mut ProcessContext<'_>) {
         operation.route_state.attempts += 1;
     }
 
-    fn give_up(&mut self, op: u32, ctx: &mut ProcessContext<'_>) {
+    fn on_give_up(&mut self, op: u32, ctx: &mut ProcessContext<'_>) {
         ctx.trace(QuorumEvent::Abandoned { op });
     }
 }

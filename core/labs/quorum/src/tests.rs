@@ -347,7 +347,7 @@ fn restarted_client_uses_fresh_operation_ids() {
 }
 
 #[test]
-fn hints_satisfy_only_any_and_default_levels() {
+fn sloppy_hints_count_as_acks_only_at_level_any_or_without_a_level() {
     let mut cluster = TestCluster::new(
         17,
         6,

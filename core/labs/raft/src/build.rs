@@ -188,11 +188,11 @@ impl ClusterSyntax for Spec {
 
     fn clock_drift_warning(
         &self,
-        drift_range: (i32, i32),
+        drift_range_ppm: (i32, i32),
         modes: &mut dyn Iterator<Item = ReadMode>,
     ) -> Option<String> {
         let uses_leases = modes.chain([self.read_mode]).any(|mode| mode == ReadMode::Lease);
-        self.lease_drift_warning(drift_range).filter(|_| uses_leases)
+        self.lease_drift_warning(drift_range_ppm).filter(|_| uses_leases)
     }
 
     fn reference_sections() -> Vec<ReferenceSection> {

@@ -48,10 +48,10 @@ pub fn explain(
             leader_terms.retain(|(node, _)| *node != event.node);
             leader_terms.push((event.node, term.0));
         }
-        let is_leader = leader_terms
+        let led_entry_term = leader_terms
             .iter()
             .any(|(node, leader_term)| *node == event.node && *leader_term == tracker.term);
-        if let Some(text) = tracker.describe_step(event, trace, is_leader) {
+        if let Some(text) = tracker.describe_step(event, trace, led_entry_term) {
             steps.push(ExplanationStep { seq: event.seq, text });
         }
     }
@@ -84,13 +84,13 @@ impl<'a> EntryTracker<'a> {
         }
     }
 
-    /// Describes `event` if it concerns the tracked entry. `is_leader` is whether the latest
+    /// Describes `event` if it concerns the tracked entry. `led_entry_term` is whether the latest
     /// election that the event's node won was in the entry's term.
     fn describe_step(
         &mut self,
         event: &Event<Process>,
         trace: &Trace<Process>,
-        is_leader: bool,
+        led_entry_term: bool,
     ) -> Option<String> {
         let node = event.node;
         let has_entry = self.holders.contains(&node);
@@ -129,7 +129,7 @@ impl<'a> EntryTracker<'a> {
                     0 => String::new(),
                     later_entries => format!(" (along with {later_entries} after it)"),
                 };
-                Some(match is_leader {
+                Some(match led_entry_term {
                     true => format!("commits the entry{suffix}: durable on a quorum"),
                     false => format!("learns that the entry is committed{suffix}"),
                 })
@@ -145,7 +145,9 @@ impl<'a> EntryTracker<'a> {
                     (false, false) => "applies the entry",
                 }))
             }
-            (_, SimEventKind::Delivered { from }) if is_leader && !self.acked.contains(from) => {
+            (_, SimEventKind::Delivered { from })
+                if led_entry_term && !self.acked.contains(from) =>
+            {
                 // The cause of a delivery is the event that sent the message.
                 let SimEventKind::Sent { message, .. } = &trace.get(event.cause)?.kind else {
                     return None;

@@ -230,13 +230,13 @@ fn running_view(
     let members = raft.members();
     // The node's deadlines are relative to its local clock.
     let local_now = cluster.clock(id);
-    let to_global_time = |local: Time| match local >= local_now {
+    let to_simulation_time = |local: Time| match local >= local_now {
         true => cluster.now() + local.since(local_now),
         false => cluster.now() - Duration(local_now.since(local).0.min(cluster.now().0)),
     };
     let election_timer = raft
         .election_deadline()
-        .map(|until| (to_global_time(raft.election_timer_start()), to_global_time(until)));
+        .map(|until| (to_simulation_time(raft.election_timer_start()), to_simulation_time(until)));
     let log = raft.log();
     let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
     ReplicaView {
@@ -252,7 +252,7 @@ fn running_view(
         election_timer,
         lease: raft.lease_until().map(|until| {
             let length = raft.config().lease.unwrap_or_default();
-            let until = to_global_time(until);
+            let until = to_simulation_time(until);
             (until - Duration(length.0.min(until.0)), until)
         }),
         votes: raft.votes().to_vec(),

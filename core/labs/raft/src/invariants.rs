@@ -160,7 +160,7 @@ impl Monitor<Process> for RaftMonitor {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         let violations_before = self.checker.violation_count();
-        let changed = match observation {
+        let ledger_changed = match observation {
             Observation::Client(_) => return MonitorResult::default(),
             Observation::Lab(event) => self.on_event(meta, event, cluster, common),
             Observation::WriteCompleted => {
@@ -171,7 +171,7 @@ impl Monitor<Process> for RaftMonitor {
         };
         MonitorResult {
             violated: self.checker.violation_count() != violations_before,
-            metrics_changed: changed,
+            metrics_changed: ledger_changed,
         }
     }
 }

@@ -104,7 +104,7 @@ impl KvStore {
     /// Checksum of the items and session sequence numbers, independent of the history that produced
     /// them.
     #[must_use]
-    pub fn state_digest(&self) -> u64 {
+    pub fn content_checksum(&self) -> u64 {
         self.checksum
     }
 

@@ -355,7 +355,7 @@ impl Replica {
     fn process_ready(&mut self, ctx: &mut ProcessContext<'_>) {
         if self.state_machine.restore_from_snapshot() {
             let items: Vec<Item> = self.store().items().cloned().collect();
-            let (index, digest) = (self.applied(), self.store().state_digest());
+            let (index, digest) = (self.applied(), self.store().content_checksum());
             ctx.trace(ReplicaEvent::Restored { index, items: items.into(), digest });
         }
         while let Some((entry_id, applied)) = self.state_machine.apply() {
@@ -395,7 +395,7 @@ impl Replica {
             Outcome::Written(item) => Some(item.clone()),
             _ => None,
         });
-        let (items, digest) = (written.collect(), self.store().state_digest());
+        let (items, digest) = (written.collect(), self.store().content_checksum());
         ctx.trace(ReplicaEvent::Applied { index: entry_id.index, is_duplicate, items, digest });
         if let Some(position) =
             self.proposals.iter().position(|proposal| proposal.entry_id == entry_id)

@@ -205,7 +205,7 @@ impl Router for LeaderRouter {
         }
     }
 
-    fn retry(&mut self, _: &mut InFlightOp<Self>, _: &mut ProcessContext<'_>) {
+    fn before_retry(&mut self, _: &mut InFlightOp<Self>, _: &mut ProcessContext<'_>) {
         self.target = self.next_replica();
     }
 

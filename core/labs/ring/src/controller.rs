@@ -419,7 +419,7 @@ impl Controller {
         }
         let mut next = ClusterMap {
             epoch: cluster_map.epoch + 1,
-            ownership: cluster_map.ownership.updated(&member),
+            ownership: cluster_map.ownership.with_updated_member(&member),
             next_ownership: None,
             version_floor,
             ..(*cluster_map).clone()

@@ -45,12 +45,12 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
             lines.push(line("Topology", activity(cluster_map, nodes)));
             lines.push(line("Stored", pluralize(storage.key_count(), "key")));
             lines.push(line("Pending writes", storage.pending_writes().to_string()));
-            for progress in storage.progress() {
-                let to = nodes.name(progress.to);
+            for stream_progress in storage.stream_progress() {
+                let to = nodes.name(stream_progress.to);
                 let text = format!(
                     "{} acknowledged, {} unsent",
-                    pluralize(progress.keys, "key"),
-                    progress.remaining
+                    pluralize(stream_progress.keys, "key"),
+                    stream_progress.remaining
                 );
                 lines.push((format!("Stream to {to}"), text));
             }
@@ -274,7 +274,7 @@ fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
     for from in cluster.nodes() {
         let Some(Process::Storage(storage)) = cluster.machine(from) else { continue };
         let now = cluster.clock(from);
-        for progress in storage.progress() {
+        for progress in storage.stream_progress() {
             let elapsed_micros = now.since(progress.started_at).0.max(1);
             streams.push(StreamView {
                 from,

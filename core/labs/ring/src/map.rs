@@ -125,12 +125,12 @@ impl OwnershipMap {
     #[must_use]
     pub fn with_status(&self, node: NodeId, status: RingMemberStatus) -> Self {
         let member = self.member(node).map(|member| Member { status, ..member.clone() });
-        member.map_or_else(|| self.clone(), |member| self.updated(&member))
+        member.map_or_else(|| self.clone(), |member| self.with_updated_member(&member))
     }
 
     /// Replaces a member's entry without affecting placement.
     #[must_use]
-    pub fn updated(&self, replacement: &Member) -> Self {
+    pub fn with_updated_member(&self, replacement: &Member) -> Self {
         let mut map = self.clone();
         for member in &mut map.members {
             if member.node == replacement.node {

@@ -383,7 +383,7 @@ impl Write {
             Self::Item(item) => item.bytes(),
             Self::Batch(batch) => batch.bytes(),
             Self::DeleteKeys(keys) => 8 * keys.len() as u64,
-            Self::ControllerState(persistent) => persistent.cluster_map.bytes(),
+            Self::ControllerState(state) => state.cluster_map.bytes(),
         }
     }
 }

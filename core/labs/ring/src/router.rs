@@ -40,7 +40,7 @@ pub struct RingRouteState {
     /// The item to write; `None` for a read.
     item: Option<Rc<Item>>,
     /// Rejected or timed-out attempts so far; selects the next owner in the rotation.
-    attempts: u32,
+    failed_attempts: u32,
     /// Target of the last attempt; `None` before the first attempt and after a rejection.
     last_target: Option<NodeId>,
     /// Map epoch of the last attempt.
@@ -85,7 +85,7 @@ impl RingRouter {
         if route.last_target != Some(from) {
             return None;
         }
-        route.attempts += 1;
+        route.failed_attempts += 1;
         let is_newer_epoch = self.cluster_map.epoch > route.last_epoch;
         route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
         route.last_target = None;
@@ -156,7 +156,7 @@ impl Router for RingRouter {
         let item = op.value.as_ref().map(item);
         RingRouteState {
             item,
-            attempts: 0,
+            failed_attempts: 0,
             last_target: None,
             last_epoch: 0,
             rejections: 0,
@@ -187,7 +187,7 @@ impl Router for RingRouter {
             ctx.send(self.config.router.controller, Message::GetClusterMap);
             return;
         }
-        let to = owners[route.attempts as usize % owners.len()];
+        let to = owners[route.failed_attempts as usize % owners.len()];
         let message = match &route.item {
             None => Message::Get { op, key: key.clone() },
             Some(item) => Message::Put { op, item: item.clone() },
@@ -242,8 +242,8 @@ impl Router for RingRouter {
     }
     /// Called after a timeout, before the resend. Moves to the next owner and refreshes the map.
 
-    fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
-        operation.route_state.attempts += 1;
+    fn before_retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        operation.route_state.failed_attempts += 1;
         operation.route_state.rejections = 0;
         ctx.send(self.config.router.controller, Message::GetClusterMap);
     }

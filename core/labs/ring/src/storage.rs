@@ -161,7 +161,7 @@ impl Storage {
         &self.cluster_map
     }
 
-    pub fn progress(&self) -> impl Iterator<Item = StreamProgress> {
+    pub fn stream_progress(&self) -> impl Iterator<Item = StreamProgress> {
         self.streams.iter().map(|(to, stream)| StreamProgress {
             to: *to,
             keys: stream.acked_keys,

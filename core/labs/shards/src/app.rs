@@ -193,7 +193,7 @@ impl App for ShardsApp {
         (): &(),
     ) -> ApplyResult {
         let ReplicaState { controller, store } = Rc::make_mut(state);
-        let configured = |command: &Rc<ControllerCommand>, result| match result {
+        let to_controller_result = |command: &Rc<ControllerCommand>, result| match result {
             Ok(next) => ApplyResult::Configured(next),
             // These are not reported as rejections: the command stays pending until the group has a
             // leader, has already run, or was planned for an outdated configuration.
@@ -212,7 +212,7 @@ impl App for ShardsApp {
                 }
             }
             ShardCommand::Controller { id, command } => {
-                configured(command, controller.execute(*id, command))
+                to_controller_result(command, controller.execute(*id, command))
             }
             ShardCommand::Bootstrap(bootstrap) => match store.init(bootstrap) {
                 true => ApplyResult::Bootstrapped(bootstrap.clone()),

@@ -409,7 +409,7 @@ impl MetricHooks for Spec {
         fault: Fault,
     ) {
         metrics.on_fault(node, fault, cluster.now());
-        metrics.update_partitions(cluster);
+        metrics.update_partitioned_leaders(cluster);
     }
 
     fn sync_metrics(
@@ -418,7 +418,7 @@ impl MetricHooks for Spec {
         cluster: &ClusterView<'_, Process>,
     ) {
         if core::mem::take(&mut metrics.has_new_leader) {
-            metrics.update_partitions(cluster);
+            metrics.update_partitioned_leaders(cluster);
         }
     }
 

@@ -70,7 +70,7 @@ impl CopyCursor {
     /// Whether `key` has been copied. Valid only for on-demand migration, in which the target serves
     /// the shard while it fetches the data: round 0 sends only the `handoff`, and round 1 all keys.
     #[must_use]
-    pub fn has_passed(&self, key: &Key) -> bool {
+    pub fn has_backfilled(&self, key: &Key) -> bool {
         self.round > 1 || self.last_key.as_ref().is_some_and(|last_key| key <= last_key)
     }
 }

@@ -404,8 +404,8 @@ impl Controller {
             | ControllerCommand::MoveKey(..)
             | ControllerCommand::ForKey(..)
             | ControllerCommand::IfEpoch(..) => {
-                let (reason, owners, table) = latest_config.apply_region_command(command)?;
-                regions = table;
+                let (reason, owners, new_regions) = latest_config.apply_region_command(command)?;
+                regions = new_regions;
                 (reason, latest_config.groups.clone(), owners)
             }
         };
@@ -554,13 +554,13 @@ impl Controller {
                 (GroupId(highest + 1), Some(founding_node))
             }
         };
-        let load =
+        let replica_count =
             |machine| self.groups.values().filter(|it| it.machines.contains(&machine)).count();
         let count = replicas.max(1) as usize;
         let undrained: Vec<NodeId> =
             machines.iter().copied().filter(|it| !latest_config.topology.is_drained(*it)).collect();
         let machines = if undrained.len() < count { machines } else { &undrained };
-        let machines = zones.place_replicas(count, machines, founding_node, &load).into();
+        let machines = zones.place_replicas(count, machines, founding_node, &replica_count).into();
         let group = ReplicaGroup { id, capacity, machines, founding_node };
         self.groups.insert(id, group.clone());
         Ok(group)

@@ -79,7 +79,7 @@ pub struct ShardData {
     dedup_table: LayeredMap<(u32, Outcome)>,
     /// Version of the latest write; continues across migrations.
     version: u64,
-    bytes: u64,
+    item_bytes: u64,
     /// Running hash of the applied requests and ingested items, for comparing replicas.
     digest: u64,
 }
@@ -125,14 +125,14 @@ impl ShardData {
         let (_, old_version_bytes) = self.history_size();
         HEADER_BYTES
             + lock_bytes
-            + self.bytes
+            + self.item_bytes
             + old_version_bytes
             + handoff::DEDUP_ENTRY_BYTES * self.dedup_table.len() as u64
     }
 
     #[must_use]
     pub fn digest(&self) -> u64 {
-        StableHasher::of(&(self.digest, self.version, self.bytes, self.dedup_table.len()))
+        StableHasher::of(&(self.digest, self.version, self.item_bytes, self.dedup_table.len()))
     }
 
     #[must_use]
@@ -265,9 +265,9 @@ impl ShardData {
     /// Returns the replaced version.
     fn put(&mut self, item: impl Into<Rc<Item>>) -> Option<Rc<Item>> {
         let item = item.into();
-        self.bytes += item.bytes();
+        self.item_bytes += item.bytes();
         let old = self.items.put(item)?;
-        self.bytes -= old.bytes();
+        self.item_bytes -= old.bytes();
         Some(old)
     }
 }

@@ -174,7 +174,10 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
     match message {
         Message::Raft(envelope) => {
-            self::message(&Message::RaftSummary(EnvelopeSummary::of(envelope, /* unused digest */ 0)), nodes)
+            self::message(
+                &Message::RaftSummary(EnvelopeSummary::of(envelope, /* unused digest */ 0)),
+                nodes,
+            )
         }
         Message::RaftSummary(summary) => {
             let mut groups: Vec<String> = Vec::new();
@@ -423,13 +426,13 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             ),
         ),
         ShardEvent::LeaderTransfer(transfer) => {
-            let ((step, cause), name) = (&**transfer, |node| nodes.name(node));
+            let ((leader_move, cause), name) = (&**transfer, |node| nodes.name(node));
             // The move's `region` field holds the ID of a Raft group.
             let text = format!(
                 "transfers leadership of {} to {} from {}: {}",
-                group_name(step.region),
-                name(step.to),
-                name(step.from),
+                group_name(leader_move.region),
+                name(leader_move.to),
+                name(leader_move.from),
                 move_cause(cause)
             );
             (TimelineLane::Protocol, "leader-transfer", text)

@@ -170,15 +170,17 @@ impl HeatMap {
     ) -> Option<Self> {
         let (metrics, now) = (view.lab_metrics()?, view.cluster.now());
         let latest = metrics.latest_config()?;
-        let (mut shards, mut keys) = (metrics.heat.clone(), metrics.key_heat.clone());
-        let mut bucket_count = shards.len();
+        let (mut shard_heat, mut key_heat) = (metrics.heat.clone(), metrics.key_heat.clone());
+        let mut bucket_count = shard_heat.len();
         // Operations still in flight contribute the time that they have waited so far.
         // `pending_as_failed` lists them as if they ended now, with that time as their latency.
         for pending_op in view.metrics.client.pending_as_failed(now) {
             match metrics.is_range_sharded() {
-                true => keys.record_wait(now, &pending_op.key.text().into(), pending_op.latency),
+                true => {
+                    key_heat.record_wait(now, &pending_op.key.text().into(), pending_op.latency)
+                }
                 false => {
-                    shards.record_wait(now, &latest.shard(&pending_op.key), pending_op.latency);
+                    shard_heat.record_wait(now, &latest.shard(&pending_op.key), pending_op.latency);
                 }
             }
         }
@@ -188,7 +190,7 @@ impl HeatMap {
                 metrics.configurations.last().map_or(0, |(at, _)| at.0 / BUCKET.0 + 1) as usize;
         }
         let bucket = |at: Time| (at.0 / BUCKET.0) as usize;
-        let bucket_count = bucket_count.max(shards.len()).max(keys.len());
+        let bucket_count = bucket_count.max(shard_heat.len()).max(key_heat.len());
         let buckets =
             area.map_or(0..bucket_count, |it| bucket(it.from)..bucket(it.until).min(bucket_count));
         let buckets_per_column = buckets.len().div_ceil(max_columns.max(1)).max(1);
@@ -203,8 +205,8 @@ impl HeatMap {
         };
         let range = area.map(|it| &it.range);
         match metrics.is_range_sharded() {
-            true => map.fill_key_range_rows(metrics, (&keys, &buckets), max_rows, range),
-            false => map.fill_shards(metrics, (&shards, &buckets), max_rows, range),
+            true => map.fill_key_range_rows(metrics, (&key_heat, &buckets), max_rows, range),
+            false => map.fill_shard_rows(metrics, (&shard_heat, &buckets), max_rows, range),
         }
         Some(map)
     }
@@ -226,7 +228,7 @@ impl HeatMap {
         }
     }
 
-    fn fill_shards(
+    fn fill_shard_rows(
         &mut self,
         metrics: &ShardMetrics,
         (heat, buckets): (&HeatSeries, &Range<usize>),

@@ -406,12 +406,13 @@ fn group_view(
 }
 
 fn migration_status(migration: &MigrationRecord, metrics: &ShardMetrics) -> MigrationStatus {
-    let is_cancelled = metrics.migration_control.is_cancelled(migration.shard, migration.epoch);
+    let is_cancel_requested =
+        metrics.migration_control.is_cancelled(migration.shard, migration.epoch);
     // `cancelled_at` is set later than the request, when the source commits the abort.
     match (migration.target_started_at, migration.cancelled_at) {
         (None, Some(_)) => MigrationStatus::Cancelled,
         (Some(_), _) => MigrationStatus::Finished,
-        (None, None) if is_cancelled => MigrationStatus::Cancelled,
+        (None, None) if is_cancel_requested => MigrationStatus::Cancelled,
         (None, None) if metrics.migration_control.is_paused(migration.shard) => {
             MigrationStatus::Paused
         }

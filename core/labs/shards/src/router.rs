@@ -72,7 +72,7 @@ pub struct PendingRequest {
     request: Rc<ClientRequest>,
     redirects: u32,
     /// When the request started or last timed out.
-    since: Time,
+    timeout_started_at: Time,
     scan: Option<Box<ScanCursor>>,
     /// Groups with an outstanding scan request.
     unanswered: BTreeMap<GroupId, ()>,
@@ -81,7 +81,7 @@ pub struct PendingRequest {
 }
 
 /// Every so many redirects, the client backs off instead of retrying at once.
-const MAX_REDIRECTS: u32 = 3;
+const REDIRECTS_PER_BACKOFF: u32 = 3;
 const RETRY_BACKOFF: Duration = Duration::millis(10);
 
 impl ShardRouter {
@@ -366,7 +366,7 @@ impl Router for ShardRouter {
             }),
             primary_lock_ts: MvccTimestamp(0),
             redirects: 0,
-            since: ctx.now,
+            timeout_started_at: ctx.now,
             scan,
             unanswered,
             rejections: BTreeMap::new(),
@@ -472,8 +472,8 @@ impl Router for ShardRouter {
                 }
                 pending.redirects += 1;
                 // A group that stays leaderless for a whole timeout counts as timed out.
-                if ctx.now.since(pending.since) >= self.timeout {
-                    pending.since = ctx.now;
+                if ctx.now.since(pending.timeout_started_at) >= self.timeout {
+                    pending.timeout_started_at = ctx.now;
                     self.on_timeout(group, ctx.now);
                 }
                 pending.unanswered.remove(&group);
@@ -482,7 +482,7 @@ impl Router for ShardRouter {
                     None => self.rotate_leader(group),
                 }
                 let immediately =
-                    leader.is_some() && !pending.redirects.is_multiple_of(MAX_REDIRECTS);
+                    leader.is_some() && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
                 if !immediately {
                     self.clear_overrides(group);
                 }
@@ -495,7 +495,7 @@ impl Router for ShardRouter {
                 let has_alternative = self.follow_hint(pending, (epoch, hint), ctx.now);
                 pending.redirects += u32::from(has_alternative);
                 let immediately =
-                    has_alternative && !pending.redirects.is_multiple_of(MAX_REDIRECTS);
+                    has_alternative && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
                 Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
             }
             Message::Configurations(list) => {
@@ -541,8 +541,8 @@ impl Router for ShardRouter {
     }
 
     /// After a timeout, either the leader or the owner may have changed, so both are refreshed.
-    fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
-        operation.route_state.since = ctx.now;
+    fn before_retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        operation.route_state.timeout_started_at = ctx.now;
         let mut unanswered = core::mem::take(&mut operation.route_state.unanswered);
         if let (None, Some(group)) =
             (&operation.route_state.scan, self.group(&operation.route_state.request.operation.key))

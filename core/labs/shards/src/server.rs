@@ -589,12 +589,12 @@ impl Server {
     fn send_configurations(
         &self,
         to: NodeId,
-        after: u32,
+        after_epoch: u32,
         latest_only: bool,
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(replica) = self.host.replica(CONTROLLER) else { return };
-        let newer = replica.state().controller.configs_after(after);
+        let newer = replica.state().controller.configs_after(after_epoch);
         let newer = match latest_only {
             true => &newer[newer.len().saturating_sub(1)..],
             false => &newer[..newer.len().min(CONFIG_BATCH_SIZE)],

@@ -237,7 +237,7 @@ impl GroupStore {
         let ShardPhase::Fetching(from) = local.phase else { return None };
         let copy = self.incoming.get(&(shard, self.epoch()));
         let has_key =
-            |it: &IncomingShard| it.cursor.has_passed(key) || it.fetched.contains_key(key);
+            |it: &IncomingShard| it.cursor.has_backfilled(key) || it.fetched.contains_key(key);
         (local.data.item(key).is_none() && !copy.is_some_and(has_key)).then_some(from)
     }
 
@@ -294,12 +294,12 @@ impl GroupStore {
         let (mut awaited, mut outgoing) = (Vec::new(), Vec::new());
         for (shard, from, to) in current.moves(next) {
             let (Some(from), Some(to)) = (from, to) else { continue };
-            if self.is_cancelled(shard, next.epoch) {
+            if self.is_migration_aborted(shard, next.epoch) {
                 continue;
             }
             let phase = self.shards.get(&shard).map(|it| it.phase);
             if from == self.id && phase.is_some() {
-                self.hand_off(shard, next.epoch, to);
+                self.freeze_outgoing(shard, next.epoch, to);
                 outgoing.push((shard, to));
             } else if to == self.id && phase != Some(ShardPhase::Serving) {
                 let placeholder =
@@ -315,7 +315,7 @@ impl GroupStore {
         Some(ConfigTransition { configuration: next.clone(), stopped, started, awaited, outgoing })
     }
 
-    fn hand_off(&mut self, shard: ShardId, epoch: u32, to: GroupId) {
+    fn freeze_outgoing(&mut self, shard: ShardId, epoch: u32, to: GroupId) {
         let Some(local) = self.shards.remove(&shard) else { return };
         // Planted bugs omit the deduplication table, old versions or the highest read timestamp.
         let data = match self.bugs {
@@ -338,9 +338,9 @@ impl GroupStore {
         if self.has_received(shard, epoch) || self.has_aborted_incoming(shard, epoch) {
             return None;
         }
-        let is_current = epoch == self.epoch();
+        let is_current_epoch = epoch == self.epoch();
         // The shard is incomplete here, so if it is no longer awaited, it is in phase `Fetching`.
-        let is_fetching = is_current && !self.awaits(shard);
+        let is_fetching = is_current_epoch && !self.awaits(shard);
         let copy = self.incoming.entry((shard, epoch)).or_default();
         // A chunk with a `requested_key` answers an on-demand fetch of that key.
         if let Some(key) = chunk.requested_key.as_ref().filter(|_| is_fetching) {
@@ -359,7 +359,7 @@ impl GroupStore {
         // would start serving before the group has adopted its epoch.
         if !copy.accepts(chunk)
             || chunk.requested_key.is_some()
-            || chunk.handoff.is_some() && !is_current
+            || chunk.handoff.is_some() && !is_current_epoch
         {
             return None;
         }
@@ -468,9 +468,9 @@ impl GroupStore {
             self.outgoing_shards.values().map(|outgoing| StableHasher::of(&**outgoing));
         let incoming =
             self.incoming.values().map(|it| StableHasher::of(&(&it.cursor, it.data.digest())));
-        let cancelled =
+        let aborted =
             self.aborted_incoming.keys().chain(self.aborted_outgoing.keys()).map(StableHasher::of);
-        let digests = shards.chain(outgoing_shards).chain(incoming).chain(cancelled);
+        let digests = shards.chain(outgoing_shards).chain(incoming).chain(aborted);
         digests.fold(u64::from(self.epoch()), |sum, digest| StableHasher::of(&(sum, digest)))
     }
 }

@@ -97,13 +97,13 @@ impl Setup for Spec {
         let CommonConfig { nodes, timeout: (attempt_timeout, _), .. } = builder.cluster().common;
         let bugs: Vec<Bug> = builder.bugs().collect();
         let gateway = builder.register_node("gateway", Role::Controller);
-        let shards: Vec<NodeId> = (1..=nodes * self.replicas)
+        let storage_nodes: Vec<NodeId> = (1..=nodes * self.replicas)
             .map(|index| builder.register_node(&format!("n{index}"), Role::Storage))
             .collect();
         let budget = builder.budget();
         let gateway_config = GatewayConfig {
             budget,
-            nodes: shards.as_slice().into(),
+            nodes: storage_nodes.as_slice().into(),
             replicas: self.replicas,
             hedge: self.hedge,
             timeout: attempt_timeout,
@@ -114,9 +114,9 @@ impl Setup for Spec {
         let early_ack = bugs.contains(&Bug::EarlyAck);
         // Only hedged reads are cancelled, and hedging needs a second replica.
         let config = Config::Shard { early_ack, cancellable: self.replicas > 1, budget };
-        shards.iter().for_each(|shard| builder.install(*shard, config.clone()));
+        storage_nodes.iter().for_each(|shard| builder.install(*shard, config.clone()));
         let world = builder.world();
-        for node in core::iter::once(gateway).chain(shards) {
+        for node in core::iter::once(gateway).chain(storage_nodes) {
             // `cpu_load` is `Some` if the scenario set the node's CPU costs, which take precedence.
             if world.cpu_load(node).is_none() {
                 // The simulator charges per message entry, which in this lab is a row.

@@ -100,8 +100,8 @@ pub fn request(request: &Request) -> String {
 
 /// Formats zero-based node indexes as names: `[0, 2]` becomes `n1 and n3`.
 #[must_use]
-pub fn node_names(shards: &[u32]) -> String {
-    let names: Vec<String> = shards.iter().map(|shard| format!("n{}", shard + 1)).collect();
+pub fn node_names(node_indexes: &[u32]) -> String {
+    let names: Vec<String> = node_indexes.iter().map(|shard| format!("n{}", shard + 1)).collect();
     match names.as_slice() {
         [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
         _ => names.join(""),

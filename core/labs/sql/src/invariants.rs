@@ -47,7 +47,7 @@ pub struct ResultChecker {
     /// Client names. A client's session ID in the reference database is its index plus one.
     pub(super) clients: Vec<Rc<str>>,
     /// The next gateway event to apply. Events that wait for the disk can arrive out of order.
-    next_seq: u64,
+    next_gateway_seq: u64,
     reorder_buffer: BTreeMap<u64, SqlEvent>,
     /// The reference's latest result for each session.
     pub(super) expected_results: BTreeMap<u32, ExpectedResult>,
@@ -67,7 +67,7 @@ impl Default for ResultChecker {
             mismatches: 0,
             first_mismatch: None,
             clients: Vec::new(),
-            next_seq: 1,
+            next_gateway_seq: 1,
             reorder_buffer: BTreeMap::new(),
             expected_results: BTreeMap::new(),
         }
@@ -243,21 +243,21 @@ impl Monitor<Process> for ResultChecker {
             SqlEvent::StartedInTxn { seq, .. } | SqlEvent::Aborted { seq, .. } => *seq,
             SqlEvent::Recovered(clients) => {
                 self.reorder_buffer.clear();
-                self.next_seq = 1;
+                self.next_gateway_seq = 1;
                 self.on_gateway_restart(clients);
                 return MonitorResult::default();
             }
             SqlEvent::Started { .. } | SqlEvent::Blocked { .. } => return MonitorResult::default(),
         };
-        if seq < self.next_seq {
+        if seq < self.next_gateway_seq {
             // Numbering began again, so the gateway restarted. Gaps in the buffer will never fill.
             self.reorder_buffer.clear();
-            self.next_seq = 1;
+            self.next_gateway_seq = 1;
         }
         self.reorder_buffer.insert(seq, event.clone());
         let mut violated = false;
-        while let Some(event) = self.reorder_buffer.remove(&self.next_seq) {
-            self.next_seq += 1;
+        while let Some(event) = self.reorder_buffer.remove(&self.next_gateway_seq) {
+            self.next_gateway_seq += 1;
             if let Some(mismatch) = self.apply_event(&event) {
                 self.mismatches += 1;
                 if self.first_mismatch.is_none() {

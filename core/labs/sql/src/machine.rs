@@ -89,13 +89,16 @@ impl GatewayConfig {
 /// The effects after a `Persist` are held back until it is durable, so a second `Persist` would be
 /// issued late. By then a later step may have persisted a commit decision, which the stale snapshot
 /// would overwrite.
-fn with_single_save(ctx: &mut Context<'_, Process>, step: impl FnOnce(&mut Context<'_, Process>)) {
+fn with_single_persist(
+    ctx: &mut Context<'_, Process>,
+    step: impl FnOnce(&mut Context<'_, Process>),
+) {
     let mut effects = Vec::new();
-    let mut first_save = None;
-    let mut buffer = |effect| match (&effect, first_save) {
+    let mut first_persist_index = None;
+    let mut buffer = |effect| match (&effect, first_persist_index) {
         (Effect::Persist(_), Some(position)) => effects[position] = effect,
         (Effect::Persist(_), None) => {
-            first_save = Some(effects.len());
+            first_persist_index = Some(effects.len());
             effects.push(effect);
         }
         _ => effects.push(effect),
@@ -154,16 +157,16 @@ impl Machine for Process {
                 Self::Gateway(gateway),
                 Input::Request { request: Request::Run(command, txn_status), .. },
             ) => {
-                with_single_save(ctx, |ctx| gateway.on_request(&command, txn_status, ctx));
+                with_single_persist(ctx, |ctx| gateway.on_request(&command, txn_status, ctx));
             }
             (
                 Self::Gateway(gateway),
                 Input::Message { from, message: Message::Response(response) },
             ) => {
-                with_single_save(ctx, |ctx| gateway.on_response(from, &response, ctx));
+                with_single_persist(ctx, |ctx| gateway.on_response(from, &response, ctx));
             }
             (Self::Gateway(gateway), Input::Timer(timer)) => {
-                with_single_save(ctx, |ctx| gateway.on_timer(timer, ctx));
+                with_single_persist(ctx, |ctx| gateway.on_timer(timer, ctx));
             }
             (Self::Shard(shard), Input::Message { from, message: Message::Request(request) }) => {
                 shard.on_request(from, &request, ctx);
@@ -194,9 +197,9 @@ impl Machine for Process {
     fn disk_bytes(durable: &SqlDurableState) -> u64 {
         let partitions = durable.shard.iter().flat_map(|state| state.store.partitions());
         let rows = partitions.flat_map(|(_, partition)| partition.rows());
-        let rows =
+        let row_bytes =
             rows.map(|row| row.iter().map(shardlab_sql::Value::size_bytes).sum::<u64>()).sum();
-        durable.gateway.as_ref().map_or(rows, |snapshot| snapshot.bytes())
+        durable.gateway.as_ref().map_or(row_bytes, |snapshot| snapshot.bytes())
     }
 
     fn message_bytes(message: &Message) -> u64 {

@@ -118,7 +118,7 @@ impl StatementView {
     #[must_use]
     pub fn new(completed: &CompletedStatement) -> Self {
         let outcome = &*completed.outcome;
-        let unresponsive: &[u32] = match &outcome.result {
+        let unresponsive_nodes: &[u32] = match &outcome.result {
             StatementResult::Done(_) | StatementResult::Error(_) => &[],
             StatementResult::Partial { unresponsive: nodes, .. }
             | StatementResult::TimedOut(nodes)
@@ -154,7 +154,7 @@ impl StatementView {
             name: name(index),
             cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
             is_slowest: slowest == Some(index),
-            timed_out: unresponsive.iter().any(|node| node % cost.shard_count == index),
+            timed_out: unresponsive_nodes.iter().any(|node| node % cost.shard_count == index),
             hedged: outcome
                 .hedge_stats
                 .hedges

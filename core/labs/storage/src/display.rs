@@ -31,13 +31,13 @@ pub fn request(request: &Request) -> String {
     match *request {}
 }
 
-fn bytes(count: u64) -> String {
+fn format_bytes(count: u64) -> String {
     Number::bytes(count).format()
 }
 
 /// Returns the event's kind (a short tag) and its text.
-fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
-    let CompletedStorageOp { worker, key, latency, response, .. } = operation;
+fn describe_operation(describe_operation: &CompletedStorageOp) -> (&'static str, String) {
+    let CompletedStorageOp { worker, key, latency, response, .. } = describe_operation;
     let (kind, action) = match response {
         StorageResponse::Written(entry) if entry.value_len.is_none() => {
             ("deleted", format!("deletes key {key}"))
@@ -49,7 +49,7 @@ fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
             ("scanned", format!("scans {} starting at key {key}", pluralize(found.len(), "key")))
         }
     };
-    let is_snapshot_scan = operation.mvcc.snapshot_scan_limit.is_some();
+    let is_snapshot_scan = describe_operation.mvcc.snapshot_scan_limit.is_some();
     if is_snapshot_scan {
         return (kind, format!("the snapshot reader {action} in {latency}"));
     }
@@ -57,19 +57,23 @@ fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
 }
 
 /// Returns the event's kind (a short tag) and its text.
-fn background(background: BackgroundEvent) -> (&'static str, String) {
-    match background {
+fn describe_background_event(describe_background_event: BackgroundEvent) -> (&'static str, String) {
+    match describe_background_event {
         BackgroundEvent::Stalled => ("stalled", String::from("stalls writes")),
         BackgroundEvent::Resumed => ("resumed", String::from("resumes writes")),
         BackgroundEvent::Flushed { bytes: size } => {
-            ("flushed", format!("flushed a memtable of {}", bytes(size)))
+            ("flushed", format!("flushed a memtable of {}", format_bytes(size)))
         }
         BackgroundEvent::CompactionStarted { source_level: from, input_bytes: size } => (
             "compacts",
-            format!("starts compacting {} from level {from} into level {}", bytes(size), from + 1),
+            format!(
+                "starts compacting {} from level {from} into level {}",
+                format_bytes(size),
+                from + 1
+            ),
         ),
         BackgroundEvent::Compacted { source_level: from, output_bytes: size } => {
-            ("merged", format!("compacted {} into level {}", bytes(size), from + 1))
+            ("merged", format!("compacted {} into level {}", format_bytes(size), from + 1))
         }
         BackgroundEvent::CheckpointStarted { pages } => {
             ("checkpoint", format!("begins a checkpoint of {}", pluralize(pages, "dirty page")))
@@ -85,7 +89,7 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
     match event {
         EngineEvent::Opened(opened) if opened.is_restart => {
             let (bytes_read, keys) =
-                (bytes(opened.bytes_read), pluralize(opened.entries.len(), "key"));
+                (format_bytes(opened.bytes_read), pluralize(opened.entries.len(), "key"));
             let text = format!("recovered {keys} after reading {bytes_read}");
             EventDescription::new(TimelineLane::Protocol, "opened", text)
         }
@@ -106,11 +110,11 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
             String::from("the reader releases its snapshot"),
         ),
         EngineEvent::Completed(completed) => {
-            let (kind, text) = operation(completed);
+            let (kind, text) = describe_operation(completed);
             EventDescription::new(TimelineLane::Operation, kind, text)
         }
         EngineEvent::Background { event, .. } => {
-            let (kind, text) = background(*event);
+            let (kind, text) = describe_background_event(*event);
             EventDescription::new(TimelineLane::Protocol, kind, text)
         }
     }

@@ -59,7 +59,7 @@ pub struct Process {
     /// Each worker's pending write of a read-modify-write.
     follow_up: Vec<Option<StorageOp>>,
     /// Write completions already delivered to the engine.
-    completed_writes: u32,
+    delivered_write_completions: u32,
     /// Disk I/O since the last operation completed; reported with the next one.
     unreported_bytes_written: u64,
     unreported_bytes_read: u64,
@@ -204,11 +204,11 @@ impl Process {
     /// them). Further completions get their own steps: if the engine responds with a new write,
     /// their effects would otherwise be held back until that write completes too.
     fn on_write_completed(&mut self, ctx: Ctx<'_, '_>) {
-        if self.completed_writes == ctx.completed_writes {
+        if self.delivered_write_completions == ctx.completed_writes {
             return;
         }
-        self.completed_writes = self.completed_writes.wrapping_add(1);
-        if self.completed_writes != ctx.completed_writes {
+        self.delivered_write_completions = self.delivered_write_completions.wrapping_add(1);
+        if self.delivered_write_completions != ctx.completed_writes {
             ctx.set_timer(Timer::WriteCompleted, Duration::ZERO);
         }
         let mut out = EngineOutput::default();
@@ -261,7 +261,7 @@ impl Machine for Process {
             started_ops: 0,
             inserted_keys: 0,
             follow_up: alloc::vec![None; workers as usize],
-            completed_writes: 0,
+            delivered_write_completions: 0,
             unreported_bytes_written: 0,
             unreported_bytes_read: bytes_read,
         }

@@ -246,7 +246,7 @@ impl Database {
         self.sessions.len() - 1
     }
 
-    pub(super) fn owner_name(&self, id: TransactionId) -> Arc<str> {
+    pub(super) fn session_name_of(&self, id: TransactionId) -> Arc<str> {
         self.session_names.get(&id).cloned().unwrap_or_else(|| "a client".into())
     }
 
@@ -417,20 +417,20 @@ impl Database {
             }
             isolation::StatementStatus::Done(StatementOutput::Savepoint) => StepResult::Savepoint,
             isolation::StatementStatus::Blocked(other) => {
-                StepResult::Blocked(self.owner_name(other))
+                StepResult::Blocked(self.session_name_of(other))
             }
             isolation::StatementStatus::Failed(reason) => StepResult::Failed(match reason {
                 TxnError::ConcurrentUpdate(other) => {
-                    StepError::ConcurrentUpdate(self.owner_name(other))
+                    StepError::ConcurrentUpdate(self.session_name_of(other))
                 }
                 TxnError::SerializationFailure => StepError::SerializationFailure,
                 TxnError::Deadlock => StepError::Deadlock,
-                TxnError::Wounded(other) => StepError::Wounded(self.owner_name(other)),
-                TxnError::Died(other) => StepError::Died(self.owner_name(other)),
+                TxnError::Wounded(other) => StepError::Wounded(self.session_name_of(other)),
+                TxnError::Died(other) => StepError::Died(self.session_name_of(other)),
                 TxnError::ReadOnly => StepError::ReadOnly,
                 TxnError::SnapshotUnavailable => StepError::NoSnapshot,
                 TxnError::DuplicateKey => StepError::DuplicateKey,
-                TxnError::Locked(other) => StepError::Locked(self.owner_name(other)),
+                TxnError::Locked(other) => StepError::Locked(self.session_name_of(other)),
                 TxnError::NoSavepoint => StepError::NoSavepoint,
                 TxnError::Aborted | TxnError::InvalidState => StepError::Aborted,
             }),
@@ -447,7 +447,7 @@ impl Database {
         begin_level: Option<IsolationLevel>,
         ctx: Ctx<'_, '_>,
     ) {
-        let (mut examined, mut writes, mut undone) = (None, Vec::new(), Vec::new());
+        let (mut examined_versions, mut writes, mut undone) = (None, Vec::new(), Vec::new());
         let accesses = self.engine.take_accesses();
         let session_accesses = match &mut self.access_log {
             Some(access_log) => {
@@ -461,7 +461,7 @@ impl Database {
                 AccessKind::Read(_, versions) => {
                     let named =
                         versions.into_iter().map(|(key, version)| (self.row_name(key), version));
-                    examined = Some(named.collect());
+                    examined_versions = Some(named.collect());
                 }
                 AccessKind::Undo(key, version) => undone.push((self.row_name(key), version)),
                 AccessKind::Write(key, version, value) => {
@@ -519,7 +519,7 @@ impl Database {
             step,
             result,
             aborts_txn,
-            examined,
+            examined: examined_versions,
             writes,
             conflict,
         };

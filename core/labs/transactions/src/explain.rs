@@ -68,8 +68,10 @@ impl Database {
         // The other transaction belongs to a workload client or else to a scripted session.
         let client =
             self.client_ids.get(&report.other).map(|it| format!("client {}", it + 1).into());
-        let (other, row) =
-            (client.unwrap_or_else(|| self.owner_name(report.other)), self.row_name(report.key));
+        let (other, row) = (
+            client.unwrap_or_else(|| self.session_name_of(report.other)),
+            self.row_name(report.key),
+        );
         let text = Some(
             format!("its \"{statement}\" conflicts with {other}'s \"{other_statement}\" on {row}")
                 .into(),
@@ -77,7 +79,7 @@ impl Database {
         let cycle = report
             .cycle
             .iter()
-            .map(|(id, key)| (self.owner_name(*id), self.row_name(*key)))
+            .map(|(id, key)| (self.session_name_of(*id), self.row_name(*key)))
             .collect();
         Some(ConflictDetail { text, cycle })
     }
@@ -100,7 +102,7 @@ impl Database {
                 LockMode::Update => "update",
                 LockMode::Exclusive => "exclusive",
             };
-            SessionLockView { session: self.owner_name(txn), target, mode, granted }
+            SessionLockView { session: self.session_name_of(txn), target, mode, granted }
         };
         self.engine.list_locks().into_iter().map(to_view).collect()
     }
@@ -133,13 +135,13 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
         ] {
             for (row, version_index) in positions {
                 let (chain, version) = (&db.rows[*row], &db.rows[*row].versions[*version_index]);
-                let next = chain.versions[version_index + 1..]
+                let next_committed = chain.versions[version_index + 1..]
                     .iter()
                     .find(|it| it.status == TransactionStatus::Committed);
                 let endpoints = if kind == DependencyKind::WriteRead {
                     version.writer.zip(txn)
                 } else {
-                    txn.zip(next.and_then(|it| it.writer))
+                    txn.zip(next_committed.and_then(|it| it.writer))
                 };
                 if let Some((from, to)) =
                     endpoints.filter(|_| version.status == TransactionStatus::Committed)
@@ -171,10 +173,10 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
 
 /// Explains which version of each row a step read, and why newer ones were invisible.
 #[must_use]
-pub fn explain_reads(db: &DatabaseView, index: usize) -> Vec<String> {
-    let Some(step) = db.steps.get(index) else { return Vec::new() };
+pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
+    let Some(step) = db.steps.get(step_index) else { return Vec::new() };
     // Times are step indexes. A step that blocked completes during a later step.
-    let completed_at = step.completed_at.unwrap_or(index as u32).max(index as u32);
+    let completed_at = step.completed_at.unwrap_or(step_index as u32).max(step_index as u32);
     let is_resolved = |version: &RowVersionView| {
         version.resolved_at.is_some_and(|resolved_at| resolved_at <= completed_at)
     };
@@ -200,16 +202,16 @@ pub fn explain_reads(db: &DatabaseView, index: usize) -> Vec<String> {
                 .filter(|it| it.written_at <= completed_at)
         };
         let skipped = newer().find(|version| is_committed(version)).map(|version| {
-            match version.resolved_at.is_some_and(|resolved_at| resolved_at > index as u32) {
+            match version.resolved_at.is_some_and(|resolved_at| resolved_at > step_index as u32) {
                 true => (version, "was committed while the read was blocked"),
                 false => (version, "is newer than its snapshot"),
             }
         });
         let skipped =
             skipped.or_else(|| Some((newer().find(|it| !is_resolved(it))?, "is not committed")));
-        let reason =
+        let skipped_foreign_version =
             skipped.filter(|(it, _)| it.writer.is_some() && visible.writer != step.transaction);
-        let reason = reason.map_or_else(String::new, |(version, reason)| {
+        let reason = skipped_foreign_version.map_or_else(String::new, |(version, reason)| {
             let value_text =
                 version.value.map_or_else(|| String::from("delete"), |value| value.to_string());
             format!("; {}'s {value_text} {reason}", writer(version))
@@ -230,27 +232,29 @@ pub type Witness = (usize, Option<i64>);
 pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2]> {
     let row = db.rows.iter().position(|row| *row.name == edge.key)?;
     let chain = &db.rows[row];
-    let version = |positions: &[(usize, usize)]| {
+    let version_of_row = |positions: &[(usize, usize)]| {
         positions.iter().find(|(row_index, _)| *row_index == row).map(|(_, index)| *index)
     };
     // `None` if the step did not access the row; `Some(None)` if it found the row absent.
     let accessed_version = |step: &SessionStepView, writes: bool| {
         if writes {
             // A commit lists buffered writes again; the witness is the statement that made them.
-            return version(&step.writes).filter(|_| step.step != SessionStep::Commit).map(Some);
+            return version_of_row(&step.writes)
+                .filter(|_| step.step != SessionStep::Commit)
+                .map(Some);
         }
         let rows = predicate_of(&step.step)?;
         (!matches!(rows, RowPredicate::Named(names) if !names.contains(&chain.name)))
-            .then(|| version(&step.examined))
+            .then(|| version_of_row(&step.examined))
     };
-    let endpoints = |txn: u32, writes: bool| {
+    let accesses_of = |txn: u32, writes: bool| {
         let steps =
             db.steps.iter().enumerate().filter(move |(_, it)| it.transaction == Some(txn as usize));
         steps.filter_map(move |(step_index, step)| {
             Some((step_index, accessed_version(step, writes)?))
         })
     };
-    let (first_writes, second_writes) = match edge.kind {
+    let (source_is_write, target_is_write) = match edge.kind {
         DependencyKind::WriteWrite => (true, true),
         DependencyKind::WriteRead => (true, false),
         DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => (false, true),
@@ -258,14 +262,15 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
     };
     // Take the source's last access that the target follows: by writing a later version, or by
     // reading that version or a later one. An absent row (`None`) sorts before every version.
-    let witness_pair = endpoints(edge.from, first_writes).rev().find_map(|first| {
+    let witness_pair = accesses_of(edge.from, source_is_write).rev().find_map(|first| {
         let (_, first_version) = first;
         let follows = |version: Option<usize>| {
-            if second_writes { first_version < version } else { first_version <= version }
+            if target_is_write { first_version < version } else { first_version <= version }
         };
         Some([
             first,
-            endpoints(edge.to, second_writes).find(|(_, version_index)| follows(*version_index))?,
+            accesses_of(edge.to, target_is_write)
+                .find(|(_, version_index)| follows(*version_index))?,
         ])
     })?;
     Some(witness_pair.map(|(step, version_index)| {

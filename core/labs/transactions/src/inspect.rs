@@ -240,7 +240,7 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
             Process::Clients(_) | Process::SessionClients(_) => None,
         }
     });
-    let (client, reason) = &metrics.workload.last_conflict;
+    let (aborted_client_index, reason) = &metrics.workload.last_conflict;
     Some(DatabaseView {
         name: view.spec.name.clone(),
         isolation: (product.keyword(), keyword),
@@ -251,7 +251,10 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         findings: verdict.findings.clone(),
         clients: spec.workload.map(|workload| (workload.clients, metrics.workload.committed)),
         weakest_violated_levels: weakest(&verdict.violated_levels),
-        conflict: reason.text.as_ref().map(|reason| format!("client {}: {reason}", client + 1)),
+        conflict: reason
+            .text
+            .as_ref()
+            .map(|reason| format!("client {}: {reason}", aborted_client_index + 1)),
         replicas: replicas(view.cluster),
         locks: scripted_database.map(Database::locks).unwrap_or_default(),
         watermark: scripted_database.and_then(|database| watermark(database, history)),
@@ -263,7 +266,10 @@ fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> 
     let (holder, committed_later) = database.engine.watermark_holder()?;
     let first_invisible_step =
         committed_later.iter().filter_map(|id| history.transaction_by_id(id.0)?.end_step).min();
-    Some((database.owner_name(holder), first_invisible_step.unwrap_or(history.steps.len() as u32)))
+    Some((
+        database.session_name_of(holder),
+        first_invisible_step.unwrap_or(history.steps.len() as u32),
+    ))
 }
 
 struct VersionChains {
@@ -373,14 +379,14 @@ pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
                     && line.session == *session
                     && line.step == step_view.step
             };
-            let at = lines.iter().position(is_same_step).unwrap_or_else(|| {
+            let line_index = lines.iter().position(is_same_step).unwrap_or_else(|| {
                 let cells = alloc::vec![None; databases.len()];
                 let (session, step) = (session.clone(), step_view.step.clone());
                 lines.insert(insert_at, AlignedStepView { session, step, cells });
                 insert_at
             });
-            lines[at].cells[column] = Some(index);
-            insert_at = at + 1;
+            lines[line_index].cells[column] = Some(index);
+            insert_at = line_index + 1;
         }
     }
     lines

@@ -70,7 +70,8 @@ impl Invariant<Process> for DatabaseInvariant {
                      clients",
                 );
             }
-            let is_over_budget = observed.metrics.checker.is_over_budget() && self.holds(observed);
+            let is_over_budget =
+                observed.metrics.checker.exceeded_max_checks() && self.holds(observed);
             return is_over_budget.then_some(
                 "the online checker exhausted its budget; use `drift` to detect lost updates",
             );

@@ -167,7 +167,7 @@ pub fn product_and_keyword(level: IsolationLevel) -> (DatabaseProduct, &'static 
 /// Parses a level keyword. Spaces may replace hyphens: `repeatable read`.
 pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
     const MAX_LEVEL_WORDS: usize = 3;
-    let next: Vec<&str> = reader
+    let next_words: Vec<&str> = reader
         .line()
         .tokens
         .iter()
@@ -176,13 +176,13 @@ pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
         .map(|it| it.raw)
         .collect();
     let matches_spaced = |keyword: &str| {
-        keyword.split('-').eq(next.iter().copied().take(keyword.split('-').count()))
+        keyword.split('-').eq(next_words.iter().copied().take(keyword.split('-').count()))
     };
-    let is_match = |keyword: &&str| next.first() == Some(keyword) || matches_spaced(keyword);
+    let is_match = |keyword: &&str| next_words.first() == Some(keyword) || matches_spaced(keyword);
     let candidates = LEVEL_KEYWORDS.iter().map(|(keyword, _)| *keyword).filter(is_match);
     if let Some(keyword) = candidates.max_by_key(|keyword| keyword.len()) {
-        let count = if next[0] == keyword { 1 } else { keyword.split('-').count() };
-        for _ in 0..count {
+        let token_count = if next_words[0] == keyword { 1 } else { keyword.split('-').count() };
+        for _ in 0..token_count {
             reader.next_token();
         }
         return Ok(keyword);

@@ -103,7 +103,7 @@ impl OnlineChecker {
     }
 
     #[must_use]
-    pub fn is_over_budget(&self) -> bool {
+    pub fn exceeded_max_checks(&self) -> bool {
         self.check_count > MAX_CHECKS
     }
 
@@ -134,7 +134,7 @@ impl OnlineChecker {
             if self.window.len() > WINDOW_SIZE {
                 self.window.pop_front();
             }
-            if is_suspect && !self.is_over_budget() {
+            if is_suspect && !self.exceeded_max_checks() {
                 self.check_count += 1;
                 found_new |= self.check_window();
             }
@@ -176,7 +176,7 @@ impl OnlineChecker {
             Some(name) => symbols.intern(name),
             None => symbols.intern(&alloc::format!("row {}", key + 1)),
         };
-        let (mut versions, mut predicate_reads) = (Vec::new(), Vec::new());
+        let (mut versions, mut statement_reads) = (Vec::new(), Vec::new());
         let mut known_versions: BTreeSet<VersionId> = BTreeSet::new();
         for (txn_index, txn) in (0..).zip(&self.window) {
             for access in &txn.accesses {
@@ -197,7 +197,7 @@ impl OnlineChecker {
         }
         // The checker models each read as a predicate over a set of keys. Use the keys that the
         // statement saw, and a predicate that accepts every row.
-        let matches = |_: Symbol, _: Symbol| true;
+        let matches_any_row = |_: Symbol, _: Symbol| true;
         for (txn_index, txn) in (0..).zip(&self.window) {
             for statement in txn.reads() {
                 let mut visible = Vec::new();
@@ -217,15 +217,15 @@ impl OnlineChecker {
                     visible.push((key, version_id));
                 }
                 let keys = Some(visible.iter().map(|(key, _)| *key).collect());
-                predicate_reads.push(StatementRead {
+                statement_reads.push(StatementRead {
                     reader: txn_index,
                     keys,
-                    predicate: matches,
+                    predicate: matches_any_row,
                     visible,
                 });
             }
         }
-        // Dependencies come from `versions` and `predicate_reads`. The client and the times are
+        // Dependencies come from `versions` and `statement_reads`. The client and the times are
         // placeholders: `OPEN` means "never returned", which implies no real-time order.
         let transactions = (1..).zip(&self.window).map(|(index, txn)| Transaction {
             client: ABSENT,
@@ -236,7 +236,7 @@ impl OnlineChecker {
             display_id: index,
         });
         let history = TxnHistory { transactions: transactions.collect(), symbols };
-        let report = check_exact(&history, &versions, &predicate_reads);
+        let report = check_exact(&history, &versions, &statement_reads);
         let (weakest, stronger) = report.violated_levels();
         let mut found_new = false;
         for level in weakest.into_iter().chain(stronger) {

@@ -126,7 +126,7 @@ impl Database {
                 WorkloadOp::Commit { expected_delta },
                 StatementStatus::Done(StatementOutput::Ended { committed: true }),
             ) => {
-                self.commit(client_key, id, *expected_delta, ctx);
+                self.persist_and_acknowledge_commit(client_key, id, *expected_delta, ctx);
             }
             (_, result) => self.respond(client_key, id, result, ctx),
         }
@@ -177,7 +177,7 @@ impl Database {
 
     /// Persists a committed transaction, then acknowledges it. `expected_delta` is its intended
     /// change to the sum of all rows.
-    fn commit(
+    fn persist_and_acknowledge_commit(
         &mut self,
         client_key: ClientKey,
         id: TransactionId,

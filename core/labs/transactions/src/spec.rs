@@ -112,7 +112,7 @@ impl Spec {
 
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit()) {
-            return self.parse_counted(reader);
+            return self.parse_option_with_count(reader);
         }
         if let Some(workload) = &mut self.workload
             && workload.parse_option(reader)?
@@ -157,7 +157,7 @@ impl Spec {
     }
 
     /// Parses `100 rows = 10`, `32 clients increment` or `3 replicas`.
-    fn parse_counted(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+    fn parse_option_with_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.peek_second().is_some_and(|token| matches!(token.raw, "replica" | "replicas")) {
             self.replicas = reader.count("a replica count", 1, MAX_REPLICAS)? as u32;
             reader.next_token();

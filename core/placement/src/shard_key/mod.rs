@@ -41,7 +41,7 @@ impl ShardKey {
     }
 
     #[must_use]
-    pub fn ranges(column: usize) -> Self {
+    pub fn range_partitioned(column: usize) -> Self {
         Self { columns: vec![column], by_range: true }
     }
 }
@@ -101,7 +101,7 @@ pub fn candidates(
         (0..column_count).map(|column| ShardKey::hashed(&[column])).collect();
     let is_ranged =
         |column: &usize| queries.iter().any(|query| query.range_columns.contains(column));
-    keys.extend((0..column_count).filter(is_ranged).map(ShardKey::ranges));
+    keys.extend((0..column_count).filter(is_ranged).map(ShardKey::range_partitioned));
     for first in 0..column_count {
         keys.extend((first + 1..column_count).map(|second| ShardKey::hashed(&[first, second])));
     }

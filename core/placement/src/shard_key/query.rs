@@ -151,11 +151,11 @@ mod tests {
 
     #[test]
     fn remaining_percentage_scatters() {
-        let read = |text| parse_queries(text, &column_names());
+        let parse = |text| parse_queries(text, &column_names());
         let rest =
             QueryPattern { equality_columns: Vec::new(), range_columns: Vec::new(), share: 0.2 };
-        assert_eq!(read("tenant 80%").map(|mut all| all.pop()), Ok(Some(rest)));
-        assert_eq!(read("tenant 33%, order id 33%, created 33%").map(|all| all.len()), Ok(3));
+        assert_eq!(parse("tenant 80%").map(|mut all| all.pop()), Ok(Some(rest)));
+        assert_eq!(parse("tenant 33%, order id 33%, created 33%").map(|all| all.len()), Ok(3));
     }
 
     #[test]
@@ -180,9 +180,9 @@ mod tests {
             [1.0, 8.0]
         );
         assert!(
-            query.is_routable(&ShardKey::ranges(2))
-                && query.is_routable(&ShardKey::ranges(1))
-                && !query.is_routable(&ShardKey::ranges(3))
+            query.is_routable(&ShardKey::range_partitioned(2))
+                && query.is_routable(&ShardKey::range_partitioned(1))
+                && !query.is_routable(&ShardKey::range_partitioned(3))
         );
     }
 

@@ -34,7 +34,7 @@ enum ColumnKind {
 /// A column's name and the lowercased rest of its SQL definition (empty for a CSV header).
 struct Column {
     name: String,
-    sql_type: String,
+    definition: String,
 }
 
 /// Generates a table with the columns in `text`.
@@ -100,7 +100,7 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
 fn infer_kind(column: &Column) -> ColumnKind {
     let name = column.name.to_lowercase();
     let name_contains = |words: &[&str]| words.iter().any(|word| name.contains(word));
-    let type_contains = |words: &[&str]| words.iter().any(|word| column.sql_type.contains(word));
+    let type_contains = |words: &[&str]| words.iter().any(|word| column.definition.contains(word));
     let tenant_names =
         ["tenant", "org", "shop", "store", "account", "company", "merchant", "workspace"];
     let low_cardinality_names =
@@ -152,7 +152,7 @@ fn parse_columns(text: &str) -> (Vec<Column>, Vec<String>) {
         if rest.contains("primary key") {
             primary_key.push(name.clone());
         }
-        columns.push(Column { name, sql_type: rest });
+        columns.push(Column { name, definition: rest });
     }
     (columns, primary_key)
 }

@@ -72,7 +72,10 @@ fn range_queries_add_range_candidates() {
     let requirements = requirements(&sample, "order range 70%, tenant range 30%");
     let results = measure_candidates(&sample, &requirements);
     let [order, tenant] = [&results[3], &results[4]];
-    assert_eq!([&order.key, &tenant.key], [&ShardKey::ranges(0), &ShardKey::ranges(1)]);
+    assert_eq!(
+        [&order.key, &tenant.key],
+        [&ShardKey::range_partitioned(0), &ShardKey::range_partitioned(1)]
+    );
     assert!((order.imbalance - 1.0).abs() < 1e-9 && (order.moved_share - 1.0 / 9.0).abs() < 0.002);
     assert!(
         (order.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9
@@ -90,7 +93,7 @@ fn range_queries_add_range_candidates() {
     assert!(!advice.steps.concat().contains("Hash"), "{:?}", advice.steps);
     let scaled_in = measure(
         &sample,
-        &ShardKey::ranges(0),
+        &ShardKey::range_partitioned(0),
         &ShardingRequirements { target_nodes: 6, ..requirements },
     )
     .expect("the sample has rows");

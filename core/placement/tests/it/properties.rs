@@ -338,7 +338,7 @@ proptest! {
 
 /// Negative control for `keys_move_only_to_the_joining_node`.
 #[test]
-fn a_modulo_moves_keys_between_old_nodes() {
+fn modulo_moves_keys_between_old_nodes() {
     let names: Vec<(String, u32)> = (0..5).map(|n| (format!("n{n}"), 100)).collect();
     let before = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names[..4]));
     let after = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names));

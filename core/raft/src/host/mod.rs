@@ -225,7 +225,7 @@ impl<A: App> Host<A> {
 
     #[must_use]
     pub fn replica(&self, group: GroupId) -> Option<&GroupReplica<A>> {
-        self.replicas.get(&group).map(|member| &**member)
+        self.replicas.get(&group).map(|replica| &**replica)
     }
 
     #[must_use]
@@ -234,7 +234,7 @@ impl<A: App> Host<A> {
     }
 
     pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<A>)> {
-        self.replicas.iter().map(|(group, member)| (*group, &**member))
+        self.replicas.iter().map(|(group, replica)| (*group, &**replica))
     }
 
     /// Pops the output of the next command applied in the last step.
@@ -287,13 +287,13 @@ impl<A: App> Host<A> {
         let members = Rc::new(Membership::from_voters(voters));
         let mut rng = Rng::derive(mix(self.incarnation ^ u64::from(group.0)), ctx.now.0);
         // A previous replica may have voted or acknowledged entries, so its id cannot be reused.
-        let replica = match self.tombstones.remove(&group) {
+        let replica_id = match self.tombstones.remove(&group) {
             Some(tombstone) => super::readmit::new_replica_id(tombstone.replica, &mut rng),
             None if may_have_existed => super::readmit::new_replica_id(ReplicaId::FIRST, &mut rng),
             None => ReplicaId::FIRST,
         };
-        let disk = RaftDurable { replica: Some(replica), ..RaftDurable::default() };
-        self.outbox.write(group, GroupWrite::Create(members.clone(), replica));
+        let disk = RaftDurable { replica: Some(replica_id), ..RaftDurable::default() };
+        self.outbox.write(group, GroupWrite::Create(members.clone(), replica_id));
         self.start_group(group, members, &disk, ctx);
         Reply::Accepted
     }
@@ -324,10 +324,10 @@ impl<A: App> Host<A> {
     }
 
     fn next_deadline(&mut self) -> Option<Time> {
-        let members = &self.replicas;
+        let replicas = &self.replicas;
         // Leader contact postpones an election without re-arming its timer.
         let election_deadline =
-            |group| members.get(&group).and_then(|member| member.node().election_deadline());
+            |group| replicas.get(&group).and_then(|replica| replica.node().election_deadline());
         let deadline = self.timers.next_deadline(election_deadline);
         Time::earlier(deadline, self.peers.next_deadline(self.config.raft.min_election_timeout()))
     }

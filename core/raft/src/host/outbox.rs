@@ -83,7 +83,7 @@ pub(super) struct Outbox<A: App> {
     inflight_writes: VecDeque<(u32, NodeWriteId)>,
     /// Sequence number of the host's latest disk write. Wraps around.
     write_seq: u32,
-    flush_armed: bool,
+    flush_timer_armed: bool,
     /// Set by the host when the flush timer fires.
     pub flush_due: bool,
     /// A node halted, which stops the whole process.
@@ -101,7 +101,7 @@ impl<A: App> Default for Outbox<A> {
             replies: VecDeque::new(),
             inflight_writes: VecDeque::new(),
             write_seq: 0,
-            flush_armed: false,
+            flush_timer_armed: false,
             flush_due: false,
             halted: false,
         }
@@ -121,8 +121,8 @@ impl<A: App> Outbox<A> {
         batches.batch_for(to).items.push((group, item));
     }
 
-    pub(super) fn liveness(&mut self, to: NodeId, liveness: LivenessHeartbeat) {
-        self.immediate.batch_for(to).liveness = Some(liveness);
+    pub(super) fn send_liveness(&mut self, to: NodeId, send_liveness: LivenessHeartbeat) {
+        self.immediate.batch_for(to).liveness = Some(send_liveness);
     }
 
     pub(super) fn write(&mut self, group: GroupId, change: GroupWrite<A>) {
@@ -161,11 +161,11 @@ impl<A: App> Outbox<A> {
     /// Returns whether to keep batching, for at most `linger`. Arms the flush timer if needed.
     pub(super) fn defer_flush(&mut self, linger: Duration, ctx: &mut HostContext<'_, A>) -> bool {
         if linger == Duration::ZERO || self.flush_due || self.halted || self.is_empty() {
-            self.flush_armed &= !self.flush_due;
+            self.flush_timer_armed &= !self.flush_due;
             self.flush_due = false;
             return false;
         }
-        if !core::mem::replace(&mut self.flush_armed, true) {
+        if !core::mem::replace(&mut self.flush_timer_armed, true) {
             ctx.set_timer(Timer::Flush, linger);
         }
         true

@@ -54,7 +54,7 @@ struct Peer {
     /// Quiesced groups that the peer leads and this host follows.
     led_by_peer: QuiescedGroups,
     /// The peer's last digest differed from the expected one.
-    mismatch: bool,
+    last_digest_mismatched: bool,
 }
 
 impl Peer {
@@ -260,8 +260,10 @@ impl<A: App> Host<A> {
         for (node, peer) in
             self.peers.by_id.iter().filter(|(_, peer)| peer.shares_quiesced_groups())
         {
-            self.outbox
-                .liveness(*node, LivenessHeartbeat { quiesced_digest: peer.led_locally.digest });
+            self.outbox.send_liveness(
+                *node,
+                LivenessHeartbeat { quiesced_digest: peer.led_locally.digest },
+            );
         }
     }
 
@@ -269,8 +271,8 @@ impl<A: App> Host<A> {
         let peer = self.peers.by_id.entry(from).or_default();
         let mismatch = peer.led_by_peer.digest != heartbeat.quiesced_digest;
         // A single mismatch may be caused by messages in flight.
-        let reconcile = mismatch && peer.mismatch;
-        peer.mismatch = mismatch && !reconcile;
+        let reconcile = mismatch && peer.last_digest_mismatched;
+        peer.last_digest_mismatched = mismatch && !reconcile;
         if !reconcile {
             return;
         }

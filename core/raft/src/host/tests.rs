@@ -164,7 +164,7 @@ fn duplicate_ack_waits_for_batched_write() {
     cluster.run(Duration::seconds(1));
     let is_ack = |item: &(GroupId, super::GroupMessage<TestPayload>)| matches!(&item.1, super::GroupMessage::Raft(message) if matches!(message.body, crate::Body::Appended { .. }));
     let mut writes = [0; 3];
-    let mut acked = 0;
+    let mut ack_count = 0;
     for event in &cluster.events {
         match &event.kind {
             SimEventKind::WriteCompleted { bytes } => {
@@ -173,13 +173,13 @@ fn duplicate_ack_waits_for_batched_write() {
             }
             SimEventKind::Sent { message, .. } if message.items.iter().any(is_ack) => {
                 assert!(event.node != leader && writes[event.node.index()] > 0, "{event:?}");
-                acked += 1;
+                ack_count += 1;
             }
             _ => {}
         }
     }
     assert_eq!(writes, [1; 3], "each disk should write the entry once");
-    assert!(acked >= 4, "expected two acks from each follower, found {acked} in total");
+    assert!(ack_count >= 4, "expected two acks from each follower, found {ack_count} in total");
 }
 
 #[test]
@@ -395,7 +395,7 @@ fn linger_batches_writes_and_messages() {
 }
 
 #[test]
-fn returning_group_gets_new_replica_id() {
+fn host_that_rejoins_group_gets_new_replica_id() {
     let mut cluster = TestCluster::new(8, 4, 1, |config| {
         // Host 3 is not an initial member.
         let (_, members) = &mut config.groups[0];

@@ -19,7 +19,7 @@ use shardlab_base::{Duration, NodeId, Time};
 fn violated_invariants(net: &TestNetwork) -> Vec<RaftInvariant> {
     let mut checker = RaftChecker::new();
     // `net.starts` holds the positions in `net.events` at which a node booted.
-    let mut starts = net.starts.iter().peekable();
+    let mut starts = net.boot_event_positions.iter().peekable();
     for (seq, (node, event)) in net.events.iter().enumerate() {
         while starts.next_if(|start| **start == seq).is_some() {
             checker.on_started(NodeId(*node));
@@ -69,7 +69,7 @@ fn try_to_elect(net: &mut TestNetwork, node: u32) {
 }
 
 #[test]
-fn detects_commit_old_terms() {
+fn detects_old_term_entry_committed_by_counting_replicas() {
     // Figure 8 of the paper: n0 and n1 hold an entry of term 2; only n4 holds one of term 3.
     assert_caught(Bug::CommitOldTerms, RaftInvariant::LeaderCompleteness, |bugs| {
         let logs: [&[u32]; 5] = [&[1, 2], &[1, 2], &[1], &[1], &[1, 3]];
@@ -126,7 +126,7 @@ fn detects_vote_for_outdated_log() {
 }
 
 #[test]
-fn detects_forget_vote() {
+fn detects_vote_forgotten_on_restart() {
     assert_caught(Bug::ForgetVote, RaftInvariant::OneVote, |bugs| {
         let mut net = TestNetwork::with_config(3, |config| config.bugs = bugs);
         let request = Body::RequestVote { pre_vote: false, last: entry_id(0, 0), forced: false };
@@ -138,7 +138,7 @@ fn detects_forget_vote() {
 }
 
 #[test]
-fn detects_ack_unsynced() {
+fn detects_append_acknowledged_before_sync() {
     assert_caught(Bug::AckUnsynced, RaftInvariant::LeaderCompleteness, |bugs| {
         let mut net = with_leader(3, bugs);
         net.stall_writes(1);
@@ -158,7 +158,7 @@ fn detects_ack_unsynced() {
 }
 
 #[test]
-fn detects_truncate_matching() {
+fn detects_log_truncated_by_duplicate_append() {
     assert_caught(Bug::TruncateMatching, RaftInvariant::CommitStability, |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");
@@ -295,7 +295,7 @@ fn read_before_first_commit_of_term_is_stale() {
 }
 
 #[test]
-fn reused_read_is_stale() {
+fn read_with_reused_id_is_stale() {
     let script = |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");

@@ -356,7 +356,7 @@ fn tolerates_many_violations_and_extreme_indexes() {
     }
     // The checker stores up to `MAX_VIOLATIONS` per invariant, so one cannot crowd out another.
     let invariants = [RaftInvariant::StateMachineSafety, RaftInvariant::Monotonicity];
-    let violation_count = |invariant| {
+    let stored_count = |invariant| {
         history
             .checker
             .violations()
@@ -364,7 +364,7 @@ fn tolerates_many_violations_and_extreme_indexes() {
             .filter(|violation| violation.invariant == invariant)
             .count()
     };
-    assert_eq!(invariants.map(violation_count), [MAX_VIOLATIONS; 2]);
+    assert_eq!(invariants.map(stored_count), [MAX_VIOLATIONS; 2]);
     assert!(history.checker.violation_count() > MAX_VIOLATIONS as u32);
     // Extreme node ids and indexes must not make the checker panic or hang.
     history.commits(u32::MAX, u64::MAX).truncates(0, u64::MAX).appends(

@@ -64,7 +64,7 @@ impl<P: Payload> Default for WriteState<P> {
 }
 
 impl<P: Payload> WriteState<P> {
-    fn is_idle(&self) -> bool {
+    fn has_nothing_to_flush(&self) -> bool {
         !self.hard_state_dirty
             && self.writes.is_empty()
             && self.deferred_messages.is_empty()
@@ -171,7 +171,7 @@ impl<P: Payload> Node<P> {
     #[inline]
     pub(crate) fn flush(&mut self, ctx: &mut NodeContext<'_, P>) {
         if !(self.write_state.batching
-            || self.write_state.is_idle()
+            || self.write_state.has_nothing_to_flush()
             || self.write_state.barrier == Some(self.write_state.issued))
         {
             self.flush_pending(ctx);

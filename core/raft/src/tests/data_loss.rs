@@ -177,7 +177,7 @@ fn corruption_covered_by_snapshot_is_harmless() {
 #[test]
 fn recovery_reconciles_memory_and_disk() {
     let mut rng = Rng::derive(11, 4);
-    let (mut lost, mut intact) = (0, 0);
+    let (mut runs_with_loss, mut intact_runs) = (0, 0);
     for _ in 0..2_000 {
         let mut net = three_node_cluster(rng.between(1, 12) as u32);
         // Compact in half of the runs; the probability is in parts per million.
@@ -200,26 +200,29 @@ fn recovery_reconciles_memory_and_disk() {
         assert_eq!(disk.replica, Some(net.node(2).replica()));
         assert_eq!(disk.corruption, super::super::disk::Corruption::default());
         if net.node(2).needs_readmission() {
-            lost += 1;
+            runs_with_loss += 1;
         } else {
             assert!(
                 disk.covers(before.log.last()) && disk.hard_state == before.hard_state,
                 "{corruption:?}"
             );
-            intact += 1;
+            intact_runs += 1;
         }
         run_heartbeats(&mut net, 8);
         assert_eq!(net.last_entry(2), net.last_entry(0), "{corruption:?}");
         assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]), "{corruption:?}");
     }
-    assert!(lost > 200 && intact > 200, "{lost} runs with data loss, {intact} without");
+    assert!(
+        runs_with_loss > 200 && intact_runs > 200,
+        "{runs_with_loss} runs with data loss, {intact_runs} without"
+    );
 }
 
 #[test]
 fn any_subset_of_inflight_writes_may_survive() {
     let mut rng = Rng::derive(12, 4);
     let mut multi_write_runs = 0;
-    for round in 0..2_000 {
+    for run in 0..2_000 {
         // Each list holds the terms of a node's entries. Node 1's log conflicts with node 0's.
         let mut net = TestNetwork::from_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_| {});
         net.stall_writes(1);
@@ -255,9 +258,9 @@ fn any_subset_of_inflight_writes_may_survive() {
         net.start(1);
         assert!(!net.node(1).needs_readmission(), "no acknowledged data should be lost");
         assert!(net.node(1).term() >= acked.hard_state.term);
-        assert_eq!(net.nodes[1].durable.log, *net.node(1).log(), "{round}");
+        assert_eq!(net.nodes[1].durable.log, *net.node(1).log(), "{run}");
         run_heartbeats(&mut net, 4);
-        assert_eq!(net.log_terms(1), net.log_terms(0), "{round}");
+        assert_eq!(net.log_terms(1), net.log_terms(0), "{run}");
     }
     assert!(multi_write_runs > 500, "{multi_write_runs}");
 }
@@ -405,12 +408,12 @@ fn crash_before_new_id_is_durable_does_not_hide_loss() {
     net.propose(0, 9).expect("the leader should accept the request");
     run_heartbeats(&mut net, 2);
     assert!(net.node(2).needs_readmission(), "the leader should have reported the loss");
-    let data_lost = |net: &TestNetwork| {
+    let known_replica_and_loss_flag = |net: &TestNetwork| {
         let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
         peer.map(|(_, progress)| (progress.replica, progress.data_lost))
     };
     assert_eq!(
-        data_lost(&net),
+        known_replica_and_loss_flag(&net),
         Some((ReplicaId::FIRST, true)),
         "the leader should not know the new replica id"
     );
@@ -418,7 +421,7 @@ fn crash_before_new_id_is_durable_does_not_hide_loss() {
     net.nodes[2].unstall_disk();
     net.start(2);
     assert!(!net.node(2).needs_readmission());
-    assert_eq!(data_lost(&net), Some((ReplicaId::FIRST, true)));
+    assert_eq!(known_replica_and_loss_flag(&net), Some((ReplicaId::FIRST, true)));
     run_heartbeats(&mut net, 8);
     assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica());
     assert_ne!(net.node(2).replica(), ReplicaId::FIRST);
@@ -426,7 +429,7 @@ fn crash_before_new_id_is_durable_does_not_hide_loss() {
 }
 
 #[test]
-fn follower_with_data_loss_confirms_nothing() {
+fn follower_with_data_loss_cannot_confirm_or_take_leadership() {
     let mut net = three_node_cluster(6);
     net.isolate(1);
     net.crash(2);

@@ -298,7 +298,12 @@ fn write_completed_in_later_term_is_ignored() {
     assert_eq!(net.commit_index(0), net.last_entry(0).index.0);
     assert_eq!(
         net.log_terms(0),
-        net.nodes[0].durable.log.iter_from(Index(1)).map(|(_, entry)| entry.term.0).collect::<Vec<_>>()
+        net.nodes[0]
+            .durable
+            .log
+            .iter_from(Index(1))
+            .map(|(_, entry)| entry.term.0)
+            .collect::<Vec<_>>()
     );
 }
 

@@ -167,7 +167,7 @@ fn snapshot_pauses_appends() {
 #[test]
 fn retained_entries_avoid_snapshot() {
     // Compaction keeps `retained` entries before the snapshot index; node 2 falls 8 entries behind.
-    for (retained, snapshots) in [(16, 0), (2, 1)] {
+    for (retained, expected_snapshots) in [(16, 0), (2, 1)] {
         let mut net = TestNetwork::with_config(3, |config| config.retained_entries = retained);
         net.elect(0);
         net.isolate(2);
@@ -185,7 +185,7 @@ fn retained_entries_avoid_snapshot() {
             |(_node, event): &&(u32, _)| matches!(event, crate::RaftEvent::SnapshotSent { .. });
         assert_eq!(
             net.events.iter().filter(is_snapshot_sent).count(),
-            snapshots,
+            expected_snapshots,
             "{retained} retained entries"
         );
     }

@@ -41,7 +41,7 @@ pub(crate) struct TestNetwork {
     /// Trace events, each with the node that emitted it.
     pub(crate) events: Vec<(u32, TestEvent)>,
     /// The positions in `events` at which some node booted.
-    pub(crate) starts: Vec<usize>,
+    pub(crate) boot_event_positions: Vec<usize>,
     pub(crate) delivered_count: usize,
     /// Sender and receiver of each link that drops messages.
     blocked_links: Vec<(u32, u32)>,
@@ -82,7 +82,7 @@ impl TestNetwork {
             nodes: Vec::new(),
             in_flight: VecDeque::new(),
             events: Vec::new(),
-            starts: Vec::new(),
+            boot_event_positions: Vec::new(),
             delivered_count: 0,
             blocked_links: Vec::new(),
         };
@@ -161,7 +161,7 @@ impl TestNetwork {
         test_node.node = Some(Node::start(&test_node.config, &test_node.durable, &mut ctx));
         test_node.applied =
             test_node.durable.snapshot.as_ref().map_or_else(Vec::new, |it| it.state.clone());
-        self.starts.push(self.events.len());
+        self.boot_event_positions.push(self.events.len());
         self.apply_effects(node, effects);
     }
 
@@ -218,7 +218,7 @@ impl TestNetwork {
     }
 
     fn apply_effects(&mut self, node: u32, effects: Vec<Effect<Node<TestPayload>>>) {
-        let mut completion = None;
+        let mut stored_timer = None;
         let mut effects = effects.into_iter();
         while let Some(effect) = effects.next() {
             match effect {
@@ -240,14 +240,14 @@ impl TestNetwork {
                 Effect::Persist(write) => write.apply(&mut self.nodes[node as usize].durable),
                 // A node learns that a write is durable through this timer, so fire it right away.
                 Effect::SetTimer { timer: timer @ Timer::Stored(_), .. } => {
-                    completion = Some(timer);
+                    stored_timer = Some(timer);
                 }
                 Effect::Trace(event) => self.events.push((node, event)),
                 Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}
                 Effect::Fence | Effect::Reply { .. } | Effect::Halt | Effect::ReadDisk { .. } => {}
             }
         }
-        if let Some(timer) = completion {
+        if let Some(timer) = stored_timer {
             self.fire_timer(node, timer);
         }
     }
@@ -297,9 +297,9 @@ impl TestNetwork {
         self.step(node, |node, ctx| node.propose(alloc::vec![command], ctx))
     }
 
-    pub(crate) fn read(&mut self, node: u32, read_id: u64, lease: bool) {
+    pub(crate) fn read(&mut self, node: u32, read_id: u64, use_lease: bool) {
         let client_token = read_id;
-        self.step(node, |node, ctx| node.read(read_id, client_token, lease, ctx));
+        self.step(node, |node, ctx| node.read(read_id, client_token, use_lease, ctx));
     }
 
     pub(crate) fn compact(&mut self, node: u32) {
@@ -350,11 +350,11 @@ impl TestNetwork {
     }
 
     pub(crate) fn deliver_all(&mut self) {
-        let mut budget = 10_000;
+        let mut deliveries_left = 10_000;
         while let Some((from, to, message)) = self.in_flight.pop_front() {
             self.deliver_message(from, to, message);
-            budget -= 1;
-            assert!(budget > 0, "message delivery does not terminate");
+            deliveries_left -= 1;
+            assert!(deliveries_left > 0, "message delivery does not terminate");
         }
     }
 

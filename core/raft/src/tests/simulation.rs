@@ -285,25 +285,25 @@ fn message_counts_are_bounded() {
         world.request(leader, Request::Propose(alloc::vec![number]), &mut events);
     }
     run(&mut world, Duration::millis(50), &mut events);
-    let entries = world.machine(leader).map(|it| it.commit().0);
-    assert_eq!(entries, Some(11), "ten commands and the leader's no-op");
+    let commit_index = world.machine(leader).map(|it| it.commit().0);
+    assert_eq!(commit_index, Some(11), "ten commands and the leader's no-op");
     // Exclude replies and periodic heartbeats, whose rounds count from 1. Round 0 marks an extra
     // heartbeat that announces a new commit index, so it counts as a cost of replication.
-    let requests = |event: &&Event<Node<TestPayload>>| match &event.kind {
+    let is_replication_request = |event: &&Event<Node<TestPayload>>| match &event.kind {
         SimEventKind::Sent { message, .. } => matches!(
             message.body,
             Body::Append { .. } | Body::Heartbeat { round: 0, .. } | Body::InstallSnapshot { .. }
         ),
         _ => false,
     };
-    let requests = events.iter().filter(requests).count();
+    let requests = events.iter().filter(is_replication_request).count();
     // Per node, allow one request for each of the 11 entries and three to spare.
     assert!(requests <= 3 * (10 + 1 + 3), "{requests} requests for ten entries");
 }
 
 #[test]
 fn survives_one_way_partition() {
-    for from_leader in [true, false] {
+    for drops_from_leader in [true, false] {
         let (mut world, mut events) = cluster(10, 3);
         run(&mut world, Duration::seconds(2), &mut events);
         let old_leader = leaders(&world)[0];
@@ -311,14 +311,15 @@ fn survives_one_way_partition() {
             NodeSelector::Only(alloc::vec![old_leader]),
             NodeSelector::AllExcept(alloc::vec![old_leader]),
         );
-        let (left, right) = if from_leader { (leader_only, rest) } else { (rest, leader_only) };
+        let (left, right) =
+            if drops_from_leader { (leader_only, rest) } else { (rest, leader_only) };
         // A one-way partition drops messages from `left` to `right`.
         world.partition(NetworkPartition { left, right, one_way: true }, &mut events);
         run(&mut world, Duration::seconds(2), &mut events);
         let current_leaders = leaders(&world);
         assert!(
             current_leaders.len() == 1 && current_leaders[0] != old_leader,
-            "{from_leader}: {current_leaders:?}"
+            "{drops_from_leader}: {current_leaders:?}"
         );
     }
 }

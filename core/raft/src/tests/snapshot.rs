@@ -69,7 +69,10 @@ fn snapshot_is_sent_in_chunks_before_log() {
     );
     net.delivered_count = 0;
     net.deliver_all();
-    assert!(net.delivered_count > 6, "the 56-byte snapshot should take four 16-byte chunks, each with a reply");
+    assert!(
+        net.delivered_count > 6,
+        "the 56-byte snapshot should take four 16-byte chunks, each with a reply"
+    );
     assert!(!is_sending_snapshot(&net));
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
     assert_eq!(net.nodes[2].applied.last(), Some(&77));
@@ -302,7 +305,7 @@ fn stale_term_snapshot_is_rejected() {
 }
 
 #[test]
-fn unreachable_target_does_not_block_commits() {
+fn unreachable_snapshot_recipient_does_not_block_commits() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
     net.isolate(2);

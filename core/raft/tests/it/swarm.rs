@@ -69,7 +69,7 @@ fn safe_and_live_under_random_faults() {
         ("leaders isolated during a campaign", |run| run.isolated_leaders),
         ("interrupted snapshots", |run| run.interrupted_snapshots),
         ("delayed duplicate chunks", |run| run.delayed_chunks),
-        ("crashes during recovery", |run| run.recovery_crashes),
+        ("crashes during recovery", |run| run.recovery_crash_faults),
         ("nodes down in minority outages", |run| run.minority_outage_nodes),
     ];
     for (name, count) in counters {

@@ -78,7 +78,7 @@ impl ClientInvariant {
     #[must_use]
     pub fn vacuous_reason(self, cluster: &ClientObservations<'_>) -> Option<&'static str> {
         let ledger = &cluster.common.ledger;
-        let (reason, exercised) = match self {
+        let (reason_if_unexercised, exercised) = match self {
             Self::Available => (
                 "there were no keys and no operations",
                 ledger.keys() > 0 || cluster.client.answered_count() + cluster.client.failed > 0,
@@ -95,7 +95,7 @@ impl ClientInvariant {
             Self::Fresh => (NO_CHECKED_READS, cluster.client.checked_reads > 0),
             Self::Linearizable => return None,
         };
-        (!exercised).then_some(reason)
+        (!exercised).then_some(reason_if_unexercised)
     }
 
     /// Describes the observations behind the verdict.

@@ -304,13 +304,13 @@ impl<R: Router> Client<R> {
         }
         ctx.trace(NodeEvent::Client(ClientEvent::Retried { op: op_id }));
         if let Some(operation) = self.in_flight.get_mut(&op_id) {
-            self.router.retry(operation, ctx);
+            self.router.before_retry(operation, ctx);
         }
         self.send(op_id, ctx);
     }
 
     fn give_up(&mut self, op_id: u32, ctx: &mut RouterContext<'_, R>) {
-        self.router.give_up(op_id, ctx);
+        self.router.on_give_up(op_id, ctx);
         self.complete(op_id, None, ctx);
     }
 
@@ -366,11 +366,11 @@ impl<R: Router> Client<R> {
         }
         // Start the next queued operation. If the client gave up on this one, first reject those
         // that have been queued for longer than the deadline.
-        let timed_out = outcomes.is_empty();
+        let gave_up = outcomes.is_empty();
         while let Some(queued) = self.queue.pop_front() {
             if self.router.should_fail_fast(&queued.ops, ctx.now) {
                 self.fail_fast(&queued, ctx);
-            } else if !timed_out || ctx.now.since(queued.queued_at) < self.config.deadline {
+            } else if !gave_up || ctx.now.since(queued.queued_at) < self.config.deadline {
                 return self.begin(queued, ctx);
             } else {
                 self.reject(&queued, ctx);

@@ -203,9 +203,9 @@ fn write_time(text: &mut Vec<u8>, number: u64) {
         month += 1;
     }
     // December takes all remaining days. They exceed 31 only if the year was capped at 9999.
-    let segments =
+    let fields =
         [(year, 4, b'-'), (month, 2, b'-'), (day % 31 + 1, 2, b'T'), (minute / 60, 2, b':')];
-    for (number, width, separator) in segments {
+    for (number, width, separator) in fields {
         write_number(text, number, width);
         text.push(separator);
     }

@@ -101,7 +101,7 @@ pub trait Router: Clone + Debug + Sized {
             OpKind::Delete => Some(Value::Tombstone),
             OpKind::Put | OpKind::Cas | OpKind::Append => {
                 *write_count += 1;
-                Some(workload.filler(rng))
+                Some(workload.random_value(rng))
             }
         };
         Op { kind, key, value, expected: None }
@@ -144,7 +144,7 @@ pub trait Router: Clone + Debug + Sized {
     ) -> Option<(u32, ResponseAction<Self::Outcomes>)>;
 
     /// Called after a timeout, before the operation is resent.
-    fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut RouterContext<'_, Self>);
+    fn before_retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut RouterContext<'_, Self>);
 
     /// Whether a read in this mode targets a past timestamp.
     fn is_historical(&self, _mode: Option<&Self::Mode>) -> bool {
@@ -162,7 +162,7 @@ pub trait Router: Clone + Debug + Sized {
     }
 
     /// Called when the client abandons an operation or runs out of time to retry it.
-    fn give_up(&mut self, _op_id: u32, _ctx: &mut RouterContext<'_, Self>) {}
+    fn on_give_up(&mut self, _op_id: u32, _ctx: &mut RouterContext<'_, Self>) {}
 
     /// Called for each operation of a completed batch.
     fn record_outcome(&mut self, _op: &Op, _outcome: &Outcome) {}

@@ -25,7 +25,10 @@ enum Message {
     Request(u32),
     /// A successful reply: the key does not exist.
     Absent(u32),
-    Redirect { op: u32, immediate: bool },
+    Redirect {
+        op: u32,
+        immediate: bool,
+    },
     Failed(u32),
 }
 
@@ -172,7 +175,11 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
             }
         })
     }
-    fn retry(&mut self, operation: &mut InFlightOp<Self>, _: &mut Context<'_, Process<SERIAL>>) {
+    fn before_retry(
+        &mut self,
+        operation: &mut InFlightOp<Self>,
+        _: &mut Context<'_, Process<SERIAL>>,
+    ) {
         operation.route_state += 10;
     }
 }

@@ -38,7 +38,7 @@ fn sized_value(unique_id: &str, workload: &Workload, rng: &mut Rng) -> Value {
     {
         Value::Text(padded(unique_id, workload.value_bytes as usize).into())
     } else {
-        workload.filler(rng)
+        workload.random_value(rng)
     }
 }
 
@@ -64,7 +64,7 @@ impl ValueCache {
             OpKind::Put if workload.value_bytes <= MAX_READABLE_BYTES => {
                 (Some(Value::Text(unique_id.into())), None)
             }
-            OpKind::Put => (Some(workload.filler(rng)), None),
+            OpKind::Put => (Some(workload.random_value(rng)), None),
             OpKind::Cas => {
                 self.apply_pending();
                 let cached = self.values.get(&key.position()).cloned();

@@ -297,7 +297,7 @@ impl Workload {
 
     /// A random opaque value of `value_bytes`.
     #[must_use]
-    pub fn filler(&self, rng: &mut Rng) -> Value {
+    pub fn random_value(&self, rng: &mut Rng) -> Value {
         Value::Filler { stamp: rng.next_u64() as u32, bytes: self.value_bytes }
     }
 

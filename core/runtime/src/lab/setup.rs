@@ -166,7 +166,7 @@ pub trait BuildContext {
     fn find(&self, short_name: &str) -> Option<NodeId>;
     fn nodes_with_role(&self, role: Role) -> Vec<NodeId>;
     /// A node's rack and region. The scenario may assign them by either of the node's names.
-    fn location(&self, short_name: &str, name: &str) -> FailureDomain;
+    fn location(&self, short_name: &str, full_name: &str) -> FailureDomain;
     fn short_name(&self, node: NodeId) -> String;
     fn full_name(&self, short_name: &str) -> String;
     /// A node's initial weight.

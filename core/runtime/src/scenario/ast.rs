@@ -84,10 +84,10 @@ impl Scenario {
     /// leader.
     pub fn active_clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         self.clusters.iter().filter(|cluster| {
-            let kind = &cluster.lab_spec;
-            kind.lab().holds_keys
-                || kind.capabilities().has_builtin_workload()
-                || kind.capabilities().has_leader()
+            let lab_spec = &cluster.lab_spec;
+            lab_spec.lab().holds_keys
+                || lab_spec.capabilities().has_builtin_workload()
+                || lab_spec.capabilities().has_leader()
         })
     }
 
@@ -129,17 +129,17 @@ impl Scenario {
 
     #[must_use]
     pub fn has_invariant(&self, cluster: usize, keyword: &str) -> bool {
-        let Some(kind) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
-        contains_keyword(kind.lab().invariants, keyword)
-            || kind.lab().has_clients && contains_keyword(client::keywords::INVARIANTS, keyword)
+        let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
+        contains_keyword(lab_spec.lab().invariants, keyword)
+            || lab_spec.lab().has_clients && contains_keyword(client::keywords::INVARIANTS, keyword)
     }
 
     #[must_use]
     pub fn has_metric(&self, cluster: usize, keyword: &str) -> bool {
-        let Some(kind) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
-        contains_keyword(kind.lab().metrics, keyword)
-            || kind.lab().has_clients && contains_keyword(client::keywords::METRICS, keyword)
-            || kind.capabilities().reports_client_metric(keyword)
+        let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
+        contains_keyword(lab_spec.lab().metrics, keyword)
+            || lab_spec.lab().has_clients && contains_keyword(client::keywords::METRICS, keyword)
+            || lab_spec.capabilities().reports_client_metric(keyword)
     }
 
     /// Expands a group, rack or region to its nodes. Any other name resolves to itself.

@@ -262,7 +262,7 @@ pub(super) fn report_misconfigurations(
 
 /// Reports unknown names, and warns about statements that are scheduled too late or that need
 /// simulated machines in a scenario without any.
-pub(super) fn names_and_timing(
+pub(super) fn check_names_and_timing(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
@@ -337,7 +337,7 @@ pub(super) fn span_of(
 }
 
 /// Reports node sets used where one node is required.
-pub(super) fn single_node_arguments(
+pub(super) fn report_sets_used_as_nodes(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
@@ -375,10 +375,10 @@ pub(super) fn check_expectations(
 ) {
     // A table that is declared for vertical partitioning analysis can be a subject too.
     let tables = scenario.tables.iter().map(|table| table.name.as_str());
-    let clusters: Vec<&str> = scenario.cluster_names().chain(tables).collect();
+    let clusters_and_tables: Vec<&str> = scenario.cluster_names().chain(tables).collect();
     // A lone cluster may be unnamed.
-    let named_clusters: Vec<&str> =
-        clusters.iter().copied().filter(|name| !name.is_empty()).collect();
+    let suggestion_candidates: Vec<&str> =
+        clusters_and_tables.iter().copied().filter(|name| !name.is_empty()).collect();
     for expectation in &scenario.expectations {
         if let Assertion::Metric { metric, .. } = &expectation.assertion {
             let (keyword, subject) = (metric.keyword.as_str(), metric.subject.as_deref());
@@ -407,7 +407,7 @@ pub(super) fn check_expectations(
             Assertion::Metric { metric, .. } => (metric.subject.as_deref(), None),
         };
         for name in left_subject.into_iter().chain(right_subject) {
-            if clusters.contains(&name)
+            if clusters_and_tables.contains(&name)
                 || known.contains(name)
                 || diagnostics.len() >= MAX_DIAGNOSTICS
             {
@@ -424,7 +424,7 @@ pub(super) fn check_expectations(
                 continue;
             };
             let closest = (diagnostics.len() < MAX_SUGGESTIONS)
-                .then(|| nearest(name, named_clusters.iter().copied()))
+                .then(|| nearest(name, suggestion_candidates.iter().copied()))
                 .flatten();
             let mut message = format!("unknown name `{name}`");
             if let Some(closest) = closest {
@@ -493,7 +493,7 @@ fn warn_inapplicable_metric(
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let defining_lab = scenario.labs.metric_owner(keyword);
-    let is_lab_specific = defining_lab.is_some()
+    let depends_on_cluster_kind = defining_lab.is_some()
         || client::keywords::METRICS.iter().any(|(known, _)| *known == keyword);
     let targets = || {
         let clusters = scenario.cluster_names().enumerate();
@@ -507,7 +507,7 @@ fn warn_inapplicable_metric(
             scenario.cluster(cluster).is_some_and(|spec| !spec.lab_spec.lab().has_machines);
         is_analysis || scenario.has_metric(cluster, keyword)
     };
-    if !is_lab_specific || targets().next().is_none() || targets().any(has_metric) {
+    if !depends_on_cluster_kind || targets().next().is_none() || targets().any(has_metric) {
         return;
     }
     let required = defining_lab.map_or_else(
@@ -629,7 +629,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
 }
 
 /// Reports duplicate names and unknown members of groups, racks and regions.
-pub(super) fn node_sets(
+pub(super) fn report_invalid_node_sets(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,

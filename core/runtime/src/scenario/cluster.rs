@@ -40,10 +40,13 @@ pub(super) fn parse_cluster(
             false => format!("name `{name}` is already defined"),
         });
     }
-    // `lab_spec` holds the lab-specific options, and `common` those that all labs share. `check`
+    // `lab_spec` holds the lab-specific options, and `common` those that all labs share. `check_shared_limits`
     // enforces limits that span the lab's clusters.
     let (lab_spec, common) = (lab.parse_cluster)(keyword, reader)?;
-    lab_spec.check(reader, &Vec::from_iter(existing_clusters().map(|other| &other.lab_spec)))?;
+    lab_spec.check_shared_limits(
+        reader,
+        &Vec::from_iter(existing_clusters().map(|other| &other.lab_spec)),
+    )?;
     scenario.add_cluster(ClusterSpec { name, lab_spec, common });
     Ok(())
 }

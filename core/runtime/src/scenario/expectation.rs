@@ -37,7 +37,7 @@ pub(super) fn parse_expectation(
     let Some(first) = reader.next_token() else {
         return reader.expected_next("an invariant or a comparison, such as `lost = 0`");
     };
-    let (word, subject) = split_name(first.raw);
+    let (word, subject) = split_keyword_and_subject(first.raw);
     let word = aliases::resolve(aliases::INVARIANTS, word);
     let is_invariant = invariants(labs).any(|(keyword, _)| keyword == word);
     // A keyword that names both an invariant and a metric means the metric if it is compared.
@@ -174,10 +174,10 @@ fn parse_metric(
     reader: &mut Reader<'_, '_>,
     token: Token<'_>,
 ) -> ParseResult<MetricName> {
-    let (word, mut subject) = split_name(token.raw);
+    let (word, mut subject) = split_keyword_and_subject(token.raw);
     let mut name = String::from(word);
     while let Some(next) = reader.peek() {
-        let (word, next_subject) = split_name(next.raw);
+        let (word, next_subject) = split_keyword_and_subject(next.raw);
         let word = if word == "p99.9" { "p999" } else { word };
         let extended_name = format!("{name}-{word}");
         if !is_metric(labs, &extended_name) && !is_metric_prefix(labs, &extended_name) {
@@ -216,7 +216,7 @@ fn is_metric_prefix(labs: Registry, prefix: &str) -> bool {
 }
 
 /// Splits `moved(b)` into keyword and subject.
-fn split_name(raw: &str) -> (&str, Option<String>) {
+fn split_keyword_and_subject(raw: &str) -> (&str, Option<String>) {
     match raw.strip_suffix(')').and_then(|raw| raw.split_once('(')) {
         Some((word, subject)) => (word, Some(String::from(subject))),
         None => (raw, None),

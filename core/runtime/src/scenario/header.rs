@@ -18,7 +18,7 @@ pub const MAX_VALUE_BYTES: u64 = 100_000_000;
 const MAX_RUN_DURATION: Duration = Duration::seconds(24 * 3_600);
 
 /// Parses the next statement if it is a declaration, and returns whether it was one.
-pub(super) fn parse_header(
+pub(super) fn parse_declaration(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
 ) -> ParseResult<bool> {

@@ -83,7 +83,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
         })
     };
     let has_clients = |cluster: &ClusterSpec| cluster.lab_spec.lab().has_clients;
-    // Clusters without machines only compute key placement; `check::names_and_timing` reports
+    // Clusters without machines only compute key placement; `check::check_names_and_timing` reports
     // commands that need simulated nodes there.
     if super::check::needs_machines(command)
         && scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().has_machines)

@@ -48,7 +48,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     let mut last_when = When::Start;
     let mut statement_count = 0;
     for line in &lines {
-        let mut timing_tokens = 0;
+        let mut timing_token_count = 0;
         if !line.tokens.is_empty() {
             statement_count += 1;
             if statement_count > MAX_STATEMENTS {
@@ -60,14 +60,18 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
             }
             if diagnostics.len() < MAX_DIAGNOSTICS {
                 let mut reader = Reader::new(line, &mut diagnostics);
-                let _ =
-                    parse_statement(&mut reader, &mut scenario, &mut last_when, &mut timing_tokens);
+                let _ = parse_statement(
+                    &mut reader,
+                    &mut scenario,
+                    &mut last_when,
+                    &mut timing_token_count,
+                );
             } else {
-                timing_tokens = guess_timing_tokens(line.tokens[0].raw);
+                timing_token_count = guess_timing_tokens(line.tokens[0].raw);
             }
         }
         // Keep an auto-formatted copy of each line.
-        scenario.canonical_lines.push(print_line(line, timing_tokens));
+        scenario.canonical_lines.push(print_line(line, timing_token_count));
     }
     while scenario.canonical_lines.last().is_some_and(String::is_empty) {
         scenario.canonical_lines.pop();
@@ -87,13 +91,13 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     check::report_unsupported_commands(&scenario, &mut diagnostics);
     check::warn_if_last_voter_leaves(&scenario, &mut diagnostics);
     check::warn_fixed_membership(&scenario, &mut diagnostics);
-    check::node_sets(&scenario, &lines, &mut diagnostics);
+    check::report_invalid_node_sets(&scenario, &lines, &mut diagnostics);
     super::no_effect::check(&scenario, &lines, &mut diagnostics);
     super::clock::check(&scenario, &mut diagnostics);
     super::nemesis::check_faults(&scenario, &lines, &mut diagnostics);
     if all_clusters_parsed {
-        check::single_node_arguments(&scenario, &lines, &mut diagnostics);
-        check::names_and_timing(&scenario, &lines, &mut diagnostics);
+        check::report_sets_used_as_nodes(&scenario, &lines, &mut diagnostics);
+        check::check_names_and_timing(&scenario, &lines, &mut diagnostics);
     }
     super::table::check_query_shares(&scenario, &mut diagnostics);
     super::vary::check(&scenario, &lines, &mut diagnostics);
@@ -110,7 +114,7 @@ fn parse_statement(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
     last_when: &mut When,
-    timing_tokens: &mut usize,
+    timing_token_count: &mut usize,
 ) -> ParseResult<()> {
     if let Some(control_char) = find_bidi_control(reader.line()) {
         let (span, code) = (reader.statement_span(), u32::from(control_char));
@@ -123,7 +127,7 @@ fn parse_statement(
     }
     let labs = scenario.labs;
     let when = parse_when(labs, reader, last_when)?;
-    *timing_tokens = reader.position();
+    *timing_token_count = reader.position();
     let is_timed = when != When::Start;
     if is_timed && reader.peek().is_none() {
         return reader.expected_next("a command");
@@ -134,7 +138,7 @@ fn parse_statement(
         reader.next_token();
         return reader.expected("a keyword");
     }
-    if !is_timed && subject.is_none() && header::parse_header(reader, scenario)? {
+    if !is_timed && subject.is_none() && header::parse_declaration(reader, scenario)? {
         reader.finish();
         return Ok(());
     }

@@ -509,7 +509,7 @@ fn parse_link(
         }
         // Without a percentage, `duplicate n1 -> n2` duplicates a single in-flight message.
         if keyword == "duplicate" && to.len() == 1 && from.len() == 1 && !next_is_fraction(reader) {
-            let number = parse_message_number(reader)?;
+            let number = parse_message_position(reader)?;
             let (from, to) = (from.remove(0), to.remove(0));
             return Ok(Command::Intercept { from, to, number, action: MessageFault::Duplicate });
         }
@@ -545,7 +545,7 @@ fn next_is_fraction(reader: &Reader<'_, '_>) -> bool {
 }
 
 /// Parses the one-based position of an in-flight message on its link, by arrival time. Default: 1.
-fn parse_message_number(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
+fn parse_message_position(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     let has_number = reader.peek().is_some_and(|token| super::header::is_number(token.raw));
     if has_number {
         reader.count("a message position on the link", 1, 100_000).map(|n| n as u32)
@@ -569,7 +569,7 @@ fn parse_message_fault(
         return reader.fail(format!("expected `->` after the sender, as in `{keyword} n1 -> n2`"));
     }
     let to = parse_node(reader)?;
-    let number = parse_message_number(reader)?;
+    let number = parse_message_position(reader)?;
     if keyword == "edit" {
         let mutation = match reader.word("`term` or `value`")? {
             "term" => MessageMutation::Term(reader.count("a term", 0, u64::from(u32::MAX))? as u32),

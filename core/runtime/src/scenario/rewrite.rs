@@ -124,10 +124,10 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
     }
 }
 
-fn replace_load(text: &str, keys: &str) -> String {
+fn replace_load(text: &str, key_source: &str) -> String {
     let follows_load =
         |keyword: &str| matches!(keyword, "at" | "when" | "every" | "nemesis" | "expect");
-    replace_statements(text, "load", &[format!("load     {keys}")], follows_load)
+    replace_statements(text, "load", &[format!("load     {key_source}")], follows_load)
 }
 
 /// Appends a line.

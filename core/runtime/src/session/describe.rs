@@ -154,7 +154,7 @@ pub fn format_link_rule(
         0 => String::from("unlimited bandwidth"),
         rate => format!("{}/s", Number::bytes(rate).format()),
     });
-    let slow = change.slowdown_percent.map(|hundredths| match hundredths {
+    let slow = change.slowdown_percent.map(|percent| match percent {
         100 => String::from("normal speed"),
         // 100% is normal speed. `Number::ratio` takes millionths, and 1% is 10,000 of them.
         slow => format!("{}× slowdown", Number::ratio(i64::from(slow) * 10_000).format()),
@@ -187,8 +187,8 @@ pub fn format_partition(
 }
 
 /// Formats a clock drift, using ppm below 1%.
-fn format_drift(drift: i32) -> String {
-    let (ppm, direction) = (drift.unsigned_abs(), if drift < 0 { "slow" } else { "fast" });
+fn format_drift(drift_ppm: i32) -> String {
+    let (ppm, direction) = (drift_ppm.unsigned_abs(), if drift_ppm < 0 { "slow" } else { "fast" });
     match ppm {
         0 => String::from("clock stops drifting"),
         1..10_000 => format!("clock runs {ppm} ppm {direction}"),

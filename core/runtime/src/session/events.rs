@@ -66,7 +66,7 @@ impl Session {
     /// A client's requests and responses up to the playback position, newest first. Searches only
     /// the last 100,000 events.
     #[must_use]
-    pub fn client_log(&self, client: NodeId, lines: usize) -> Vec<EventView> {
+    pub fn client_log(&self, client: NodeId, max_events: usize) -> Vec<EventView> {
         const MAX_LOOKBACK: u32 = 100_000;
         let nodes = &self.timeline.frontier().nodes;
         let end = self.seq_after(self.now());
@@ -77,10 +77,10 @@ impl Session {
         let views = matching.map(|event| describe::event_view(event, nodes));
         // A scripted request is traced twice: when the scenario hands it to the client
         // (`Requested`), and when the client invokes it. Keep only the latter.
-        let matching = views.filter(|view| {
-            view.lane == TimelineLane::Operation && view.category != EventCategory::Requested
+        let matching = views.filter(|event| {
+            event.lane == TimelineLane::Operation && event.category != EventCategory::Requested
         });
-        matching.take(lines).collect()
+        matching.take(max_events).collect()
     }
 
     /// The events that led to event `seq`, root cause first and the event itself last.
@@ -89,11 +89,11 @@ impl Session {
         const MAX_CHAIN_LEN: usize = 200;
         let mut chain = Vec::new();
         let mut next = Some(seq);
-        while let Some(view) = next.and_then(|seq| self.event(seq)) {
+        while let Some(event) = next.and_then(|seq| self.event(seq)) {
             // Terminates because causes precede their effects. Long chains lose their oldest
             // events.
-            next = view.cause.filter(|_| chain.len() < MAX_CHAIN_LEN);
-            chain.push(view);
+            next = event.cause.filter(|_| chain.len() < MAX_CHAIN_LEN);
+            chain.push(event);
         }
         chain.reverse();
         chain
@@ -123,8 +123,8 @@ impl Session {
     #[must_use]
     pub fn explain_event(&self, seq: u32) -> Vec<EventView> {
         let client = self.timeline.trace().get(seq).map(|event| event.node);
-        let entry = client.and_then(|node| self.timeline.frontier().nodes.get(node));
-        let spec = entry.and_then(|entry| self.script.scenario.cluster(entry.cluster));
+        let node_info = client.and_then(|node| self.timeline.frontier().nodes.get(node));
+        let spec = node_info.and_then(|entry| self.script.scenario.cluster(entry.cluster));
         spec.map_or_else(Vec::new, |spec| {
             self.explain(|trace_view| spec.lab_spec.explain_event(trace_view, seq))
         })

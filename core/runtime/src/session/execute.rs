@@ -280,7 +280,7 @@ fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec
         }
         let mut best: BTreeMap<usize, (u32, NodeId)> = BTreeMap::new();
         for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
-            if let Some(term) = run.world.machine(node).and_then(|process| process.leader_term()) {
+            if let Some(term) = run.world.machine(node).and_then(|process| process.leader_rank()) {
                 let best = best.entry(entry.cluster).or_insert_with(|| (term, node));
                 *best = (*best).max((term, node));
             }
@@ -340,7 +340,7 @@ fn apply_change(
     if let (Some(state), Some(mut builder)) =
         (states.get(cluster), ClusterBuilder::new(run, script, cluster, out))
     {
-        spec.lab_spec.apply_change(state, change, &mut builder);
+        spec.lab_spec.apply_topology_change(state, change, &mut builder);
     }
 }
 

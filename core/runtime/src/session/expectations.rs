@@ -87,9 +87,9 @@ impl ResolvedInvariant {
 #[derive(Clone, Debug, Default)]
 pub struct ExpectationChecker {
     /// One per expectation; tracks its temporal operator, such as `always`.
-    monitors: Vec<PropertyMonitor>,
+    temporal_monitors: Vec<PropertyMonitor>,
     /// One entry per expectation; `None` for metric assertions.
-    resolved: Rc<[Option<ResolvedInvariant>]>,
+    resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
     /// Expectation index and measurement at the first violation of each `always` expectation.
     first_violations: Vec<(usize, Rc<str>)>,
     /// Time and sequence number of the last event observed.
@@ -100,17 +100,17 @@ impl ExpectationChecker {
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
         let expectations = scenario.expectations.iter();
-        let resolved: Rc<[_]> = expectations
+        let resolved_invariants: Rc<[_]> = expectations
             .clone()
             .map(|expectation| ResolvedInvariant::new(scenario, &expectation.assertion))
             .collect();
-        let monitors = expectations.zip(resolved.iter());
+        let monitors = expectations.zip(resolved_invariants.iter());
         let monitors = monitors.map(|(expectation, resolved)| {
             PropertyMonitor::new(temporal_operator(expectation, resolved.as_ref()))
         });
         Self {
-            monitors: monitors.collect(),
-            resolved,
+            temporal_monitors: monitors.collect(),
+            resolved_invariants,
             first_violations: Vec::new(),
             last_observed: (Time::ZERO, 0),
         }
@@ -118,7 +118,7 @@ impl ExpectationChecker {
 
     /// Restarts the deadlines of `eventually` expectations.
     pub fn record_fault(&mut self, at: Time) {
-        for monitor in &mut self.monitors {
+        for monitor in &mut self.temporal_monitors {
             monitor.record_fault(at);
         }
     }
@@ -126,8 +126,9 @@ impl ExpectationChecker {
     /// Lets `eventually` expectations with a deadline observe the initial state. Otherwise one that
     /// is true from the start would count as satisfied only from the first event.
     pub fn observe_initial(&mut self, source: MetricSource<'_>) {
-        let assertions = self.resolved.iter().zip(&source.scenario.expectations);
-        for (monitor, (resolved, expectation)) in self.monitors.iter_mut().zip(assertions) {
+        let assertions = self.resolved_invariants.iter().zip(&source.scenario.expectations);
+        for (monitor, (resolved, expectation)) in self.temporal_monitors.iter_mut().zip(assertions)
+        {
             if matches!(monitor.operator(), TemporalOperator::Eventually(Some(_))) {
                 let result = evaluate(&source, &expectation.assertion, resolved.as_ref());
                 monitor.observe(source.now, 0, result != Some(false));
@@ -139,9 +140,9 @@ impl ExpectationChecker {
     pub fn observe(&mut self, source: MetricSource<'_>, seq: u32) {
         let now = source.now;
         self.last_observed = (now, seq);
-        let assertions = self.resolved.iter().zip(&source.scenario.expectations);
+        let assertions = self.resolved_invariants.iter().zip(&source.scenario.expectations);
         for (index, (monitor, (resolved, expectation))) in
-            self.monitors.iter_mut().zip(assertions).enumerate()
+            self.temporal_monitors.iter_mut().zip(assertions).enumerate()
         {
             // End-of-run expectations are evaluated only in `verdicts`.
             if monitor.operator() != TemporalOperator::AtEnd {
@@ -168,7 +169,7 @@ impl ExpectationChecker {
 
     /// The conjuncts of an expectation that hold only vacuously, each with the reason.
     #[must_use]
-    pub fn untested_conjuncts(
+    pub fn vacuous_conjuncts(
         &self,
         source: &MetricSource<'_>,
         expectation_index: usize,
@@ -188,7 +189,7 @@ impl ExpectationChecker {
     ) -> Vec<(&'static str, F)> {
         let expectation = source.scenario.expectations.get(expectation_index);
         let (Some(Some(resolved)), Some(Assertion::Invariant(keyword, _))) = (
-            self.resolved.get(expectation_index),
+            self.resolved_invariants.get(expectation_index),
             expectation.map(|expectation| &expectation.assertion),
         ) else {
             return Vec::new();
@@ -215,7 +216,11 @@ impl ExpectationChecker {
     #[must_use]
     pub fn holds_now(&self, source: &MetricSource<'_>, expectation_index: usize) -> Option<bool> {
         let expectation = source.scenario.expectations.get(expectation_index)?;
-        evaluate(source, &expectation.assertion, self.resolved.get(expectation_index)?.as_ref())
+        evaluate(
+            source,
+            &expectation.assertion,
+            self.resolved_invariants.get(expectation_index)?.as_ref(),
+        )
     }
 
     #[must_use]
@@ -240,8 +245,8 @@ impl ExpectationChecker {
     ) -> Vec<Verdict> {
         let ended = ended && truncated.is_none();
         let (_, last_seq) = self.last_observed;
-        let assertions = self.resolved.iter().zip(&source.scenario.expectations);
-        let pairs = self.monitors.iter().zip(assertions);
+        let assertions = self.resolved_invariants.iter().zip(&source.scenario.expectations);
+        let pairs = self.temporal_monitors.iter().zip(assertions);
         pairs
             .enumerate()
             .map(|(expectation_index, (monitor, (resolved, expectation)))| {
@@ -339,9 +344,9 @@ impl ExpectationChecker {
                         )
                     }
                     _ => {
-                        let missing = holds_now.is_none() && no_samples_reason.is_none();
-                        let reason = reason(labs, assertion, &measured, holds, missing);
-                        if holds.is_some() && !missing {
+                        let is_undefined = holds_now.is_none() && no_samples_reason.is_none();
+                        let reason = reason(labs, assertion, &measured, holds, is_undefined);
+                        if holds.is_some() && !is_undefined {
                             short_reason = Some(describe_assertion(labs, assertion));
                         }
                         match truncated.filter(|_| holds.is_none()) {

@@ -146,12 +146,12 @@ impl KeyCacheBuilder {
             total: 0,
         };
         // Estimate the work that `previous` does not save. Clusters with equal loads share keys.
-        let mut seen: Vec<Vec<&LoadSpec>> = Vec::new();
+        let mut counted_loads: Vec<Vec<&LoadSpec>> = Vec::new();
         for cluster in precomputed_clusters(scenario) {
             let loads = loads_of(scenario, &scenario.clusters[cluster].name);
             let key_count: u64 = loads.iter().map(|load| estimate_key_count(load, files)).sum();
-            let cached = builder.previous.keys(&loads);
-            let placed = cached.as_ref().and_then(|keys| {
+            let cached_keys = builder.previous.keys(&loads);
+            let cached_placement = cached_keys.as_ref().and_then(|keys| {
                 let nodes = initial_nodes(scenario, cluster);
                 builder.previous.initial_placement(
                     &scenario.clusters[cluster].common.strategy,
@@ -159,11 +159,11 @@ impl KeyCacheBuilder {
                     keys,
                 )
             });
-            if cached.is_none() && !seen.contains(&loads) {
+            if cached_keys.is_none() && !counted_loads.contains(&loads) {
                 builder.total += COST_PER_KEY * key_count;
-                seen.push(loads);
+                counted_loads.push(loads);
             }
-            if placed.is_none() {
+            if cached_placement.is_none() {
                 let spec = &scenario.clusters[cluster];
                 builder.total += spec
                     .common
@@ -210,17 +210,19 @@ impl KeyCacheBuilder {
         let Some(keys) = self.key_cache.keys(&loads) else {
             let files = self.key_cache.files.clone();
             let cached = self.previous.keys(&loads);
-            let count = usize::try_from(budget / COST_PER_KEY).unwrap_or(usize::MAX).max(1);
-            let before = self.key_set_builder.count();
-            let set =
-                cached.or_else(|| self.key_set_builder.step(&loads, &files, count).map(Rc::new));
+            let max_new_keys = usize::try_from(budget / COST_PER_KEY).unwrap_or(usize::MAX).max(1);
+            let keys_before = self.key_set_builder.count();
+            let set = cached
+                .or_else(|| self.key_set_builder.step(&loads, &files, max_new_keys).map(Rc::new));
             match set {
                 Some(set) => {
-                    self.done += COST_PER_KEY * (set.len() - before.min(set.len())) as u64;
+                    self.done += COST_PER_KEY * (set.len() - keys_before.min(set.len())) as u64;
                     self.key_set_builder = KeyCollector::default();
                     self.key_cache.key_sets.push((loads.into_iter().cloned().collect(), set));
                 }
-                None => self.done += COST_PER_KEY * (self.key_set_builder.count() - before) as u64,
+                None => {
+                    self.done += COST_PER_KEY * (self.key_set_builder.count() - keys_before) as u64
+                }
             }
             return false;
         };
@@ -240,9 +242,9 @@ impl KeyCacheBuilder {
             return false;
         };
         let mut remaining = budget;
-        let placed = job.step(&mut remaining);
+        let is_finished = job.step(&mut remaining);
         self.done = self.done.saturating_add(budget - remaining);
-        if placed {
+        if is_finished {
             let initial = Rc::new(InitialPlacement::from_job(job));
             self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial);
         } else {

@@ -53,14 +53,14 @@ pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
         let mut reader = ColumnReader::new(bytes, column);
         let mut rest = &bytes[..];
         // Bytes to skip between samples. Reading resumes at the next row boundary.
-        let skipped = (bytes.len() / TARGET_SAMPLE_ROWS).saturating_sub(ESTIMATED_ROW_BYTES);
+        let skip_bytes = (bytes.len() / TARGET_SAMPLE_ROWS).saturating_sub(ESTIMATED_ROW_BYTES);
         while let Some(cell) = reader.next(&mut rest, IS_LAST_CHUNK) {
             rows.push(Key::new(&String::from_utf8_lossy(cell)));
-            if skipped > 0 {
-                let next = rest.iter().skip(skipped).position(|byte| *byte == b'\n');
+            if skip_bytes > 0 {
+                let next = rest.iter().skip(skip_bytes).position(|byte| *byte == b'\n');
                 let Some(next) = next else { break };
                 reader.begin_row();
-                rest = &rest[skipped + next + 1..];
+                rest = &rest[skip_bytes + next + 1..];
             }
         }
     }

@@ -116,8 +116,8 @@ impl Session {
     /// Returns `None` once the run has started.
     #[must_use]
     pub fn startup_progress(&self) -> Option<Progress> {
-        let cache_builder = self.cache_builder.as_ref().map(KeyCacheBuilder::progress);
-        cache_builder.or_else(|| {
+        let cache_progress = self.cache_builder.as_ref().map(KeyCacheBuilder::progress);
+        cache_progress.or_else(|| {
             let done = self.timeline.startup_work_done()?;
             // The total is an estimate, so keep it above `done`. The key cache phase is over, so
             // all clusters have had their keys placed.
@@ -230,7 +230,7 @@ impl Session {
         if let Some(cache_builder) = &mut self.cache_builder {
             let work = u64::from(max_events).saturating_mul(WORK_PER_EVENT);
             if cache_builder.step(&self.script.scenario, work) {
-                self.start();
+                self.finish_key_cache();
             }
             return false;
         }
@@ -271,7 +271,7 @@ impl Session {
     }
 
     /// Starts the run once the key cache is complete.
-    fn start(&mut self) {
+    fn finish_key_cache(&mut self) {
         if let Some(cache_builder) = self.cache_builder.take() {
             let now = self.seek_target();
             self.script.key_cache = Rc::new(cache_builder.into_cache());

@@ -52,13 +52,13 @@ impl MetricSource<'_> {
         let targets =
             targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
         let reports_metric = |index: &usize| {
-            let kind = self.scenario.cluster(*index).map(|it| &it.lab_spec);
-            match kind.is_some_and(|kind| kind.lab().is_precomputed) {
+            let lab_spec = self.scenario.cluster(*index).map(|it| &it.lab_spec);
+            match lab_spec.is_some_and(|lab_spec| lab_spec.lab().is_precomputed) {
                 true => self.metrics.clusters().get(*index).is_some_and(|m| {
                     self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
                 }),
                 false => {
-                    kind.is_some_and(|kind| kind.lab().has_machines)
+                    lab_spec.is_some_and(|lab_spec| lab_spec.lab().has_machines)
                         && self.scenario.has_metric(*index, keyword)
                 }
             }
@@ -135,7 +135,7 @@ impl MetricSource<'_> {
         {
             return None;
         }
-        let kinds = clusters
+        let lab_specs = clusters
             .clone()
             .filter_map(|index| self.scenario.cluster(index))
             .map(|it| &it.lab_spec);
@@ -143,7 +143,8 @@ impl MetricSource<'_> {
         if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
             return Some(number);
         }
-        let has_machines = clusters.is_empty() || kinds.clone().any(|kind| kind.lab().has_machines);
+        let has_machines =
+            clusters.is_empty() || lab_specs.clone().any(|lab_spec| lab_spec.lab().has_machines);
         match keyword {
             // `touched` counts the partitions read by the query of the last `explain` statement.
             "touched" if per_cluster.iter().all(|m| m.scanned_partitions.is_none()) => return None,
@@ -205,11 +206,12 @@ impl MetricSource<'_> {
             "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.copied().bytes)),
             "copied" => Number::count(sum(|m| m.common.ledger.copied().keys)),
             "balance" => {
-                let max_to_mean = clusters.map(|index| self.balance(index)).map(|(ratio, _)| ratio);
+                let max_to_mean =
+                    clusters.map(|index| self.key_imbalance(index)).map(|(ratio, _)| ratio);
                 Number::ratio(max_to_mean.max().unwrap_or(0))
             }
             "load-cv" => {
-                let variation = clusters.map(|index| self.balance(index)).map(|(_, cv)| cv);
+                let variation = clusters.map(|index| self.key_imbalance(index)).map(|(_, cv)| cv);
                 Number::ratio(variation.max().unwrap_or(0))
             }
             "keys" => Number::count(keys()),
@@ -231,9 +233,11 @@ impl MetricSource<'_> {
                 Number::time(longest.max().unwrap_or(0))
             }
             "messages-per-read" => {
-                let read_messages = sum(|m| m.read_cost.millionths());
+                let read_message_millionths = sum(|m| m.read_cost.millionths());
                 let reads = sum(|m| m.client.read_latency.total()).max(1);
-                Number::ratio(i64::try_from(read_messages / reads).unwrap_or(MAX_MILLIONTHS))
+                Number::ratio(
+                    i64::try_from(read_message_millionths / reads).unwrap_or(MAX_MILLIONTHS),
+                )
             }
             "messages" => Number::count(sum(|m| m.messages)),
             "sent-bytes" => Number::bytes(sum(|m| m.sent_bytes)),
@@ -367,7 +371,7 @@ impl MetricSource<'_> {
 
     /// Max-to-mean ratio and coefficient of variation of key counts, in millionths. A node without
     /// keys counts only if it is a current member, to which keys could be assigned.
-    fn balance(&self, cluster: usize) -> (i64, i64) {
+    fn key_imbalance(&self, cluster: usize) -> (i64, i64) {
         let Some(spec) = self.scenario.cluster(cluster) else { return (0, 0) };
         let is_member = |node: NodeId| {
             let recorded =

@@ -4,7 +4,7 @@
 //! the trace and checkpoints; `view` replays from those checkpoints to the playback position.
 //!
 //! In *incremental* mode, long computations are split up so that the UI can render in between.
-//! *Work* measures the computation within events, such as ring points examined. A `StepBudget`
+//! *Work* measures the computation within events, such as ring points examined. A `ExtendLimit`
 //! bounds one call, and the next call continues from there.
 //!
 //! Separately, each event has a time limit. A run *halts* before an event that exceeds it, and
@@ -13,14 +13,14 @@
 //! `world.seq()` is the number of events so far. `advance_history_check` continues the
 //! linearizability check of a finished run.
 
-use super::timeline::StepBudget;
+use super::timeline::ExtendLimit;
 use super::{Session, Truncation};
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_sim::SimEventKind;
 
 /// Work allowed per seek call in incremental mode.
-const SEEK_BUDGET: StepBudget = StepBudget { work: 4_000_000, events: 5_000 };
+const SEEK_BUDGET: ExtendLimit = ExtendLimit { work: 4_000_000, events: 5_000 };
 
 /// Replaying this many events is cheaper than copying a checkpoint.
 const REPLAY_THRESHOLD: u64 = 2_000;
@@ -141,8 +141,12 @@ impl Session {
         }
     }
 
-    fn seek_budget(&self) -> StepBudget {
-        if self.incremental { SEEK_BUDGET } else { StepBudget { work: u64::MAX, events: u32::MAX } }
+    fn seek_budget(&self) -> ExtendLimit {
+        if self.incremental {
+            SEEK_BUDGET
+        } else {
+            ExtendLimit { work: u64::MAX, events: u32::MAX }
+        }
     }
 
     /// Moves to just after the next event.

@@ -480,7 +480,7 @@ impl Run {
         *cursor += 1;
         let (node, now) = (event.node, event.at);
         let node_info = self.nodes.get(node).map(|node_info| (node_info.cluster, node_info.role));
-        let before = self.metrics.revision();
+        let revision_before = self.metrics.revision();
         let mut violated = false;
         if let Some((cluster, role)) = node_info {
             if let (SimEventKind::Delivered { from }, Role::Storage | Role::Replica) =
@@ -506,7 +506,7 @@ impl Run {
         if matches!(event.kind, SimEventKind::Fault(Fault::Partitioned { .. } | Fault::Healed)) {
             self.observe_partition_change(event);
         }
-        let metrics_changed = self.metrics.revision() != before;
+        let metrics_changed = self.metrics.revision() != revision_before;
         // Fast path: most messages and timers affect no expectation or trigger.
         let is_routine_io = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
         if !is_routine_io || violated || metrics_changed || !script.triggers.is_empty() {

@@ -55,15 +55,15 @@ const MIN_DEFAULT_END_MICROS: u64 = 10_000_000;
 impl Script {
     #[must_use]
     pub fn new(scenario: Scenario, files: Rc<Files>, key_cache: KeyCache) -> Self {
-        let last = scenario.statements.iter().filter_map(|statement| match &statement.when {
+        let last_times = scenario.statements.iter().filter_map(|statement| match &statement.when {
             When::At(at) => Some(at.0),
             When::Every { from, until, .. } => Some(until.unwrap_or(*from).0),
             When::Start | When::On { .. } => None,
         });
-        let last = last.max().unwrap_or(0);
-        let end = scenario
-            .end
-            .unwrap_or(Time(last.saturating_add(DEFAULT_TAIL_MICROS).max(MIN_DEFAULT_END_MICROS)));
+        let last_statement_micros = last_times.max().unwrap_or(0);
+        let end = scenario.end.unwrap_or(Time(
+            last_statement_micros.saturating_add(DEFAULT_TAIL_MICROS).max(MIN_DEFAULT_END_MICROS),
+        ));
         let mut schedule = Vec::new();
         let mut triggers = Vec::new();
         for (index, statement) in (0..).zip(&scenario.statements) {
@@ -128,7 +128,7 @@ impl Script {
         };
         // Anything but a timed statement can affect the run from its start. That includes the end
         // time, which sets the metrics' bucket width, and expectations, which are checked as it runs.
-        let same = a.seed == b.seed
+        let same_setup = a.seed == b.seed
             && self.end == other.end
             && a.clusters == b.clusters
             && a.tables == b.tables
@@ -139,7 +139,7 @@ impl Script {
             && a.loads == b.loads
             && unscheduled(a) == unscheduled(b)
             && assertions(a) == assertions(b);
-        if !same {
+        if !same_setup {
             return None;
         }
         let command = |script: &'_ Self, scheduled: &ScheduledStatement| {

@@ -35,7 +35,7 @@ pub struct Shrinker {
     stage: Stage,
     attempts: u32,
     /// When the expectation failed in the best scenario's run, and when that run ended.
-    decision_and_end: Option<(Time, Time)>,
+    failure_and_end_times: Option<(Time, Time)>,
     /// The failure to preserve; `None` before the first run.
     failure: Option<FailureSignature>,
     /// The last fault-free variant run, and whether the expectation held in it.
@@ -96,7 +96,7 @@ impl Shrinker {
             expectation: String::from(expectation),
             stage: Stage::Reproduce,
             attempts: 0,
-            decision_and_end: None,
+            failure_and_end_times: None,
             failure: None,
             baseline: None,
             files: Rc::default(),
@@ -205,14 +205,14 @@ impl Shrinker {
     /// other expectations may need time.
     fn shrink_end(&mut self, eighths: u64) {
         self.stage = Stage::Numbers { line: 0, word: 0 };
-        let Some((decided, ended)) = self.decision_and_end else { return };
+        let Some((failed_at, ended)) = self.failure_and_end_times else { return };
         let (scenario, _) = parse(self.labs, &join_lines(&self.best));
         let statement_times =
             scenario.statements.iter().filter_map(|statement| match statement.when {
                 When::At(at) => Some(at),
                 When::Start | When::Every { .. } | When::On { .. } => None,
             });
-        let earliest = statement_times.max().unwrap_or(Time::ZERO).max(decided);
+        let earliest = statement_times.max().unwrap_or(Time::ZERO).max(failed_at);
         let slack = ended.since(earliest).0;
         let end_ms = (earliest.0 + slack / 8 * eighths) / 1_000 + 1;
         if end_ms * 1_000 >= ended.0 {
@@ -309,7 +309,7 @@ impl Shrinker {
                 }
             }
         }
-        self.decision_and_end = verdicts[target_index].at.map(|at| (at, session.end()));
+        self.failure_and_end_times = verdicts[target_index].at.map(|at| (at, session.end()));
         true
     }
 

@@ -130,7 +130,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                 _ => member.map_or(MemberStatus::NonMember, |member| member.status),
             };
             let usage = run.metrics.clusters()[entry.cluster].common.ledger.usage(id);
-            let peer_cost = min_cost.get(entry.cluster).copied().unwrap_or(u64::MAX);
+            let fastest_peer_cost = min_cost.get(entry.cluster).copied().unwrap_or(u64::MAX);
             NodeSnapshot {
                 id,
                 name: entry.name.to_string(),
@@ -150,7 +150,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                     .world
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now())),
-                fault_labels: fault_labels(run, id, message_cpu_micros(id), peer_cost),
+                fault_labels: fault_labels(run, id, message_cpu_micros(id), fastest_peer_cost),
                 slowed: u64::from(run.world.network().slowdown(id)) != NO_SLOWDOWN,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: node_state_fields(run, id),
@@ -160,13 +160,14 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
 }
 
 /// Labels for a node's hardware faults. `cost` is its CPU time per message in microseconds, and
-/// `peer_cost` the lowest in its cluster.
-fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<String> {
+/// `fastest_peer_cost` the lowest in its cluster.
+fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> Vec<String> {
     // A higher cost than the fastest peer's is shown as a slowdown factor, in hundredths. If that
     // peer's cost is zero, there is no ratio, so the cost itself is shown.
-    let relative_cost = cost.saturating_mul(100).checked_div(peer_cost).unwrap_or(0).max(100);
+    let relative_cost =
+        cost.saturating_mul(100).checked_div(fastest_peer_cost).unwrap_or(0).max(100);
     let cost_label =
-        (cost > 0 && peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
+        (cost > 0 && fastest_peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
     let disk = run.world.disk(node);
     let slowdown = u64::from(run.world.slowdown(node)).saturating_mul(relative_cost) / 100;
     let write_error = run.world.last_write_error(node).map(|error| match error {
@@ -239,10 +240,10 @@ fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {
 fn earliest_arrivals(run: &Run) -> (Vec<(InFlightMessage, &<Process as Machine>::Message)>, u32) {
     let all: Vec<_> = run.world.in_flight().collect();
     let indexed = all.iter().enumerate();
-    let mut keys: Vec<(Time, u32, usize)> =
+    let mut sort_keys: Vec<(Time, u32, usize)> =
         indexed.map(|(index, (envelope, _))| (envelope.due, envelope.send_seq, index)).collect();
-    keys.sort();
-    let soonest = keys.into_iter().take(MAX_LISTED_MESSAGES).map(|(.., index)| all[index]);
+    sort_keys.sort();
+    let soonest = sort_keys.into_iter().take(MAX_LISTED_MESSAGES).map(|(.., index)| all[index]);
     (soonest.collect(), all.len() as u32)
 }
 

@@ -204,7 +204,7 @@ impl Session {
         };
         let captions = count(|command| matches!(command, Command::Caption(_)));
         let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
-        let measured =
+        let has_measurements =
             has_traffic || scenario.stores().all(|spec| spec.lab_spec.lab().is_precomputed);
         let is_only_cluster = scenario.clusters.len() == 1;
         let metrics_first = scenario
@@ -213,7 +213,7 @@ impl Session {
             .any(|spec| spec.lab_spec.capabilities().shows_metrics_first(is_only_cluster));
         scenario.vary.is_some()
             || metrics_first
-            || scenario.stores().count() > captions.max(1) && measured
+            || scenario.stores().count() > captions.max(1) && has_measurements
     }
 
     /// Reads up to `max_events` events into the chart data. Returns true once caught up with the

@@ -30,7 +30,7 @@ pub struct Timeline {
     frontier: Run,
     checkpoints: Vec<Run>,
     markers: Markers,
-    events: Vec<Event<Process>>,
+    unrecorded_events: Vec<Event<Process>>,
     /// Incremental setup of the clusters before the run; `None` once it completes.
     startup: Option<Startup>,
     halt: Halt,
@@ -53,7 +53,7 @@ enum Halt {
 
 /// Limits for one call to `Timeline::extend_to`.
 #[derive(Clone, Copy, Debug)]
-pub struct StepBudget {
+pub struct ExtendLimit {
     /// Work units, as counted by `Run::work`.
     pub work: u64,
     pub events: u32,
@@ -112,14 +112,14 @@ impl Timeline {
     /// Creates a timeline. Call `start` until it returns true before extending it.
     #[must_use]
     pub fn unstarted(script: &Script) -> Self {
-        let mut events = Vec::new();
-        let frontier = Run::new(script, &mut events);
+        let mut unrecorded_events = Vec::new();
+        let frontier = Run::new(script, &mut unrecorded_events);
         Self {
             trace: Trace::default(),
             checkpoints: alloc::vec![frontier.clone()],
             frontier,
             markers: Markers::default(),
-            events,
+            unrecorded_events,
             startup: Some(Startup::default()),
             halt: Halt::None,
             skip_checkpoints: false,
@@ -134,7 +134,7 @@ impl Timeline {
             return false;
         }
         budget.inspect(|budget| budget.begin());
-        let has_begun = startup.step(&mut self.frontier, script, work, &mut self.events);
+        let has_begun = startup.step(&mut self.frontier, script, work, &mut self.unrecorded_events);
         let is_over_budget = budget.is_some_and(ExecutionBudget::end);
         if is_over_budget {
             *self = Self { halt: Halt::Before(Time::ZERO), ..Self::unstarted(script) };
@@ -209,10 +209,10 @@ impl Timeline {
         &self.trace
     }
 
-    /// Advances the frontier by about `max_events` units of `Run::progress`. Returns true once the
+    /// Advances the frontier by about `max_progress` units of `Run::progress`. Returns true once the
     /// run has ended.
-    pub fn extend(&mut self, script: &Script, max_events: u32) -> bool {
-        let goal = self.frontier.progress() + u64::from(max_events);
+    pub fn extend(&mut self, script: &Script, max_progress: u32) -> bool {
+        let goal = self.frontier.progress() + u64::from(max_progress);
         while self.frontier.ended.is_none()
             && self.frontier.progress() < goal
             && !self.is_at_halt(script)
@@ -223,7 +223,7 @@ impl Timeline {
     }
 
     /// Advances the frontier through `time`. Returns false if `limit` or a halt stops it first.
-    pub fn extend_to(&mut self, script: &Script, time: Time, limit: StepBudget) -> bool {
+    pub fn extend_to(&mut self, script: &Script, time: Time, limit: ExtendLimit) -> bool {
         let goal = self.frontier.work().saturating_add(limit.work);
         let last = self.frontier.world.seq().saturating_add(limit.events);
         while self.frontier.next_event_time(script).is_some_and(|due| due <= time) {
@@ -251,10 +251,10 @@ impl Timeline {
     /// Runs one simulation step. Returns false if the run has ended or the step was interrupted.
     fn extend_by_one(&mut self, script: &Script) -> bool {
         let budget = self.active_budget(script).inspect(|budget| budget.begin());
-        let running = self.frontier.step(script, &mut self.events);
+        let running = self.frontier.step(script, &mut self.unrecorded_events);
         let is_over_budget = budget.is_some_and(ExecutionBudget::end);
         if is_over_budget {
-            self.events.clear();
+            self.unrecorded_events.clear();
             self.halt = Halt::Interrupted(self.frontier.now());
             return false;
         }
@@ -315,12 +315,12 @@ impl Timeline {
     }
 
     fn record(&mut self) {
-        for event in &self.events {
+        for event in &self.unrecorded_events {
             if matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_)) {
                 self.markers.record_event(event, &self.frontier);
             }
         }
-        self.trace.append(&mut self.events);
+        self.trace.append(&mut self.unrecorded_events);
     }
 
     #[must_use]

@@ -84,7 +84,7 @@ impl Session {
     pub fn untested_conjuncts(&self, index: usize) -> Vec<(&'static str, &'static str)> {
         let frontier = self.timeline.frontier();
         match frontier.ended {
-            Some(_) => frontier.checker.untested_conjuncts(&self.metric_source(frontier), index),
+            Some(_) => frontier.checker.vacuous_conjuncts(&self.metric_source(frontier), index),
             None => Vec::new(),
         }
     }
@@ -155,8 +155,8 @@ impl Session {
             let scenario = &self.script.scenario;
             let mut checker =
                 self.history_checker.take().unwrap_or_else(|| HistoryChecker::new(scenario));
-            let budget = if self.incremental { CHECK_WORK_PER_STEP } else { u64::MAX };
-            match checker.advance(self.timeline.trace(), run, scenario, budget) {
+            let work_limit = if self.incremental { CHECK_WORK_PER_STEP } else { u64::MAX };
+            match checker.advance(self.timeline.trace(), run, scenario, work_limit) {
                 Some(checked) => self.checked_histories = Some(Rc::new(checked)),
                 None => self.history_checker = Some(checker),
             }

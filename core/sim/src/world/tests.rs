@@ -224,7 +224,7 @@ fn two_nodes_with_cpu_cost(per_message: Duration) -> (World<Ping>, Vec<Event<Pin
     (world, out)
 }
 
-fn deliveries(out: &[Event<Ping>]) -> Vec<Time> {
+fn delivery_times_at_node_1(out: &[Event<Ping>]) -> Vec<Time> {
     let at_node_1 = out.iter().filter(|event| event.node == NodeId(1));
     at_node_1
         .filter(|e| matches!(e.kind, SimEventKind::Delivered { .. }))
@@ -236,7 +236,7 @@ fn deliveries(out: &[Event<Ping>]) -> Vec<Time> {
 fn cpu_cost_serializes_message_processing() {
     let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(1_000_000), &mut out);
-    let times = deliveries(&out);
+    let times = delivery_times_at_node_1(&out);
     assert!((90..=100).contains(&times.len()), "{}", times.len());
     assert!(times.windows(2).all(|window| window[1].since(window[0]) >= Duration::millis(10)));
     let load = world.cpu_load(NodeId(1)).unwrap_or_default();
@@ -264,13 +264,13 @@ fn slowdown_scales_service_time_until_reset() {
         |percent| NodeCostChange { slowdown_percent: Some(percent), ..NodeCostChange::default() };
     world.set_costs(NodeId(1), slowdown(1_000), &mut out);
     run(&mut world, Time(1_000_000), &mut out);
-    let times = deliveries(&out);
+    let times = delivery_times_at_node_1(&out);
     assert!((40..=50).contains(&times.len()), "{}", times.len());
     assert!(times.windows(2).all(|window| window[1].since(window[0]) >= Duration::millis(20)));
     out.clear();
     world.set_costs(NodeId(1), slowdown(100), &mut out);
     run(&mut world, Time(1_500_000), &mut out);
-    assert!(deliveries(&out).len() > 150, "{}", deliveries(&out).len());
+    assert!(delivery_times_at_node_1(&out).len() > 150, "{}", delivery_times_at_node_1(&out).len());
 }
 
 #[test]
@@ -294,7 +294,7 @@ fn crash_clears_cpu_queue() {
     world.start(NodeId(1), &mut out);
     out.clear();
     run(&mut world, Time(1_000_000), &mut out);
-    assert!(deliveries(&out).len() > 30);
+    assert!(delivery_times_at_node_1(&out).len() > 30);
 }
 
 #[test]
@@ -302,15 +302,15 @@ fn pause_suspends_cpu() {
     let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(105_000), &mut out);
     let before = world.cpu_load(NodeId(1)).unwrap_or_default();
-    let last = deliveries(&out).last().copied().unwrap_or_default();
+    let last = delivery_times_at_node_1(&out).last().copied().unwrap_or_default();
     world.pause(NodeId(1), &mut out);
     out.clear();
     run(&mut world, Time(400_000), &mut out);
     assert_eq!(world.cpu_load(NodeId(1)).unwrap_or_default().busy_time, before.busy_time);
-    assert_eq!(deliveries(&out), []);
+    assert_eq!(delivery_times_at_node_1(&out), []);
     world.resume(NodeId(1), &mut out);
     run(&mut world, Time(500_000), &mut out);
-    let next = deliveries(&out).first().copied().unwrap_or_default();
+    let next = delivery_times_at_node_1(&out).first().copied().unwrap_or_default();
     // Service time spent before the pause is not repeated.
     let remaining_micros = Duration::millis(10).0 - Time(105_000).since(last).0;
     assert_eq!(next, Time(400_000) + Duration(remaining_micros));

@@ -56,7 +56,7 @@ impl Binder<'_> {
     fn bind_table_with_joins(
         &mut self,
         from: &TableWithJoins,
-        plans: &mut Vec<LogicalPlan>,
+        preceding_plans: &mut Vec<LogicalPlan>,
         lateral_scope: &Scope<'_>,
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
@@ -64,9 +64,9 @@ impl Binder<'_> {
         // `left` and `right` are (plan, relations in scope) pairs.
         let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
         let mut includes_preceding_items = false;
-        if may_be_lateral(&from.first) && references_any(&left.0, plans) {
+        if may_be_lateral(&from.first) && references_any(&left.0, preceding_plans) {
             left.0 = lateral_join(
-                inner_join(core::mem::take(plans), Vec::new()),
+                inner_join(core::mem::take(preceding_plans), Vec::new()),
                 left.0,
                 Vec::new(),
                 /* outer */ false,
@@ -94,9 +94,9 @@ impl Binder<'_> {
             sources.extend(left.1.iter().cloned());
             let scope = Scope { relations: sources, parent: Some(outer_scope) };
             let right = self.bind_table_ref(&join.source, &scope, outer_scope, ctes)?;
-            if references_any(&right.0, plans) {
-                plans.push(left.0);
-                left.0 = inner_join(core::mem::take(plans), Vec::new());
+            if references_any(&right.0, preceding_plans) {
+                preceding_plans.push(left.0);
+                left.0 = inner_join(core::mem::take(preceding_plans), Vec::new());
                 includes_preceding_items = true;
             }
             let is_lateral = references_any(&right.0, core::slice::from_ref(&left.0));
@@ -296,14 +296,14 @@ impl Binder<'_> {
         }
         // Start, stop and step; the step defaults to 1.
         let mut series_args = [1; 3].map(|number| Expr::Literal(Value::Integer(number)));
-        for (number, expr) in series_args.iter_mut().zip(args) {
-            *number = self.bind_expr(
+        for (series_arg, expr) in series_args.iter_mut().zip(args) {
+            *series_arg = self.bind_expr(
                 expr,
                 lateral_scope,
                 ctes,
                 &mut CallCollector::forbidden(ScalarContext::FromFunction),
             )?;
-            let is_integer = match number {
+            let is_integer = match series_arg {
                 Expr::Literal(value) => matches!(value, Value::Integer(_) | Value::Null),
                 number => self.infer_type(number).is_none_or(Type::is_integer),
             };

@@ -116,8 +116,9 @@ impl Binder<'_> {
         }
         let is_sqlite = self.dialect.is_sqlite();
         // SQLite allows LIMIT and OFFSET here; they are applied below.
-        let limit_expr = query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !is_sqlite);
-        if let Some(expr) = query.order_by.first().map(|it| &it.expr).or(limit_expr) {
+        let unsupported_limit =
+            query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !is_sqlite);
+        if let Some(expr) = query.order_by.first().map(|it| &it.expr).or(unsupported_limit) {
             let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
             return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
                 .hint("move the clause to the outer query"));

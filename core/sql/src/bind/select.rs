@@ -73,17 +73,18 @@ impl Binder<'_> {
         }
         // Unless ORDER BY consists only of DISTINCT ON expressions, all of those must precede its
         // first other key.
-        let prefix_len = sort_positions
+        let leading_distinct_keys = sort_positions
             .iter()
             .position(|position| !distinct_positions.contains(position))
             .unwrap_or(sort_positions.len());
         if distinct_positions.iter().any(|position| {
-            prefix_len < sort_positions.len() && !sort_positions[..prefix_len].contains(position)
+            leading_distinct_keys < sort_positions.len()
+                && !sort_positions[..leading_distinct_keys].contains(position)
         }) {
             let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
             return Err(SqlError::at(
                 SqlState::InvalidColumnReference,
-                order[prefix_len].expr.span,
+                order[leading_distinct_keys].expr.span,
                 message,
             ));
         }
@@ -341,12 +342,12 @@ fn reject_aggregate_keys(
 pub(super) fn resolve_output_ref(
     expr: &ast::Expr,
     names: &[String],
-    count: usize,
+    select_list_len: usize,
 ) -> SqlResult<Option<usize>> {
     match &expr.kind {
         ExprKind::Literal(Value::Integer(number)) => {
             let position = usize::try_from(*number).ok().and_then(|it| it.checked_sub(1));
-            match position.filter(|position| *position < count) {
+            match position.filter(|position| *position < select_list_len) {
                 Some(position) => Ok(Some(position)),
                 None => {
                     let message = format!("position {number} is not in select list");
@@ -355,7 +356,7 @@ pub(super) fn resolve_output_ref(
             }
         }
         ExprKind::Column { table: None, name } => {
-            Ok(names.iter().take(count).position(|it| *it == name.text))
+            Ok(names.iter().take(select_list_len).position(|it| *it == name.text))
         }
         _ => Ok(None),
     }

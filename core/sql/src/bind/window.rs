@@ -81,9 +81,9 @@ impl Binder<'_> {
                     format!("FILTER is not implemented for non-aggregate window function {name}");
                 return Err(SqlError::at(SqlState::FeatureNotSupported, condition.span, message));
             }
-            let bound = self.bind_expr(condition, scope, ctes, calls)?;
-            self.require_boolean(&bound, condition.span)?;
-            filter = Some(bound);
+            let bound_condition = self.bind_expr(condition, scope, ctes, calls)?;
+            self.require_boolean(&bound_condition, condition.span)?;
+            filter = Some(bound_condition);
         }
         let mut partition_by = Vec::with_capacity(over.partition_by.len());
         for expr in &over.partition_by {
@@ -152,23 +152,23 @@ impl Binder<'_> {
         if frame.unit == FrameUnit::Groups && order.is_empty() {
             return error("GROUPS mode requires an ORDER BY clause");
         }
-        let mut data_type = Some(Type::BigInt);
+        let mut offset_type = Some(Type::BigInt);
         if frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end)) {
             let [(sort_expr, ..)] = order else {
                 return error(
                     "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
                 );
             };
-            data_type = self.infer_type(sort_expr);
-            if data_type.is_none_or(|it| !it.is_number()) && !self.dialect.is_sqlite() {
+            offset_type = self.infer_type(sort_expr);
+            if offset_type.is_none_or(|it| !it.is_number()) && !self.dialect.is_sqlite() {
                 let message = "RANGE with an offset is only supported for numeric columns";
                 return Err(SqlError::at(SqlState::FeatureNotSupported, frame.span, message));
             }
         }
         Ok(WindowFrame {
             unit: frame.unit,
-            start: self.bind_frame_bound(&frame.start, frame.unit, data_type)?,
-            end: self.bind_frame_bound(&frame.end, frame.unit, data_type)?,
+            start: self.bind_frame_bound(&frame.start, frame.unit, offset_type)?,
+            end: self.bind_frame_bound(&frame.end, frame.unit, offset_type)?,
             exclusion: frame.exclusion,
         })
     }
@@ -177,17 +177,18 @@ impl Binder<'_> {
         &mut self,
         frame_bound: &FrameBound<AstExpr>,
         unit: FrameUnit,
-        data_type: Option<Type>,
+        offset_type: Option<Type>,
     ) -> SqlResult<FrameBound<Value>> {
         let is_sqlite = self.dialect.is_sqlite();
-        let is_integer_range = unit == FrameUnit::Range && data_type.is_some_and(Type::is_integer);
+        let is_integer_range =
+            unit == FrameUnit::Range && offset_type.is_some_and(Type::is_integer);
         let mut eval_offset = |offset: &AstExpr| match self.eval_constant(offset)? {
             Value::Integer(offset) if offset >= 0 => Ok(Value::Integer(offset)),
-            Value::Real(offset) if offset >= 0.0 && !data_type.is_some_and(Type::is_integer) => {
+            Value::Real(offset) if offset >= 0.0 && !offset_type.is_some_and(Type::is_integer) => {
                 Ok(Value::Real(offset))
             }
             Value::Numeric(offset)
-                if !offset.is_negative() && !data_type.is_some_and(Type::is_integer) =>
+                if !offset.is_negative() && !offset_type.is_some_and(Type::is_integer) =>
             {
                 Ok(Value::Numeric(offset))
             }
@@ -200,7 +201,7 @@ impl Binder<'_> {
                     _ => SqlState::InvalidPrecedingOrFollowingSize,
                 };
                 let expected =
-                    if data_type.is_some_and(Type::is_integer) { "integer" } else { "number" };
+                    if offset_type.is_some_and(Type::is_integer) { "integer" } else { "number" };
                 Err(SqlError::at(
                     state,
                     offset.span,

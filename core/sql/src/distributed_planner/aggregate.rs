@@ -69,20 +69,23 @@ impl Planner<'_> {
             aggregation.calls.iter().all(|it| it.function.is_decomposable() && !it.distinct);
         // The join planner weighs the cost of sending its result to the gateway. If shards first
         // aggregate that result, they each send at most one row per group. `u64::MAX` is no bound.
-        let mut max_output_rows = if is_decomposable { self.shard_count as u64 } else { u64::MAX };
+        let mut max_gathered_rows =
+            if is_decomposable { self.shard_count as u64 } else { u64::MAX };
         for key in &aggregation.keys {
             let distinct_values = if let Expr::Column(id) = key {
                 self.estimate_distinct(*id, u64::MAX)
             } else {
                 u64::MAX
             };
-            max_output_rows = max_output_rows.saturating_mul(distinct_values);
+            max_gathered_rows = max_gathered_rows.saturating_mul(distinct_values);
         }
         let mut input = match &aggregation.input.operation {
             LogicalOp::InnerJoin(inputs, on) => {
-                self.plan_inner_join(inputs, on, &required, max_output_rows)
+                self.plan_inner_join(inputs, on, &required, max_gathered_rows)
             }
-            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, &required, max_output_rows),
+            LogicalOp::OuterJoin(outer) => {
+                self.plan_outer_join(outer, &required, max_gathered_rows)
+            }
             _ => self.plan_node(&aggregation.input, &required),
         }?;
         if !exprs().all(|it| self.can_evaluate_at(it, &input)) {
@@ -94,8 +97,8 @@ impl Planner<'_> {
             (input.estimated_rows / DEFAULT_ROWS_PER_VALUE).max(1)
         };
         let is_key = |id| aggregation.keys.contains(&Expr::Column(id));
-        let is_colocated = input.is_partitioned_by(&is_key);
-        if !input.is_single_node() && !is_colocated && !is_decomposable {
+        let groups_are_shard_local = input.is_partitioned_by(&is_key);
+        if !input.is_single_node() && !groups_are_shard_local && !is_decomposable {
             // Not decomposable: gather the input, deduplicated first if the aggregates allow it.
             let ignores_duplicates = |call: &AggregateCall| {
                 call.distinct && !has_string_agg
@@ -112,8 +115,8 @@ impl Planner<'_> {
                 input = self.add_sort(input, &[key], None)?;
             }
         }
-        if input.is_single_node() || is_colocated {
-            let label = if is_colocated && !input.is_single_node() {
+        if input.is_single_node() || groups_are_shard_local {
+            let label = if groups_are_shard_local && !input.is_single_node() {
                 format!("HashAggregate{group_by_label} (pushed down: grouped by the shard key)")
             } else {
                 format!("HashAggregate{group_by_label}")

@@ -215,7 +215,7 @@ impl Planner<'_> {
                 let Location::Shards(shards, partitioning) = &fragment.location else {
                     return false;
                 };
-                let key = table.sharding.key(&query.columns);
+                let key = table.sharding.key_column_ids(&query.columns);
                 if let (1, Some(pruned_shards)) =
                     (shards.len(), prune_shards(rule, &key, self.shard_count, conditions))
                 {

@@ -227,14 +227,14 @@ impl Planner<'_> {
                 left,
                 right,
                 equi_keys.iter().find_map(|&(left_key, right_key)| {
-                    self.lookup_index(right, right_key, left_key)
+                    self.find_lookup_index(right, right_key, left_key)
                 }),
             ),
             (JoinMovement::BroadcastRight | JoinMovement::RepartitionRight, JoinType::Inner) => (
                 right,
                 left,
                 equi_keys.iter().find_map(|&(left_key, right_key)| {
-                    self.lookup_index(left, left_key, right_key)
+                    self.find_lookup_index(left, left_key, right_key)
                 }),
             ),
             _ => return None,
@@ -374,7 +374,7 @@ impl Planner<'_> {
         if matches!(location, Location::Gateway) || self.in_shard_subquery {
             return true;
         }
-        let needs_context = on.iter().any(|it| self.has_subquery_or_outer_ref(it));
+        let has_subquery_or_outer_ref = on.iter().any(|it| self.has_subquery_or_outer_ref(it));
         let columns = left.columns.iter().chain(&right.columns).copied().collect();
         let joined_fragment = Fragment {
             physical_plan: PhysicalPlan::Values(Vec::new()),
@@ -386,7 +386,7 @@ impl Planner<'_> {
         };
         // An `Anywhere` fragment may later be placed on a shard without another check, so it must
         // not contain a subquery or outer reference, which a shard might be unable to evaluate.
-        !(needs_context && *location == Location::Anywhere)
+        !(has_subquery_or_outer_ref && *location == Location::Anywhere)
             && on.iter().all(|it| self.can_evaluate_at(it, &joined_fragment))
     }
 

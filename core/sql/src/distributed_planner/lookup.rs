@@ -35,10 +35,10 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
             // A join is empty if its left input is. An inner join is also empty if its right one
             // is. If the left input is the key stage itself, it is empty here whatever the join
             // type.
-            let needs_right = join.join_type == JoinType::Inner
+            let is_empty_if_right_is = join.join_type == JoinType::Inner
                 || join.left == PhysicalPlan::StageOutput(key_stage);
             is_empty_without_keys(&join.left, key_stage)
-                || needs_right && is_empty_without_keys(&join.right, key_stage)
+                || is_empty_if_right_is && is_empty_without_keys(&join.right, key_stage)
         }
         _ => false,
     }
@@ -114,7 +114,7 @@ impl Planner<'_> {
             }
             // Collect the index entries at the gateway. Column 0 is the indexed value to look up;
             // the rest is the table's shard key, which selects the shard that receives it.
-            let mut required = table.sharding.key(&scan.columns);
+            let mut required = table.sharding.key_column_ids(&scan.columns);
             required.insert(0, key);
             let index_scan = self.gather(
                 Self::project_columns(index_scan, &required),
@@ -138,7 +138,7 @@ impl Planner<'_> {
 
     /// For the join condition `indexed = key`, finds an index that can replace the full scan of the
     /// join input `side`. Returns the index's position in its table and the column of `key`.
-    pub(super) fn lookup_index(
+    pub(super) fn find_lookup_index(
         &self,
         side: &Fragment,
         indexed: &PlanExpr,

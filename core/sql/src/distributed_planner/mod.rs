@@ -268,10 +268,10 @@ impl<'p> Planner<'p> {
         conditions: Vec<&PlanExpr>,
         required: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let (local, deferred): (Vec<_>, Vec<_>) =
+        let (in_place, at_gateway): (Vec<_>, Vec<_>) =
             conditions.into_iter().partition(|it| self.can_evaluate_at(it, &fragment));
-        for (mut conditions, is_deferred) in [(local, false), (deferred, true)] {
-            if is_deferred && self.rewrites.semi_join && self.outer_scopes.is_empty() {
+        for (mut conditions, needs_gather) in [(in_place, false), (at_gateway, true)] {
+            if needs_gather && self.rewrites.semi_join && self.outer_scopes.is_empty() {
                 for condition in core::mem::take(&mut conditions) {
                     match semi_join::SemiJoin::from_predicate(condition, &fragment) {
                         Some(semi) => fragment = self.plan_semi_join(fragment, &semi, required)?,
@@ -282,7 +282,7 @@ impl<'p> Planner<'p> {
             if conditions.is_empty() {
                 continue;
             }
-            if is_deferred {
+            if needs_gather {
                 fragment = self.gather(fragment, required);
             }
             let mut compiled = Vec::with_capacity(conditions.len());

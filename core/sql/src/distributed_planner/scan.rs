@@ -79,7 +79,7 @@ impl Planner<'_> {
         let row_counts = self.row_counts.get(&table.name);
         let total_rows: u64 = row_counts.map_or(0, |row_counts| row_counts.iter().sum());
         let rule = &table.sharding.rule;
-        let key = table.sharding.key(columns);
+        let key = table.sharding.key_column_ids(columns);
         let (location, estimated_rows) = if *rule == ShardingRule::Reference {
             let rows = total_rows / self.shard_count as u64;
             (if self.in_shard_subquery { Location::Anywhere } else { Location::Replicated }, rows)

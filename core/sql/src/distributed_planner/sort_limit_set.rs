@@ -23,11 +23,11 @@ impl Planner<'_> {
         keys: &[SortKey],
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let mut required = needed.clone();
-        keys.iter().for_each(|key| required.insert(key.column));
-        let mut fragment = self.plan_node(input, &required)?;
+        let mut needed_with_sort_keys = needed.clone();
+        keys.iter().for_each(|key| needed_with_sort_keys.insert(key.column));
+        let mut fragment = self.plan_node(input, &needed_with_sort_keys)?;
         if !fragment.is_single_node() {
-            fragment = self.gather(fragment, &required);
+            fragment = self.gather(fragment, &needed_with_sort_keys);
         }
         self.add_sort(fragment, keys, None)
     }
@@ -86,14 +86,14 @@ impl Planner<'_> {
         let limited_cte = fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
         let input = limited_cte.as_ref().unwrap_or(input);
         let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {
-            let mut required = needed.clone();
-            keys.iter().for_each(|key| required.insert(key.column));
-            let mut fragment = self.plan_node(inner, &required)?;
+            let mut needed_with_sort_keys = needed.clone();
+            keys.iter().for_each(|key| needed_with_sort_keys.insert(key.column));
+            let mut fragment = self.plan_node(inner, &needed_with_sort_keys)?;
             if !fragment.is_single_node() {
                 if fetch.is_some() {
                     fragment = self.add_sort(fragment, keys, fetch)?;
                 }
-                fragment = self.gather(fragment, &required);
+                fragment = self.gather(fragment, &needed_with_sort_keys);
             }
             self.add_sort(fragment, keys, fetch)?
         } else {
@@ -131,8 +131,9 @@ impl Planner<'_> {
         let needed = ColumnSet::from_columns(&input.columns);
         let fragment = self.plan_node(input, &needed)?;
         let fragment = Self::project_columns(fragment, &input.columns);
-        let is_colocated = fragment.is_partitioned_by(&|id| fragment.columns.contains(&id));
-        let one_pass_suffices = fragment.is_single_node() || is_colocated;
+        let duplicates_share_a_shard =
+            fragment.is_partitioned_by(&|id| fragment.columns.contains(&id));
+        let one_pass_suffices = fragment.is_single_node() || duplicates_share_a_shard;
         let fragment = self.add_distinct(fragment);
         Ok(if one_pass_suffices {
             fragment

@@ -97,35 +97,35 @@ impl<'b> Batch<'b> {
     }
 
     /// Maps a column of the batch to the input that holds it and its position in that input.
-    fn locate_column(&self, mut pos: usize) -> Option<(&ChunkSelection<'b>, usize)> {
+    fn locate_column(&self, mut column: usize) -> Option<(&ChunkSelection<'b>, usize)> {
         for input in &self.inputs {
-            if pos < input.width {
-                return Some((input, pos));
+            if column < input.width {
+                return Some((input, column));
             }
-            pos -= input.width;
+            column -= input.width;
         }
         None
     }
 
-    pub(super) fn column(&self, pos: usize) -> ColumnVector<'_> {
-        let Some((input, pos)) = self.locate_column(pos) else {
+    pub(super) fn column(&self, batch_column: usize) -> ColumnVector<'_> {
+        let Some((input, input_column)) = self.locate_column(batch_column) else {
             return ColumnVector::from_values(vec![Value::Null; self.len]);
         };
-        match input.chunk.column(pos) {
+        match input.chunk.column(input_column) {
             Some(vector) => vector.select(input.selection.as_deref()),
-            None => {
-                ColumnVector::from_values((0..self.len).map(|row| input.value(pos, row)).collect())
-            }
+            None => ColumnVector::from_values(
+                (0..self.len).map(|row| input.value(input_column, row)).collect(),
+            ),
         }
     }
     /// The column as a vector of primitive values; `None` if it has another representation.
 
-    pub(super) fn primitives(&self, pos: usize) -> Option<PrimitiveVector<'_>> {
-        let (input, column) = self.locate_column(pos)?;
+    pub(super) fn primitives(&self, batch_column: usize) -> Option<PrimitiveVector<'_>> {
+        let (input, column) = self.locate_column(batch_column)?;
         if let Some(ColumnVector::Dictionary(..)) = input.chunk.column(column) {
             return None;
         }
-        if let ColumnVector::Primitive(primitives) = self.column(pos) {
+        if let ColumnVector::Primitive(primitives) = self.column(batch_column) {
             Some(primitives)
         } else {
             None

@@ -386,17 +386,21 @@ impl Executor<'_> {
                 if remaining == 0 {
                     return Ok(RowFlow::Continue);
                 }
-                let mut stopped = false;
+                let mut sink_stopped = false;
                 self.execute(input, &mut |row| {
                     if offset > 0 {
                         offset -= 1;
                         return Ok(RowFlow::Continue);
                     }
                     remaining -= 1;
-                    stopped = sink(row)? == RowFlow::Stop;
-                    Ok(if stopped || remaining == 0 { RowFlow::Stop } else { RowFlow::Continue })
+                    sink_stopped = sink(row)? == RowFlow::Stop;
+                    Ok(if sink_stopped || remaining == 0 {
+                        RowFlow::Stop
+                    } else {
+                        RowFlow::Continue
+                    })
                 })?;
-                Ok(if stopped { RowFlow::Stop } else { RowFlow::Continue })
+                Ok(if sink_stopped { RowFlow::Stop } else { RowFlow::Continue })
             }
             PhysicalPlan::Distinct(input) => {
                 let mut keys = KeyInterner::default();

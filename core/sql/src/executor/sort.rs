@@ -160,8 +160,8 @@ impl Executor<'_> {
             }
         }
         let mut top_k = TopK::new(keys, limit);
-        let is_vectorized = (limit.is_some() || has_join(input)) && self.is_vectorizable(input);
-        if !is_vectorized
+        let should_vectorize = (limit.is_some() || has_join(input)) && self.is_vectorizable(input);
+        if !should_vectorize
             || !self.try_vectorized(&mut || self.top_k_batches(input, keys.first(), &mut top_k))
         {
             // Run row by row, discarding anything that a failed vectorized attempt buffered.

@@ -63,13 +63,13 @@ impl PrimitiveVector<'_> {
         op: BinaryOp,
         mut other: PrimitiveVector<'_>,
     ) -> Option<PrimitiveVector<'static>> {
-        let scale = self.scale()? + other.scale()?;
+        let product_scale = self.scale()? + other.scale()?;
         let (data_type, max_abs) = match op {
-            BinaryOp::Multiply if scale < PRODUCT_SCALE_LIMIT => {
+            BinaryOp::Multiply if product_scale < PRODUCT_SCALE_LIMIT => {
                 let is_integer = (self.data_type, other.data_type)
                     == (PrimitiveType::Integer, PrimitiveType::Integer);
                 (
-                    if is_integer { self.data_type } else { PrimitiveType::Decimal(scale) },
+                    if is_integer { self.data_type } else { PrimitiveType::Decimal(product_scale) },
                     self.max_abs.checked_mul(other.max_abs)?,
                 )
             }
@@ -226,7 +226,7 @@ impl Executor<'_> {
         expr: &PhysicalExpr,
         batch: &'b Batch<'_>,
     ) -> Option<PrimitiveVector<'b>> {
-        let (first, rest, max_abs) = match expr {
+        let (first, rest, max_allowed_abs) = match expr {
             Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
             // Any other column belongs to an enclosing query and is constant within the batch.
             Expr::Literal(_) | Expr::Column(_) => {
@@ -248,7 +248,7 @@ impl Executor<'_> {
         for (op, next) in rest {
             primitives = primitives
                 .apply_arithmetic(*op, self.evaluate_primitive(next, batch)?)
-                .filter(|it| it.max_abs <= max_abs)?;
+                .filter(|it| it.max_abs <= max_allowed_abs)?;
         }
         Some(primitives)
     }

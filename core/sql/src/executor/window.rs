@@ -102,10 +102,10 @@ impl Executor<'_> {
         let descending = window.order_by.first().is_some_and(|(_, descending, _)| *descending);
         let partition = WindowPartition::new(keyed_rows, window.partition_by.len(), descending);
         let row = |pos: usize| &rows[keyed_rows[pos].row_index];
-        let arg = |arg_index: usize, pos: usize| -> SqlResult<Value> {
+        let arg_at = |arg_index: usize, pos: usize| -> SqlResult<Value> {
             window.args.get(arg_index).map_or(Ok(Value::Null), |expr| self.evaluate(expr, row(pos)))
         };
-        let first_arg_at = |pos: Option<usize>| pos.map_or(Ok(Value::Null), |pos| arg(0, pos));
+        let first_arg_at = |pos: Option<usize>| pos.map_or(Ok(Value::Null), |pos| arg_at(0, pos));
         let mut sliding = window.aggregate.as_ref().map(SlidingAggregate::new);
         for (pos, KeyedRow { row_index, .. }) in keyed_rows.iter().enumerate() {
             let peers = partition.peers(pos);
@@ -129,7 +129,7 @@ impl Executor<'_> {
                 WindowFunction::LastValue => first_arg_at(
                     partition.frame(pos, &window.frame).into_iter().flatten().next_back(),
                 )?,
-                WindowFunction::NthValue => match arg(1, pos)? {
+                WindowFunction::NthValue => match arg_at(1, pos)? {
                     Value::Null => Value::Null,
                     Value::Integer(nth) if nth > 0 => {
                         let skip = usize::try_from(nth - 1).unwrap_or(usize::MAX);
@@ -143,10 +143,10 @@ impl Executor<'_> {
                     }
                 },
                 // The first row of the partition determines the bucket count.
-                WindowFunction::Ntile => ntile(&arg(0, 0)?, pos, keyed_rows.len())?,
+                WindowFunction::Ntile => ntile(&arg_at(0, 0)?, pos, keyed_rows.len())?,
                 WindowFunction::Lag | WindowFunction::Lead => {
                     // The arguments are the value, the offset and the default.
-                    let offset = match arg(1, pos)? {
+                    let offset = match arg_at(1, pos)? {
                         Value::Integer(offset) => offset,
                         _ if window.args.len() < 2 => 1,
                         Value::Null => continue,
@@ -162,8 +162,8 @@ impl Executor<'_> {
                     let target =
                         pos.checked_add_signed(isize::try_from(offset).unwrap_or(isize::MAX));
                     match target.filter(|it| *it < keyed_rows.len()) {
-                        Some(target) => arg(0, target)?,
-                        None => arg(2, pos)?,
+                        Some(target) => arg_at(0, target)?,
+                        None => arg_at(2, pos)?,
                     }
                 }
             };

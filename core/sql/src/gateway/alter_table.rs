@@ -145,7 +145,7 @@ impl Gateway {
                     return Err(SqlError::at(SqlState::TooManyColumns, name.span, message));
                 }
                 for (names, primary) in &additions.unique_constraints {
-                    self.add_key(&mut new, additions, names, *primary)?;
+                    self.add_unique_constraint(&mut new, additions, names, *primary)?;
                 }
                 let is_empty = self
                     .row_counts(&new.name)

@@ -99,7 +99,7 @@ impl Gateway {
             return Ok(command_complete("CREATE TABLE"));
         }
         let dialect = self.settings.dialect;
-        let mut source = None;
+        let mut source_query = None;
         let mut columns = self.bind_columns(Vec::new(), create)?;
         if let Some(query) = &create.query {
             let mut binder = Binder::new(&self.catalog, dialect);
@@ -128,7 +128,7 @@ impl Gateway {
                 return Err(SqlError::at(SqlState::SyntaxError, create.name.span, message));
             }
             let is_explain = false;
-            source = Some(self.plan_read(bound.plan, &binder.columns, is_explain)?);
+            source_query = Some(self.plan_read(bound.plan, &binder.columns, is_explain)?);
         }
         if columns.len() > limits::MAX_COLUMNS {
             let message = format!(
@@ -149,7 +149,7 @@ impl Gateway {
             rowid_alias: None,
         };
         for (names, primary) in &create.unique_constraints {
-            self.add_key(&mut table, create, names, *primary)?;
+            self.add_unique_constraint(&mut table, create, names, *primary)?;
         }
         table.foreign_keys = self.bind_foreign_keys(&table, create)?;
         table.sharding = self.resolve_sharding(&table, create.sharding.as_ref())?;
@@ -158,7 +158,7 @@ impl Gateway {
         // Row IDs start at 1.
         self.sequences.insert(table.name.clone(), 1);
         self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
-        let next_state = match source {
+        let next_state = match source_query {
             None => command_complete("CREATE TABLE"),
             Some(read) => {
                 let positions = (0..table.columns.len()).collect();
@@ -217,7 +217,7 @@ impl Gateway {
     }
 
     /// Adds a PRIMARY KEY or UNIQUE constraint on the columns `names`, as a unique index.
-    pub(super) fn add_key(
+    pub(super) fn add_unique_constraint(
         &self,
         table: &mut Table,
         create: &CreateTable,
@@ -429,7 +429,7 @@ impl Gateway {
         let name = &drop_object.name.text;
         // A successful drop returns early. Otherwise, `actual_kind` is the kind of another object
         // that has this name, if any.
-        let (keyword, actual_kind) = match drop_object.object_type {
+        let (requested_kind, actual_kind) = match drop_object.object_type {
             ObjectType::Table => {
                 self.check_not_referenced(&drop_object.name)?;
                 if let Some(table) = self.catalog.tables.remove(name) {
@@ -472,7 +472,7 @@ impl Gateway {
             }
         };
         if let Some(actual_kind) = actual_kind {
-            let message = format!("\"{name}\" is not a {keyword}");
+            let message = format!("\"{name}\" is not a {requested_kind}");
             return Err(SqlError::at(SqlState::WrongObjectType, drop_object.name.span, message)
                 .hint(format!(
                     "use DROP {} to remove a {actual_kind}",
@@ -480,7 +480,7 @@ impl Gateway {
                 )));
         }
         if drop_object.if_exists {
-            return Ok(command_complete(&format!("DROP {}", keyword.to_uppercase())));
+            return Ok(command_complete(&format!("DROP {}", requested_kind.to_uppercase())));
         }
         let state = match drop_object.object_type {
             ObjectType::Table | ObjectType::View => SqlState::UndefinedTable,
@@ -489,7 +489,7 @@ impl Gateway {
         Err(SqlError::at(
             state,
             drop_object.name.span,
-            format!("{keyword} \"{name}\" does not exist"),
+            format!("{requested_kind} \"{name}\" does not exist"),
         ))
     }
 }

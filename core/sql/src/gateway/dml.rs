@@ -114,7 +114,7 @@ impl Gateway {
             return self.plan_query(&query, explain);
         }
         if explain.is_none()
-            && let Some(state) = self.cached_plan(query)
+            && let Some(state) = self.start_from_cached_plan(query)
         {
             return Ok(state);
         }

@@ -259,7 +259,7 @@ impl Gateway {
                 ReferentialAction::Cascade => {
                     for row in removed_rows {
                         // The row ID is a hidden last column. An update can change it, so look the
-// row up among the old images.
+                        // row up among the old images.
                         let mut images = change.before_update.iter().zip(&change.after_update);
                         let Some((_, new)) = images.find(|(old, _)| old.last() == row.last())
                         else {

@@ -76,7 +76,7 @@ impl WriteExecution {
     }
 
     /// Releases the key locks of rows skipped by DO NOTHING, by relocking only the remaining rows.
-    pub(super) fn release_skipped_keys(&mut self, gateway: &mut Gateway) {
+    pub(super) fn unlock_keys_of_skipped_rows(&mut self, gateway: &mut Gateway) {
         if let (Some(txn_id), ConflictResolution::Ignore) =
             (gateway.current_txn, self.options.conflict)
         {
@@ -87,7 +87,7 @@ impl WriteExecution {
 
     /// Returns whether the write can proceed, given the results of its uniqueness probes. A blocked
     /// write keeps only the key locks that precede the conflict, and restarts afterwards.
-    pub(super) fn check_key_locks(
+    pub(super) fn can_proceed_after_probes(
         &mut self,
         gateway: &mut Gateway,
         probes: &[Probe],

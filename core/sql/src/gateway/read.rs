@@ -110,7 +110,7 @@ impl QueryExecution {
                         stages[stage_index + 1..].iter().zip(&self.results[stage_index + 1..]);
                     let count = 1 + next.take_while(is_ready).count();
                     self.pending_stages = stage_index..stage_index + count;
-                    let requests = self.requests();
+                    let requests = self.build_requests();
                     if !requests.is_empty() {
                         return Ok(QueryStep::Send(requests));
                     }
@@ -218,7 +218,7 @@ impl QueryExecution {
         Ok(())
     }
 
-    fn requests(&mut self) -> Vec<(usize, ShardRequest)> {
+    fn build_requests(&mut self) -> Vec<(usize, ShardRequest)> {
         let mut requests = Vec::new();
         for stage_index in self.pending_stages.clone() {
             let stage = &self.distributed_plan.stages[stage_index];

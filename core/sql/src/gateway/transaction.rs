@@ -84,7 +84,7 @@ struct PendingCommit {
 pub(super) struct Savepoint {
     pub(super) name: String,
     /// The ID of the first write after the savepoint.
-    write_id: u32,
+    first_write_id: u32,
     /// The number of the first lock after the savepoint; locks are numbered as they are acquired.
     lock_sequence: u64,
 }
@@ -337,7 +337,7 @@ impl TransactionManager {
         if let Some(txn) = self.open.get_mut(&txn_id) {
             txn.savepoints.push(Savepoint {
                 name: name.into(),
-                write_id: txn.next_write_id,
+                first_write_id: txn.next_write_id,
                 lock_sequence,
             });
         }
@@ -365,8 +365,8 @@ impl TransactionManager {
         }
         txn.savepoints.truncate(position + 1);
         txn.failed = false;
-        let Savepoint { write_id, lock_sequence, .. } = txn.savepoints[position];
-        txn.discard_writes_from(write_id);
+        let Savepoint { first_write_id, lock_sequence, .. } = txn.savepoints[position];
+        txn.discard_writes_from(first_write_id);
         self.locks.release(txn_id, lock_sequence);
         Ok(())
     }
@@ -376,7 +376,7 @@ impl TransactionManager {
         let Some(txn) = self.open.get_mut(&txn_id) else { return };
         txn.failed = true;
         let (write_id, lock_sequence) =
-            txn.savepoints.last().map_or((0, 0), |it| (it.write_id, it.lock_sequence));
+            txn.savepoints.last().map_or((0, 0), |it| (it.first_write_id, it.lock_sequence));
         txn.discard_writes_from(write_id);
         let is_unrecoverable = txn.savepoints.is_empty();
         self.locks.release(txn_id, lock_sequence);

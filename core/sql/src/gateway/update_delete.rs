@@ -111,7 +111,7 @@ impl Gateway {
         let row_id_position = table.columns.len();
         plan = dedup_target_rows(plan, input_columns[row_id_position], delete.from.is_empty());
         if !options.full_rows {
-            let mut columns = table.sharding.key(&input_columns);
+            let mut columns = table.sharding.key_column_ids(&input_columns);
             columns.push(input_columns[row_id_position]);
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
             plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };

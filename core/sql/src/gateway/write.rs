@@ -186,15 +186,15 @@ impl WriteExecution {
                 Ok(WriteStep::Send(requests))
             }
             WritePhase::ProbeUnique(probes) => {
-                if !self.check_key_locks(gateway, &probes, &responses)? {
+                if !self.can_proceed_after_probes(gateway, &probes, &responses)? {
                     return Ok(WriteStep::Wait);
                 }
                 self.resolve_conflicts(&probes, responses)?;
-                self.release_skipped_keys(gateway);
+                self.unlock_keys_of_skipped_rows(gateway);
                 self.begin_apply(gateway)
             }
             WritePhase::ProbeArbiters(probes) => {
-                if !self.check_key_locks(gateway, &probes, &responses)? {
+                if !self.can_proceed_after_probes(gateway, &probes, &responses)? {
                     return Ok(WriteStep::Wait);
                 }
                 match self.match_conflicts(gateway, &probes, responses)? {
@@ -235,12 +235,12 @@ impl WriteExecution {
                     return Ok(WriteStep::Done);
                 }
                 gateway.enqueue_index_deltas(async_index_deltas);
-                let sizes = gateway
+                let row_counts = gateway
                     .row_counts
                     .entry(self.table.name.clone())
                     .or_insert_with(|| vec![0; row_count_deltas.len()]);
-                for (size, row_count_delta) in sizes.iter_mut().zip(row_count_deltas) {
-                    *size = size.saturating_add_signed(row_count_delta);
+                for (row_count, row_count_delta) in row_counts.iter_mut().zip(row_count_deltas) {
+                    *row_count = row_count.saturating_add_signed(row_count_delta);
                 }
                 Ok(WriteStep::Done)
             }
@@ -293,7 +293,7 @@ impl WriteExecution {
     }
 
     /// Whether rows with equal keys in the index are on the same shard.
-    fn is_local(&self, gateway: &Gateway, index: &Index) -> bool {
+    fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
             || self.is_reference()
             || index.backing_table.is_none()
@@ -317,7 +317,8 @@ impl WriteExecution {
         let mut shards = inserted.chain(self.changes.deleted.iter().map(|(shard, _)| *shard));
         let first = shards.next();
         let is_single_shard = self.is_reference() || shards.all(|it| Some(it) == first);
-        unique.peek().is_none() || is_single_shard && unique.all(|it| self.is_local(gateway, it))
+        unique.peek().is_none()
+            || is_single_shard && unique.all(|it| self.is_shard_local_index(gateway, it))
     }
 
     /// Builds lookups of the new rows' keys in `indexes`. Also returns each request's shard and
@@ -343,7 +344,7 @@ impl WriteExecution {
                 }
                 if let Some(index_table) = index_table {
                     keys_by_shard[gateway.shard_of(index_table, row)].push(key);
-                } else if self.is_local(gateway, index) {
+                } else if self.is_shard_local_index(gateway, index) {
                     keys_by_shard[self.shard(gateway, row)].push(key);
                 } else {
                     keys_by_shard.iter_mut().for_each(|it| it.push(Rc::clone(&key)));

@@ -38,7 +38,7 @@ impl Parser<'_> {
             Some(self.parse_query()?)
         };
         let mut on_conflict = None;
-        if self.at_keyword("on") && self.nth_at_keyword(1, "conflict") {
+        if self.at_keyword("on") && self.is_keyword_at(1, "conflict") {
             on_conflict = self.parse_on_conflict()?;
             // A bare ON CONFLICT DO NOTHING is represented like SQLite's INSERT OR IGNORE.
             if on_conflict.is_none() {

@@ -76,7 +76,7 @@ impl Parser<'_> {
     }
 
     /// Parses an expression that stops before AND and OR.
-    pub(super) fn parse_and_operand(&mut self) -> SqlResult<Expr> {
+    pub(super) fn parse_conjunct(&mut self) -> SqlResult<Expr> {
         self.parse_subexpr(NOT_PRECEDENCE)
     }
 
@@ -141,7 +141,7 @@ impl Parser<'_> {
         if height > limits::MAX_EXPR_DEPTH {
             return Err(self.depth_error());
         }
-        self.max_height = self.max_height.max(height);
+        self.max_expr_height = self.max_expr_height.max(height);
         Ok(Expr { kind, span: start.through(self.prev_span()), height })
     }
 
@@ -211,7 +211,7 @@ impl Parser<'_> {
         chain_precedence: &mut u8,
     ) -> SqlResult<Expr> {
         let (start, height) = (left.span, left.height);
-        let is_chain = core::mem::replace(chain_precedence, 0) == precedence;
+        let continues_chain = core::mem::replace(chain_precedence, 0) == precedence;
         match operator {
             Operator::Infix(BinaryOp::Compare(comparison)) if self.at_quantified_subquery() => {
                 self.parse_quantified_comparison(left, comparison)
@@ -219,7 +219,7 @@ impl Parser<'_> {
             Operator::Or | Operator::And | Operator::Infix(_) => {
                 let right = self.parse_subexpr(precedence + 1)?;
                 *chain_precedence = precedence;
-                self.extend_chain(left, operator, right, is_chain)
+                self.extend_chain(left, operator, right, continues_chain)
             }
             Operator::Is => self.parse_is(left),
             Operator::IsNull => self.make_expr(
@@ -279,7 +279,7 @@ impl Parser<'_> {
 
     /// Whether ANY, SOME or ALL and a subquery follow.
     fn at_quantified_subquery(&self) -> bool {
-        let is_query = ["select", "values", "with"].iter().any(|it| self.nth_at_keyword(2, it));
+        let is_query = ["select", "values", "with"].iter().any(|it| self.is_keyword_at(2, it));
         is_query
             && matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
             && ["any", "some", "all"].iter().any(|it| self.at_keyword(it))
@@ -314,27 +314,27 @@ impl Parser<'_> {
         )
     }
 
-    /// Appends `right` to `left` if `is_chain`; otherwise starts a new chain.
+    /// Appends `right` to `left` if `continues_chain`; otherwise starts a new chain.
     fn extend_chain(
         &mut self,
         left: Expr,
         operator: Operator,
         right: Expr,
-        is_chain: bool,
+        continues_chain: bool,
     ) -> SqlResult<Expr> {
-        let (start, height) = (left.span, left.height.max(right.height));
+        let (start, new_chain_child_height) = (left.span, left.height.max(right.height));
         let Expr { kind, span, height: left_height } = left;
         let chain_height = left_height.max(right.height + 1);
         let kind = match (operator, kind) {
-            (Operator::And, ExprKind::And(mut operands)) if is_chain => {
+            (Operator::And, ExprKind::And(mut operands)) if continues_chain => {
                 operands.push(right);
                 ExprKind::And(operands)
             }
-            (Operator::Or, ExprKind::Or(mut operands)) if is_chain => {
+            (Operator::Or, ExprKind::Or(mut operands)) if continues_chain => {
                 operands.push(right);
                 ExprKind::Or(operands)
             }
-            (Operator::Infix(op), ExprKind::Chain(first, mut rest)) if is_chain => {
+            (Operator::Infix(op), ExprKind::Chain(first, mut rest)) if continues_chain => {
                 rest.push((op, right));
                 ExprKind::Chain(first, rest)
             }
@@ -345,7 +345,7 @@ impl Parser<'_> {
                     Operator::Infix(op) => ExprKind::Chain(left.into(), vec![(op, right)]),
                     _ => ExprKind::Or(vec![left, right]),
                 };
-                return self.make_expr(kind, start, height);
+                return self.make_expr(kind, start, new_chain_child_height);
             }
         };
         // `make_expr` takes the height of the tallest child.

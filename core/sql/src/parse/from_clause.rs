@@ -166,6 +166,6 @@ impl Parser<'_> {
         }
         let keywords = ["union", "except", "intersect", "order", "limit", "offset"];
         matches!(self.peek_nth(offset).kind, TokenKind::Symbol(")"))
-            || keywords.iter().any(|it| self.nth_at_keyword(offset, it))
+            || keywords.iter().any(|it| self.is_keyword_at(offset, it))
     }
 }

@@ -63,7 +63,7 @@ struct Parser<'t> {
     query_depth: u16,
     /// Height of the tallest expression tree so far in the current query. A subquery's height
     /// counts toward that of the expression that contains it.
-    max_height: u16,
+    max_expr_height: u16,
 }
 
 /// Keywords that must be quoted to serve as identifiers.
@@ -156,7 +156,7 @@ pub const STATEMENT_KEYWORDS: [&str; 23] = [
 impl<'t> Parser<'t> {
     fn new(text: &'t str, dialect: Dialect) -> SqlResult<Self> {
         let tokens = lexer::tokenize(text, dialect)?;
-        Ok(Self { text, tokens, pos: 0, dialect, depth: 0, query_depth: 0, max_height: 0 })
+        Ok(Self { text, tokens, pos: 0, dialect, depth: 0, query_depth: 0, max_expr_height: 0 })
     }
 
     fn parse_statement(&mut self) -> SqlResult<Statement> {
@@ -173,7 +173,7 @@ impl<'t> Parser<'t> {
             "drop" => self.parse_drop(),
             "alter" => self.parse_alter_table(),
             "copy" => self.parse_copy(),
-            "set" | "reset" if !self.nth_at_keyword(1, "transaction") => self.parse_set_option(),
+            "set" | "reset" if !self.is_keyword_at(1, "transaction") => self.parse_set_option(),
             "refresh" => {
                 self.pos += 1;
                 self.expect_keyword("index")?;
@@ -254,7 +254,7 @@ impl<'t> Parser<'t> {
         self.peek_word().eq_ignore_ascii_case(word)
     }
 
-    fn nth_at_keyword(&self, offset: usize, word: &str) -> bool {
+    fn is_keyword_at(&self, offset: usize, word: &str) -> bool {
         self.nth_word(offset).eq_ignore_ascii_case(word)
     }
 
@@ -266,7 +266,7 @@ impl<'t> Parser<'t> {
 
     fn eat_keywords(&mut self, keywords: &[&str]) -> bool {
         let matched =
-            keywords.iter().enumerate().all(|(offset, word)| self.nth_at_keyword(offset, word));
+            keywords.iter().enumerate().all(|(offset, word)| self.is_keyword_at(offset, word));
         self.pos += if matched { keywords.len() } else { 0 };
         matched
     }
@@ -365,10 +365,11 @@ impl<'t> Parser<'t> {
             // Very short words resemble too many others, so they are not suggested or corrected.
             let reserved = RESERVED_KEYWORDS.into_iter().filter(|reserved| reserved.len() > 3);
             let lowercase = word.to_ascii_lowercase();
-            let is_keyword = STATEMENT_KEYWORDS.contains(&lowercase.as_str())
+            let is_valid_keyword_or_type = STATEMENT_KEYWORDS.contains(&lowercase.as_str())
                 || lowercase == "index"
                 || super::value::Type::from_name(&lowercase, self.dialect).is_some();
-            let may_be_typo = word.len() > 2 && !Self::is_reserved(word) && !is_keyword;
+            let may_be_typo =
+                word.len() > 2 && !Self::is_reserved(word) && !is_valid_keyword_or_type;
             nearest(word, reserved).filter(|_| may_be_typo).map(str::to_ascii_uppercase)
         };
         let previous = self.source_text(self.prev_span());

@@ -96,10 +96,10 @@ impl Parser<'_> {
 
     /// Returns the subquery and its expression height.
     pub(super) fn parse_subquery(&mut self) -> SqlResult<(Box<Query>, u16)> {
-        let outer_height = core::mem::replace(&mut self.max_height, 0);
+        let outer_height = core::mem::replace(&mut self.max_expr_height, 0);
         let query = self.parse_query()?;
-        let inner_height = self.max_height;
-        self.max_height = outer_height;
+        let inner_height = self.max_expr_height;
+        self.max_expr_height = outer_height;
         Ok((query.into(), inner_height + 1))
     }
 
@@ -182,7 +182,7 @@ impl Parser<'_> {
                 self.parse_temporal_literal(start)
             }
             // TIMESTAMP WITH TIME ZONE '...' or TIMESTAMP WITHOUT TIME ZONE '...'.
-            "timestamp" if self.nth_at_keyword(2, "time") && self.nth_at_keyword(3, "zone") => {
+            "timestamp" if self.is_keyword_at(2, "time") && self.is_keyword_at(3, "zone") => {
                 self.parse_temporal_literal(start)
             }
             "time" if is_typed_literal => Err(SqlError::at(
@@ -365,7 +365,7 @@ impl Parser<'_> {
                 return Ok(Type::TimestampTz);
             }
             self.eat_keywords(&["without", "time", "zone"]);
-            if self.at_symbol("(") || self.at_keyword("with") && self.nth_at_keyword(1, "time") {
+            if self.at_symbol("(") || self.at_keyword("with") && self.is_keyword_at(1, "time") {
                 let modifier = if self.at_symbol("(") { "precision" } else { "time zone" };
                 let message = format!("type {} does not support a {modifier}", data_type.name());
                 return Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message));

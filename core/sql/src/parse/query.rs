@@ -75,13 +75,13 @@ impl Parser<'_> {
                 if self.eat_keyword("all") {
                     continue;
                 }
-                let first = self.parse_expr()?;
+                let first_operand = self.parse_expr()?;
                 // SQLite's LIMIT offset, count.
                 if self.dialect.is_sqlite() && self.eat_symbol(",") {
-                    offset = Some(first);
+                    offset = Some(first_operand);
                     limit = Some(self.parse_expr()?);
                 } else {
-                    limit = Some(first);
+                    limit = Some(first_operand);
                 }
             } else if offset.is_none() && self.eat_keyword("offset") {
                 offset = Some(self.parse_expr()?);

@@ -15,7 +15,7 @@ impl Parser<'_> {
         if !options.analyze && self.eat_keyword("query") {
             self.expect_keyword("plan")?;
         }
-        if (self.nth_at_keyword(1, "analyze") || self.nth_at_keyword(1, "format"))
+        if (self.is_keyword_at(1, "analyze") || self.is_keyword_at(1, "format"))
             && self.eat_symbol("(")
         {
             self.parse_comma_separated(|parser| {

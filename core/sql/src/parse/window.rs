@@ -44,7 +44,7 @@ impl Parser<'_> {
     /// WINDOW is not reserved, so this looks ahead for `name AS (`.
     pub(super) fn at_window_clause(&self) -> bool {
         self.at_keyword("window")
-            && self.nth_at_keyword(2, "as")
+            && self.is_keyword_at(2, "as")
             && matches!(self.peek_nth(3).kind, TokenKind::Symbol("("))
     }
 
@@ -121,7 +121,7 @@ impl Parser<'_> {
         }
         // The offset must stop before the AND of `BETWEEN … AND`.
         let offset =
-            if self.eat_keyword("unbounded") { None } else { Some(self.parse_and_operand()?) };
+            if self.eat_keyword("unbounded") { None } else { Some(self.parse_conjunct()?) };
         let is_preceding = self.eat_keyword("preceding");
         if !is_preceding && !self.eat_keyword("following") {
             return Err(self.unexpected("PRECEDING or FOLLOWING"));

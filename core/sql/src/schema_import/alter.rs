@@ -21,19 +21,19 @@ impl SchemaImporter {
         }
         reader.eat(&["if", "exists"]);
         reader.eat(&["only"]);
-        let Some(path) = reader.qualified_name() else { return };
+        let Some(table_name) = reader.qualified_name() else { return };
         if reader.eat(&["attach", "partition"]) {
             if let Some(partition) = reader.qualified_name().and_then(|it| self.find_draft_mut(&it))
             {
                 partition.is_partition = true;
             }
-            self.attach_partition(&path, reader, line);
+            self.attach_partition(&table_name, reader, line);
             return;
         }
-        let Some(index) = self.draft_index(&path) else {
+        let Some(index) = self.draft_index(&table_name) else {
             // Dumps also use ALTER TABLE … OWNER for views and sequences.
             if !reader.at(&["owner"]) {
-                self.warn(line, &path.name, "ALTER TABLE skipped: table does not exist");
+                self.warn(line, &table_name.name, "ALTER TABLE skipped: table does not exist");
             }
             return;
         };

@@ -39,7 +39,9 @@ pub(super) fn quote_identifier(name: &str) -> String {
         Ok(Vec::new())
     };
     match parsed {
-        Ok(statements) if statements.first().is_some_and(|(statement, _)| is_column(statement)) => name.into(),
+        Ok(statements) if statements.first().is_some_and(|(statement, _)| is_column(statement)) => {
+            name.into()
+        }
         _ => format!("\"{}\"", name.replace('"', "\"\"")),
     }
 }
@@ -149,8 +151,9 @@ impl SchemaImporter {
                     };
                     if qualified.schema.as_deref().is_some_and(is_known_schema) {
                         *reader = lookahead;
-                        let draft = self.draft_index(&qualified).map(|i| &self.drafts[i].name);
-                        return quote_identifier(draft.unwrap_or(&qualified.name));
+                        let imported_name =
+                            self.draft_index(&qualified).map(|i| &self.drafts[i].name);
+                        return quote_identifier(imported_name.unwrap_or(&qualified.name));
                     }
                 }
                 if token.kind == TokenKind::QuotedIdent {
@@ -168,7 +171,7 @@ impl SchemaImporter {
     }
 
     /// Translates a default or partition bound, dropping a redundant cast on a string literal.
-    pub(super) fn translate_default(&self, tokens: &[Token]) -> String {
+    pub(super) fn translate_default_or_bound(&self, tokens: &[Token]) -> String {
         let tokens = strip_parens(tokens);
         match tokens {
             [text, cast, ..] if text.kind == TokenKind::StringLiteral && cast.text == "::" => {

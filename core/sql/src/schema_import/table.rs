@@ -139,7 +139,7 @@ impl SchemaImporter {
         let object = format!("{}.{}", draft.name, name.as_deref().unwrap_or("key"));
         if reader.eat(&["primary", "key"]) {
             reader.skip_to(&["("]);
-            self.read_key(draft, &mut reader, /* primary */ true, &object, line);
+            self.read_unique_key(draft, &mut reader, /* primary */ true, &object, line);
         } else if reader.eat(&["check"]) {
             draft.checks.extend(reader.bracketed().map(|it| (it.into(), line)));
         } else if reader.eat(&["foreign", "key"]) {
@@ -179,7 +179,7 @@ impl SchemaImporter {
             }
             reader.eat(&["nulls", "not", "distinct"]);
             if unique {
-                self.read_key(draft, &mut reader, /* primary */ false, &object, line);
+                self.read_unique_key(draft, &mut reader, /* primary */ false, &object, line);
             } else {
                 self.read_index(draft, reader, name.as_deref(), /* unique */ false, line);
             }
@@ -188,7 +188,7 @@ impl SchemaImporter {
         }
     }
 
-    fn read_key(
+    fn read_unique_key(
         &mut self,
         draft: &mut TableDraft,
         reader: &mut TokenReader<'_>,

@@ -73,13 +73,14 @@ impl SchemaImporter {
             return;
         }
         let path = QualifiedName { schema: None, name: name.to_string() };
-        let index = self.draft_index(&path).or_else(|| self.draft_from_vschema(path, table, line));
-        let Some(index) = index else {
+        let table_position =
+            self.draft_index(&path).or_else(|| self.draft_from_vschema(path, table, line));
+        let Some(table_position) = table_position else {
             self.warn(line, name, "table skipped: no CREATE TABLE defines its columns");
             return;
         };
         if kind == "reference" {
-            self.set_distribution(index, TableDistribution::Reference);
+            self.set_distribution(table_position, TableDistribution::Reference);
             return;
         }
         for (position, vindex) in json_field(table, "column_vindexes")
@@ -105,7 +106,7 @@ impl SchemaImporter {
                     vindex_type.contains("unique") && columns.len() < 2 && owner == Some(name);
                 // The suffix avoids a clash with a lookup table that is named after its vindex.
                 let (name, columns) = (format!("{vindex_name}_vindex"), Vec::from([column.into()]));
-                self.drafts[index].indexes.push(IndexDraft {
+                self.drafts[table_position].indexes.push(IndexDraft {
                     name,
                     unique,
                     // Spliced into the generated SQL, hence the leading space.
@@ -127,7 +128,7 @@ impl SchemaImporter {
             };
             if let Some((_, vendor_hash)) = VendorHash::ALL.iter().find(matches_type) {
                 self.set_distribution(
-                    index,
+                    table_position,
                     TableDistribution::VendorHash(column.into(), *vendor_hash),
                 );
                 continue;
@@ -141,7 +142,7 @@ impl SchemaImporter {
                 );
                 self.warn(line, &format!("{name}.{column}"), &reason);
             }
-            self.set_distribution(index, TableDistribution::Hash(column.into()));
+            self.set_distribution(table_position, TableDistribution::Hash(column.into()));
         }
     }
 

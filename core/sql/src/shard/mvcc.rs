@@ -257,17 +257,17 @@ impl ShardStore {
     fn check_unique(
         &self,
         context: &TxnContext,
-        name: &str,
+        table_name: &str,
         new_intents: &[WriteIntent],
         inserted: &[Row],
     ) -> SqlResult<()> {
-        let table = Rc::clone(self.require_partition(name)?.table());
+        let table = Rc::clone(self.require_partition(table_name)?.table());
         if inserted.is_empty() || !table.indexes.iter().any(|index| index.unique) {
             return Ok(());
         }
         let mut overrides = RowOverrides::new();
         let own_intents = self.transactions.live_intents(context.txn_id, &context.write_ids)?;
-        for intent in own_intents.filter(|intent| &*intent.table == name).chain(new_intents) {
+        for intent in own_intents.filter(|intent| &*intent.table == table_name).chain(new_intents) {
             overrides.insert(intent.row_id, intent.row.clone());
         }
         let mut overlays = Overlays::default();
@@ -284,7 +284,8 @@ impl ShardStore {
                 }
                 let keys = core::slice::from_ref(&key);
                 // The overlays include the new row, so one match is the row itself.
-                if self.probe_index(name, (index_position, keys), Some(&overlays))?.len() > 1 {
+                if self.probe_index(table_name, (index_position, keys), Some(&overlays))?.len() > 1
+                {
                     return Err(table.unique_violation(index, &key));
                 }
             }

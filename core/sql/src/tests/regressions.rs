@@ -62,7 +62,7 @@ fn unsupported_queries_are_rejected() {
 }
 
 #[test]
-fn any_column_can_be_generated() {
+fn generated_values_work_outside_the_shard_key() {
     let table = "create table a (tenant int, id serial, n bigint generated always as identity,
         u uuid not null default gen_random_uuid(), at timestamptz default now(), primary key (tenant, id));
         insert into a (tenant) values (7), (7), (8);";

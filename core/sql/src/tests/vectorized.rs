@@ -182,7 +182,7 @@ fn random_query(rng: &mut Rng) -> String {
 #[test]
 fn vectorized_matches_row_execution() {
     // A quick test run has 72 rounds per case, and a full one has 300.
-    let (rounds, mut failed) = (shardlab_test_scale::count(72, 300) as u32, 0);
+    let (rounds, mut failed_queries) = (shardlab_test_scale::count(72, 300) as u32, 0);
     // `work_limit` caps the rows that a statement may process; the last case can exceed it.
     for (seed, rows, work_limit) in [(1, 5_000, u64::MAX), (2, 700, u64::MAX), (3, 5_000, 4_500)] {
         let mut rng = Rng::derive(seed, 11);
@@ -214,7 +214,7 @@ fn vectorized_matches_row_execution() {
         });
         run(&format!("INSERT INTO u VALUES {}", u_rows.collect::<Vec<_>>().join(", ")));
         for round in 0..rounds {
-            failed += u32::from(run(&random_query(&mut rng)));
+            failed_queries += u32::from(run(&random_query(&mut rng)));
             let id = rng.below(3 * rows + 50);
             // Interleave writes, and sometimes an open transaction, with the queries.
             match round % 12 {
@@ -231,8 +231,8 @@ fn vectorized_matches_row_execution() {
         }
     }
     assert!(
-        (rounds / 6..2 * rounds).contains(&failed),
-        "expected some but not most queries to fail, found {failed} of {}",
+        (rounds / 6..2 * rounds).contains(&failed_queries),
+        "expected some but not most queries to fail, found {failed_queries} of {}",
         3 * rounds
     );
 }
@@ -249,10 +249,10 @@ fn group_keys_match_across_chunk_encodings() {
         INSERT INTO t SELECT i, NULL, NULL FROM generate_series(80001, 120000) i;
         INSERT INTO t SELECT i, (i % 9) * 1.0, NULL FROM generate_series(120001, 160000) i";
     clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
-    for (keys, groups) in [("n", 10), ("day", 3), ("n, day", 28), ("day, n", 28)] {
+    for (keys, expected_groups) in [("n", 10), ("day", 3), ("n, day", 28), ("day, n", 28)] {
         let query = format!("SELECT {keys}, count(*), avg(id) FROM t GROUP BY {keys}");
         let [vectorized, row_mode] = clusters.each_mut().map(|it| super::query_rows(it, &query));
-        assert_eq!((vectorized.len(), &vectorized), (groups, &row_mode), "{keys}");
+        assert_eq!((vectorized.len(), &vectorized), (expected_groups, &row_mode), "{keys}");
     }
 }
 

@@ -163,13 +163,13 @@ impl Ord for Value {
         if let (Self::Integer(left), Self::Integer(right)) = (self, other) {
             return left.cmp(right);
         }
-        self.compare(other)
+        self.cmp_slow(other)
     }
 }
 
 impl Value {
     /// The slow path of `cmp`. Two integers must not be passed; `cmp` handles them inline.
-    fn compare(&self, other: &Self) -> Ordering {
+    fn cmp_slow(&self, other: &Self) -> Ordering {
         match (self, other) {
             (Self::Text(left), Self::Text(right)) => left.as_bytes().cmp(right.as_bytes()),
             (Self::Real(left), Self::Real(right)) => compare_reals(*left, *right),

@@ -182,11 +182,15 @@ pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
     // Scans skip tombstones (entries without a value), so take those from all WAL segments.
     let (mut found, _) = Wal::recover(files, /* first segment */ 0);
     found.retain(|entry| entry.value_len.is_none());
-    let mut next = Some(0);
-    while let Some(from) = next {
+    let mut next_start_key = Some(0);
+    while let Some(from) = next_start_key {
         let mut out = EngineOutput::default();
-        engine.submit(/* op_id */ 0, StorageOp::Scan { start: from, limit: SCAN_BATCH }, &mut out);
-        next = None;
+        engine.submit(
+            /* op_id */ 0,
+            StorageOp::Scan { start: from, limit: SCAN_BATCH },
+            &mut out,
+        );
+        next_start_key = None;
         // The engine is discarded, so its writes are ignored.
         while out.responses.is_empty() && !out.reads.is_empty() {
             for read in core::mem::take(&mut out.reads) {
@@ -196,7 +200,7 @@ pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
         if let Some((_, StorageResponse::Scanned(batch), _)) = out.responses.pop() {
             let is_full = batch.len() == SCAN_BATCH as usize;
             let last = batch.last().filter(|_| is_full);
-            next = last.and_then(|entry| entry.key.checked_add(1));
+            next_start_key = last.and_then(|entry| entry.key.checked_add(1));
             found.extend(batch);
         }
     }

@@ -69,8 +69,8 @@ pub struct Mvcc {
     queued_ops: VecDeque<(u32, StorageOp)>,
     /// One call may merge several of the engine's disk write batches into one. This holds the
     /// number of engine batches in each merged write that is in flight, oldest first.
-    batches: VecDeque<u32>,
-    versions: u64,
+    batch_counts_in_flight: VecDeque<u32>,
+    version_count: u64,
     /// Planted bug: open snapshots do not hold back the GC watermark.
     ignores_snapshots: bool,
 }
@@ -86,7 +86,7 @@ impl Mvcc {
         // newest first.
         for version in contents.iter().filter(|it| it.value_len.is_some()).map(key::decode) {
             mvcc.last_acked_ts = mvcc.last_acked_ts.max(version.seq);
-            mvcc.versions += 1;
+            mvcc.version_count += 1;
             let is_newest = newest.last().is_none_or(|last| last.key != version.key);
             if !is_newest || version.value_len.is_none() {
                 mvcc.gc_pending.insert(version.key, ());
@@ -106,7 +106,7 @@ impl Mvcc {
     /// Number of stored versions.
     #[must_use]
     pub fn versions(&self) -> u64 {
-        self.versions
+        self.version_count
     }
 
     /// Opens a snapshot of all acknowledged writes.
@@ -164,7 +164,7 @@ impl Mvcc {
     }
 
     pub fn on_write_complete(&mut self, engine: &mut DiskEngine) -> EngineOutput {
-        let completed = self.batches.pop_front().unwrap_or(0);
+        let completed = self.batch_counts_in_flight.pop_front().unwrap_or(0);
         self.run(engine, completed, EngineOutput::default())
     }
 
@@ -236,7 +236,7 @@ impl Mvcc {
             let Some((op_id, op)) = self.queued_ops.pop_front() else { break };
             engine.submit(op_id, op, &mut engine_out);
         }
-        self.batches.extend((batches > 0).then_some(batches));
+        self.batch_counts_in_flight.extend((batches > 0).then_some(batches));
         out
     }
 
@@ -255,21 +255,22 @@ impl Mvcc {
                 None => self.enqueue(read.next_op(), Task::Read(read)),
             },
             Some(Task::Write(write_ts)) => {
-                if let Some((.., durable)) =
+                if let Some((.., cost_if_durable)) =
                     self.unacked_writes.iter_mut().find(|(_, it, _)| it.seq == write_ts)
                 {
-                    *durable = Some(cost);
+                    *cost_if_durable = Some(cost);
                 }
                 while let Some(&(op_id, version, Some(cost))) = self.unacked_writes.front() {
                     self.unacked_writes.pop_front();
-                    (self.last_acked_ts, self.versions) = (version.seq, self.versions + 1);
+                    (self.last_acked_ts, self.version_count) =
+                        (version.seq, self.version_count + 1);
                     self.acked_writes.push_back((version.seq, version.key));
                     out.responses.push((op_id, StorageResponse::Written(version), cost));
                 }
             }
             Some(Task::GcScan(key)) => self.sweep(key, entries),
             Some(Task::GcDelete(key)) => {
-                self.versions = self.versions.saturating_sub(1);
+                self.version_count = self.version_count.saturating_sub(1);
                 self.finish_sweep_op(key);
             }
             None => {}

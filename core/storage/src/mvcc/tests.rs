@@ -16,7 +16,7 @@ use shardlab_base::Rng;
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
 
-const KEYS: Key = 24;
+const KEY_COUNT: Key = 24;
 
 /// Checks every response against the full version history.
 struct Harness {
@@ -27,7 +27,7 @@ struct Harness {
     /// The files as reads see them: `durable` plus the in-flight writes.
     visible: Files,
     in_flight_writes: VecDeque<Vec<FileChange>>,
-    reads: Vec<BlockRead>,
+    in_flight_reads: Vec<BlockRead>,
     /// All acknowledged versions, the oldest first.
     history: Vec<Entry>,
     /// In-flight operations by ID, with their read timestamps.
@@ -41,7 +41,7 @@ impl Harness {
         let (mvcc, mut history) =
             Mvcc::open(&recoverable_entries(config, &durable), StorageBugs::default());
         history.sort_by_key(|it| it.seq);
-        let (in_flight_writes, reads, pending, last_response) = Default::default();
+        let (in_flight_writes, in_flight_reads, pending, last_response) = Default::default();
         Self {
             config,
             engine,
@@ -49,7 +49,7 @@ impl Harness {
             visible: durable.clone(),
             durable,
             in_flight_writes,
-            reads,
+            in_flight_reads,
             history,
             pending,
             last_response,
@@ -84,7 +84,7 @@ impl Harness {
     fn handle_output(&mut self, out: EngineOutput) {
         out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
         self.in_flight_writes.extend(Some(out.changes).filter(|it| !it.is_empty()));
-        self.reads.extend(out.reads);
+        self.in_flight_reads.extend(out.reads);
         for (op_id, response, _) in out.responses {
             match (
                 self.pending.remove(&op_id).expect("duplicate or unsolicited response"),
@@ -94,7 +94,7 @@ impl Harness {
                     assert_eq!(response, StorageResponse::Found(self.model_get(key, timestamp)));
                 }
                 ((StorageOp::Scan { start: from, limit: count }, timestamp), _) => {
-                    let all = (from..KEYS).filter_map(|key| self.model_get(key, timestamp));
+                    let all = (from..KEY_COUNT).filter_map(|key| self.model_get(key, timestamp));
                     assert_eq!(
                         response,
                         StorageResponse::Scanned(all.take(count as usize).collect())
@@ -118,10 +118,12 @@ impl Harness {
 
     /// Completes a read or the oldest write; false if idle.
     fn step(&mut self, rng: &mut Rng) -> bool {
-        let out = if !self.reads.is_empty()
+        let out = if !self.in_flight_reads.is_empty()
             && (self.in_flight_writes.is_empty() || rng.bernoulli(700_000))
         {
-            let read = self.reads.swap_remove(rng.below(self.reads.len() as u64) as usize);
+            let read = self
+                .in_flight_reads
+                .swap_remove(rng.below(self.in_flight_reads.len() as u64) as usize);
             self.mvcc.on_read_complete(&mut self.engine, read.id, &self.visible.read(&read))
         } else {
             let Some(changes) = self.in_flight_writes.pop_front() else { return false };
@@ -149,7 +151,7 @@ impl Harness {
             }
         }
         let recovered = Self::open(self.config, files);
-        for key in 0..KEYS {
+        for key in 0..KEY_COUNT {
             // An unacknowledged write may have survived the crash and replaced the expected value.
             let has_newer_version =
                 recovered.history.iter().any(|it| it.key == key && it.seq > self.latest_ts());
@@ -174,7 +176,7 @@ fn reads_match_model_and_gc_completes() {
         let mut snapshots = Vec::new();
         for round in 1..=1_500 {
             // Key 7 is hot, so that its versions exceed one GC scan batch.
-            let key = if rng.bernoulli(300_000) { 7 } else { rng.below(KEYS) };
+            let key = if rng.bernoulli(300_000) { 7 } else { rng.below(KEY_COUNT) };
             // Read at an open snapshot or, with `None`, at the latest acknowledged write.
             let timestamp = snapshots.get(rng.below(3) as usize).copied();
             match rng.below(100) {
@@ -212,7 +214,7 @@ fn reads_match_model_and_gc_completes() {
         harness.run_until_idle();
         // With no snapshot open, garbage collection must leave only each key's current value.
         let live: Vec<Entry> =
-            (0..KEYS).filter_map(|key| harness.model_get(key, MAX_TIMESTAMP)).collect();
+            (0..KEY_COUNT).filter_map(|key| harness.model_get(key, MAX_TIMESTAMP)).collect();
         let stored: Vec<Entry> = recoverable_entries(config, &harness.durable)
             .iter()
             .filter(|it| it.value_len.is_some())

@@ -109,7 +109,7 @@ fn expected_movement_matches_actual() {
 }
 
 #[test]
-fn single_partition_query_has_local_fan_out() {
+fn query_within_one_region_reaches_only_its_partitions() {
     assert_holds(
         "place a: layered, 8 nodes, region by eu us, user hash 2\nload 3000 keys \"eu:{n6}\"\n\
          expect fan-out in 1..2\n",
@@ -379,7 +379,8 @@ fn large_load_is_sampled_with_warning() {
     assert!(
         message.contains("first 1,000,000 of 40,000,000 keys") && message == diagnostics[0].message
     );
-    let (unsampled, _) = shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n");
+    let (unsampled, _) =
+        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n");
     assert_eq!(unsampled.sampling_notice(), None);
 }
 
@@ -393,7 +394,7 @@ fn only_node_with_message_cost_gets_badge() {
 }
 
 #[test]
-fn leader_alias_works_with_multiple_groups() {
+fn crash_leader_picks_highest_term_among_multiple_groups() {
     for store in ["shards 5 machines, 3 groups, 10 shards", "transfers 2 clients, 3 replicas"] {
         let mut session = run_to_end(&format!("end 2s\n{store}\nat 1500ms crash leader\n"));
         assert_eq!(
@@ -405,7 +406,7 @@ fn leader_alias_works_with_multiple_groups() {
         // `view` is the simulation at the time that was just sought.
         let world = &session.view().world;
         let leader_term = |node: u32| {
-            world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_term())
+            world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_rank())
         };
         let terms_before_crash: Vec<Option<u32>> =
             (0..world.len() as u32).map(leader_term).collect();

@@ -100,7 +100,7 @@ fn editing_past_matches_fresh_run() {
 }
 
 #[test]
-fn action_is_inserted_before_expectations() {
+fn statement_is_inserted_before_expectations() {
     let mut session = run_to_end(SCENARIO);
     session.seek(Time(2_345_600));
     session.insert_statement("pause n1");
@@ -244,7 +244,7 @@ fn edge_case_scenarios_do_not_panic() {
 /// `place` assigns keys to nodes without simulating them. `open` does that work at once, and
 /// `open_incremental` spreads it over calls to `compute`.
 #[test]
-fn incremental_analysis_matches_eager() {
+fn incremental_placement_matches_eager() {
     let text = "place a: jump, 4 nodes\nplace b: ring, 4 nodes\nload a: 60000 keys \"{n}\"\n\
         load b: 60000 keys \"u{n}\"\nat 1s join n5\nexpect moved(a) in 18%..22%\n";
     let mut eager = Session::open(LABS, text);

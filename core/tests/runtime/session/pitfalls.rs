@@ -18,7 +18,7 @@ pub(super) fn verdicts(text: &str) -> Vec<Verdict> {
 fn client_invariants_are_untested_if_no_node_is_reached() {
     // Each case has a cluster, its faults, and whether `durable` gets exercised. In a partition,
     // `a | b` blocks both directions, and `a -> b` only the messages from `a` to `b`.
-    for (cluster, events, tested) in [
+    for (cluster, faults, tested) in [
         ("raft 3 nodes", "at 500ms crash n1 n2 n3", false),
         ("ring 3 nodes", "at 500ms crash n1 n2 n3", false),
         ("quorum 3 nodes, 3 replicas", "at 500ms partition c1 c2 | n1 n2 n3", false),
@@ -28,7 +28,7 @@ fn client_invariants_are_untested_if_no_node_is_reached() {
         ("quorum 3 nodes, 3 replicas", "at 500ms partition n1 n2 n3 -> c1 c2", true),
     ] {
         let text = format!(
-            "{cluster}\nend 4s\n{events}\nat 1s c1: put x 1\nat 1s c2: get x\n\
+            "{cluster}\nend 4s\n{faults}\nat 1s c1: put x 1\nat 1s c2: get x\n\
              expect durable\nexpect not durable\nexpect linearizable\nexpect not linearizable\n"
         );
         let actual = verdicts(&text);

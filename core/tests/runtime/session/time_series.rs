@@ -91,7 +91,7 @@ at 1s    crash n2
 }
 
 #[test]
-fn series_are_independent_of_edits_and_step_size() {
+fn series_are_independent_of_edit_history_and_events_per_update() {
     let mut session = run_with_series(SCENARIO, 100_000);
     assert_eq!(session.latencies(), run_with_series(SCENARIO, 13).latencies());
     let fault_free = SCENARIO.replace("at 1s    crash a.n2\n", "");
@@ -105,7 +105,7 @@ fn series_are_independent_of_edits_and_step_size() {
 /// A scenario is a comparison if its point is to compare metrics, rather than to walk through
 /// events with captions. `transfers` declares a cluster of the atomic commit lab.
 #[test]
-fn narrated_scenario_is_not_a_comparison() {
+fn classifies_scenarios_as_comparisons() {
     let is_comparison = |text: &str| Session::open(LABS, text).is_comparison();
     assert!(is_comparison(SCENARIO));
     // Without traffic there is nothing to measure.
@@ -165,9 +165,9 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
 }
 
 #[test]
-fn fault_period_lasts_until_recovery() {
+fn fault_interval_lasts_until_recovery() {
     // Returns each interval's start and end in seconds; the end is `None` while it lasts.
-    let fault_periods = |lines: &str| {
+    let fault_intervals = |lines: &str| {
         let session = run_with_series(&format!("end 5s\nring 3 nodes\n{lines}\n"), 1_000);
         assert_eq!(session.diagnostics(), [], "{lines}");
         let seconds = |time: Time| time.0 / 1_000_000;
@@ -184,22 +184,22 @@ fn fault_period_lasts_until_recovery() {
         ("network loss 1%", "network loss 5%", "network loss 1%"),
     ] {
         assert_eq!(
-            fault_periods(&format!("{initial_setting}\nat 1s {fault}")),
+            fault_intervals(&format!("{initial_setting}\nat 1s {fault}")),
             [(1, None)],
             "{fault}"
         );
         let with_recovery = format!("{initial_setting}\nat 1s {fault}\nat 3s {recovery}");
-        assert_eq!(fault_periods(&with_recovery), [(1, Some(3))], "{fault}");
+        assert_eq!(fault_intervals(&with_recovery), [(1, Some(3))], "{fault}");
         // Without `at`, the fault's line is part of the initial settings.
         assert_eq!(
-            fault_periods(&format!("{initial_setting}\n{fault}\nat 3s {recovery}")),
+            fault_intervals(&format!("{initial_setting}\n{fault}\nat 3s {recovery}")),
             [],
             "an improvement over the initial setting is not a fault: {fault}"
         );
     }
     let overlapping_faults =
         "at 1s slow n2 10x\nat 2s crash n1\nat 3s slow n2 1x\nat 4s restart n1";
-    assert_eq!(fault_periods(overlapping_faults), [(1, Some(4))]);
+    assert_eq!(fault_intervals(overlapping_faults), [(1, Some(4))]);
 }
 
 #[test]
@@ -209,10 +209,10 @@ fn crashed_node_receives_no_messages() {
     let (name, cells) = &loads[0].nodes[1];
     let received: Vec<u32> = cells.iter().map(|cell| cell.messages).collect();
     assert_eq!((loads.len(), name.as_str()), (2, "n2"));
-    let post_crash_bucket = (2_000_000 / loads[0].bucket_width.0) as usize;
+    let bucket_at_2s = (2_000_000 / loads[0].bucket_width.0) as usize;
     // The crash is at 1 s, so the first third of the buckets up to 2 s precedes it.
-    assert!(received.iter().take(post_crash_bucket / 3).sum::<u32>() > 0);
-    assert_eq!(received.iter().skip(post_crash_bucket).sum::<u32>(), 0);
+    assert!(received.iter().take(bucket_at_2s / 3).sum::<u32>() > 0);
+    assert_eq!(received.iter().skip(bucket_at_2s).sum::<u32>(), 0);
     let crash = FaultInterval { from: Time(1_000_000), until: None };
     assert_eq!(session.fault_intervals(), [crash]);
 }

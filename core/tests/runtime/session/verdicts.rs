@@ -120,7 +120,7 @@ fn unsupported_metric_is_not_zero() {
 }
 
 #[test]
-fn eventually_deadline_counts_from_last_change() {
+fn eventually_deadline_counts_from_start_or_last_fault_or_recovery() {
     for (text, assertion, expected) in [
         // True from the start, although nothing happens for three seconds.
         ("at 3s c1: get \"k:1\"\n", "eventually failed = 0 within 1s", true),
@@ -163,7 +163,7 @@ fn unexercised_invariant_is_untested() {
     const LOADED: &str = "load 10 keys \"k:{n}\"\nend 3s\n";
     const READ: &str = "load 10 keys \"k:{n}\"\nend 3s\nat 1s c1: get \"k:1\"\n";
     const READ_MISSING: &str = "end 3s\nat 1s c1: get nowhere\n";
-    for (events, invariant, tested) in [
+    for (statements, invariant, tested) in [
         (IDLE, "available", false),
         (IDLE, "durable", false),
         (IDLE, "replicated", false),
@@ -182,23 +182,23 @@ fn unexercised_invariant_is_untested() {
     ] {
         for negation in ["", "not "] {
             let session = run_to_end(&format!(
-                "ring a: 3 nodes, 2 replicas\n{events}expect {negation}{invariant}\n"
+                "ring a: 3 nodes, 2 replicas\n{statements}expect {negation}{invariant}\n"
             ));
             let verdict = session.verdicts().pop().expect("scenario should have a verdict");
             assert_eq!(
                 verdict.is_untested(),
                 !tested,
-                "{events}{negation}{invariant}: {verdict:?}"
+                "{statements}{negation}{invariant}: {verdict:?}"
             );
             assert_eq!(
                 verdict.holds,
                 Some(tested && negation.is_empty()),
-                "{events}{negation}{invariant}"
+                "{statements}{negation}{invariant}"
             );
             assert_eq!(
                 session.lanes().verdicts.is_empty(),
                 !tested,
-                "{events}{negation}{invariant}"
+                "{statements}{negation}{invariant}"
             );
             assert_eq!(session.holds(), tested && negation.is_empty());
         }

@@ -76,10 +76,10 @@ fn action_at_end_extends_run() {
     session.undo();
     assert_eq!(session.text(), text);
     // `place` only computes key ownership. Changes apply instantly and need no extra time.
-    let mut analysis = run_to_end("end 2s\nplace ring, 4 nodes\nload 100 keys\n");
-    analysis.seek(analysis.end());
-    analysis.insert_statement("join n5");
-    assert_eq!(analysis.end(), Time(2_000_000));
+    let mut placement_session = run_to_end("end 2s\nplace ring, 4 nodes\nload 100 keys\n");
+    placement_session.seek(placement_session.end());
+    placement_session.insert_statement("join n5");
+    assert_eq!(placement_session.end(), Time(2_000_000));
 }
 
 #[test]
@@ -127,9 +127,9 @@ fn ring_points_match_vnode_count() {
 
 #[test]
 fn disks_and_nics_have_separate_queues() {
-    let verdicts_with = |node: &str, expectations: &str| {
+    let verdicts_with = |hardware_settings: &str, expectations: &str| {
         let text = format!(
-            "raft 3 nodes\n{node}traffic c: 200/s, 100% put, 20 clients\nend 3s\n{expectations}"
+            "raft 3 nodes\n{hardware_settings}traffic c: 200/s, 100% put, 20 clients\nend 3s\n{expectations}"
         );
         let session = run_to_end(&text);
         assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());

@@ -73,9 +73,8 @@ impl Disk {
                 FileChange::Write(addr, block) => {
                     let path = self.path(addr.file);
                     let block_file = self.files.entry(addr.file).or_insert_with(|| {
-                        let options =
-                            File::options().read(true).write(true).create(true).open(path);
-                        let file = options.expect("failed to create the file");
+                        let opened = File::options().read(true).write(true).create(true).open(path);
+                        let file = opened.expect("failed to create the file");
                         BlockFile { file, blocks: BTreeMap::new(), end: 0 }
                     });
                     // B-tree pages are overwritten in place; all other blocks are appended.
@@ -124,15 +123,16 @@ impl Disk {
         };
         let extents: Vec<_> =
             (block..block + read.count).map(|index| block_file.blocks.get(&index)).collect();
-        let (Some(Some((from, _))), Some(Some((last, length)))) = (extents.first(), extents.last())
+        let (Some(Some((first_offset, _))), Some(Some((last_offset, last_length)))) =
+            (extents.first(), extents.last())
         else {
             return vec![Block::Torn; read.count as usize];
         };
-        self.buffer.resize((last - from) as usize + length, 0);
-        block_file.file.read_exact_at(&mut self.buffer, *from).expect("read failed");
+        self.buffer.resize((last_offset - first_offset) as usize + last_length, 0);
+        block_file.file.read_exact_at(&mut self.buffer, *first_offset).expect("read failed");
         let block = |extent: Option<&(u64, usize)>| match extent {
             Some((offset, length)) => {
-                decode(file, &self.buffer[(offset - from) as usize..][..*length])
+                decode(file, &self.buffer[(offset - first_offset) as usize..][..*length])
             }
             None => Block::Torn,
         };

@@ -73,7 +73,8 @@ pub(crate) fn compare_storage_engines() -> bool {
                 ("writes", (|it| it.write_micros) as fn(&EngineStats) -> f64),
                 ("reads", |it| it.read_micros),
             ] {
-                let ratio = median(our_engine, field) / median(fjall, field).min(median(redb, field));
+                let ratio =
+                    median(our_engine, field) / median(fjall, field).min(median(redb, field));
                 let label = format!("{} {name} vs the faster peer", ENGINES[our_engine].0);
                 passed &= report_target(&label, &format!("{ratio:.2}"), "at most 2", ratio <= 2.0);
             }

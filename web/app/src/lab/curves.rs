@@ -67,8 +67,8 @@ fn plot(
         .zip(sorted.last())
         .and_then(|(low, high)| low.numeric_value.zip(high.numeric_value));
     // The USL models throughput as a function of concurrency.
-    let fits_usl = metric_name == "throughput" && matches!(parameter, "clients" | "nodes");
-    if let Some((low, high)) = x_range.filter(|_| fits_usl) {
+    let is_usl_applicable = metric_name == "throughput" && matches!(parameter, "clients" | "nodes");
+    if let Some((low, high)) = x_range.filter(|_| is_usl_applicable) {
         let fitted = |line: &PlotSeries| {
             let samples: Vec<_> =
                 line.points.iter().filter_map(|(x, y)| Some((*x, (*y)?))).collect();
@@ -99,7 +99,7 @@ fn plot(
         lines.push(PlotSeries { name: "theory".to_owned(), color: DASHED_COLOR_OFFSET, points });
     }
     // Throughput keeps a linear x axis, so that sublinear scaling is visible as a bend.
-    let log = x_range
+    let is_x_logarithmic = x_range
         .is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO))
         && metric_name != "throughput";
     let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
@@ -110,7 +110,7 @@ fn plot(
         x_axis: AxisSpec {
             title: x_axis_title(parameter),
             unit: if parameter == "rate" { "/s" } else { "" },
-            log,
+            log: is_x_logarithmic,
         },
         y_axis: AxisSpec { title, unit, log: varies_vnodes || max > min * Y_LOG_SCALE_RATIO },
         lines,
@@ -193,7 +193,7 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
             })
         })
     };
-    let is_numeric = Memo::new(move |_| {
+    let has_plottable_variants = Memo::new(move |_| {
         sweep
             .results
             .with(|all| all.iter().filter(|variant| variant.numeric_value.is_some()).count() > 1)
@@ -289,7 +289,7 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
                     <button type="button" class="button small" on:click=move |_| sweep.worker.stop()>"Cancel"</button>
                 </div>
             </Show>
-            <Show when=move || is_numeric.get()>
+            <Show when=move || has_plottable_variants.get()>
                 <div class="charts">{[0, 1, 2].map(|index| {
                     let plot = plot_at(index);
                     view! { <Show when=move || plot.with(has_nonzero)><Chart player=player plot=plot /></Show> }

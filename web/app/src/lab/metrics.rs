@@ -44,14 +44,14 @@ pub fn points(series: &SeriesView) -> Vec<(u64, f64)> {
 /// Selects the metrics by which the clusters of a run are compared.
 #[must_use]
 pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
-    let has_workload = session
+    let has_builtin_workload = session
         .scenario()
         .active_clusters()
         .any(|spec| spec.lab_spec.capabilities().has_builtin_workload());
     let mut lab_profiles = labs.used_by(session).filter_map(|lab_ui| lab_ui.comparison);
-    match lab_profiles.find(|profile| has_workload || profile.applies_without_workload) {
+    match lab_profiles.find(|profile| has_builtin_workload || profile.applies_without_workload) {
         Some(lab_profile) => lab_profile,
-        None if has_workload => &REQUEST_COMPARISON,
+        None if has_builtin_workload => &REQUEST_COMPARISON,
         // The Raft lab reaches this arm; its clusters are compared by read latency and staleness.
         None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
         // Precomputed clusters only assign keys to nodes, so there are no requests to compare.
@@ -136,11 +136,12 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let shows_current =
         Memo::new(move |_| prefers_current.get().unwrap_or(defaults_to_current.get()));
     // The names of the clusters to compare; empty if there is only one cluster.
-    let names = player.watch_text(|session| {
+    let compared_clusters = player.watch_text(|session| {
         let names: Vec<String> = session.scenario().cluster_names().map(String::from).collect();
         if names.len() > 1 { names } else { Vec::new() }
     });
-    let has_multiple_clusters = Memo::new(move |_| names.with(|names| !names.is_empty()));
+    let has_multiple_clusters =
+        Memo::new(move |_| compared_clusters.with(|names| !names.is_empty()));
     let show_zeros = RwSignal::new(false);
     // Metrics that end at zero in every cluster are hidden by default.
     let is_shown = move |name: &str| {
@@ -151,15 +152,15 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     };
     // Metrics that belong to none of the compared clusters.
     let global_metrics = Memo::new(move |_| {
-        names.with(|names| {
+        compared_clusters.with(|names| {
             let all = final_metrics.get().into_iter();
             all.filter(|metric| cluster_index(metric, names).is_none()).collect::<Vec<_>>()
         })
     });
     // The primary metrics and the remaining ones, each with one cell per cluster.
-    let grid = Memo::new(move |_| {
+    let primary_and_other_metrics = Memo::new(move |_| {
         let displayed_metrics = if shows_current.get() { current_metrics } else { final_metrics };
-        names.with(|names| {
+        compared_clusters.with(|names| {
             let (mut primary, rest) = displayed_metrics
                 .with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
             // A best or worst mark may be due to the seed. Reruns with other seeds can confirm it
@@ -171,15 +172,16 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                     .for_each(|cell| cell.rank = None);
             }
             // This keeps every metric and clears only the marks on which the seeds disagree.
-            (variance.retain_significant(primary, names), rest)
+            (variance.clear_insignificant_ranks(primary, names), rest)
         })
     });
     let sort = TableSort::default();
     let row_order = Memo::new(move |_| {
         let value = |column: usize, index: usize| {
-            grid.with(|(primary, _)| Some(primary.get(column)?.cells.get(index)?.value as f64))
+            primary_and_other_metrics
+                .with(|(primary, _)| Some(primary.get(column)?.cells.get(index)?.value as f64))
         };
-        sort.sorted_indices(names.with(Vec::len), &|column, index| {
+        sort.sorted_indices(compared_clusters.with(Vec::len), &|column, index| {
             value(column, index).unwrap_or(0.0)
         })
     });
@@ -187,7 +189,8 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let columns = Memo::new(move |_| {
         let column =
             |metric: &ComparedMetric| ComparedMetric { cells: Vec::new(), ..metric.clone() };
-        grid.with(|(primary, _)| primary.iter().map(column).collect::<Vec<_>>())
+        primary_and_other_metrics
+            .with(|(primary, _)| primary.iter().map(column).collect::<Vec<_>>())
     });
     // The notice appears if the scenario simulates only a sample of its keys.
     let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
@@ -201,7 +204,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                     <Button label="So far" class="small" data_role="metrics-now"
                         pressed=shows_current on_press=move |()| prefers_current.set(Some(true)) />
                 </div>
-                <Show when=move || grid.with(|(primary, _)| !primary.is_empty())>
+                <Show when=move || primary_and_other_metrics.with(|(primary, _)| !primary.is_empty())>
                     <Show when=move || !shows_current.get()>
                         <RunSeedsButton variance=variance role_name="metrics-seed-variance" explanation="Best and worst are marked only where all seeds agree." />
                     </Show>
@@ -216,8 +219,8 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                                 </tr>
                             </thead>
                             <tbody>{move || row_order.get().into_iter().filter_map(|index| {
-                                let name = names.with(|names| names.get(index).cloned())?;
-                                Some(grid.with(|(primary, _)| cluster_row(name, index, primary)))
+                                let name = compared_clusters.with(|names| names.get(index).cloned())?;
+                                Some(primary_and_other_metrics.with(|(primary, _)| cluster_row(name, index, primary)))
                             }).collect_view()}</tbody>
                         </table>
                     </div>
@@ -227,10 +230,10 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
                         <thead>
                             <tr>
                                 <th scope="col">"Metric"</th>
-                                {move || names.get().into_iter().map(|name| view! { <th scope="col">{name}</th> }).collect_view()}
+                                {move || compared_clusters.get().into_iter().map(|name| view! { <th scope="col">{name}</th> }).collect_view()}
                             </tr>
                         </thead>
-                        <tbody>{move || grid.get().1.into_iter().filter(|it| is_shown(&it.name)).map(metric_row).collect_view()}</tbody>
+                        <tbody>{move || primary_and_other_metrics.get().1.into_iter().filter(|it| is_shown(&it.name)).map(metric_row).collect_view()}</tbody>
                     </table>
                 </div>
             </Show>
@@ -361,14 +364,14 @@ fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str
         }
     }
     // Group by metric, then by cluster.
-    let mut keys: Vec<&'static str> = Vec::new();
+    let mut keywords: Vec<&'static str> = Vec::new();
     for (keyword, _) in &found {
-        if !keys.contains(keyword) {
-            keys.push(keyword);
+        if !keywords.contains(keyword) {
+            keywords.push(keyword);
         }
     }
     let mut available = Vec::new();
-    for keyword in keys {
+    for keyword in keywords {
         let mut indices: Vec<usize> = found
             .iter()
             .filter(|(existing, _)| *existing == keyword)

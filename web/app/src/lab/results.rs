@@ -234,7 +234,8 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         let (primary, cluster_names, expected_metrics) =
             (&primary.get(), &cluster_names.get(), &expected_metrics.get());
         // The scenario's expectations take precedence over the default summary.
-        let expected = summary::summarize_expected(primary, cluster_names, expected_metrics);
+        let expected =
+            summary::summarize_metrics_in_expectations(primary, cluster_names, expected_metrics);
         let (has_expected, has_overlay) = (!expected.is_empty(), overlay.with(Option::is_some));
         let input = SummaryInput {
             primary,
@@ -410,7 +411,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                  only if its range overlaps no other." />
                 <Tables title="Cluster comparison (dashed line: mean)">
                     <div class="bars" data-role="bars">{move || variance.runs.results.with(|seed_results| {
-                        let metrics = cluster_names.with(|names| variance.retain_significant(primary.get(), names));
+                        let metrics = cluster_names.with(|names| variance.clear_insignificant_ranks(primary.get(), names));
                         let nonzero_metrics = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
                         nonzero_metrics.map(|compared| cluster_names.with(|names| bars(compared, names, seed_results))).collect_view()
                     })}</div>
@@ -590,16 +591,16 @@ fn bars(
         .max(f64::MIN_POSITIVE);
     let mean = metric_row.cells.iter().map(MetricCell::in_base_units).sum::<f64>()
         / names.len().max(1) as f64;
-    let bar = |((name, cell), span): ((&String, &MetricCell), &Option<SeedRange<'_>>)| {
+    let bar = |((name, cell), seed_range): ((&String, &MetricCell), &Option<SeedRange<'_>>)| {
         let is_best = cell.rank == Some(Rank::Best);
         let (class, symbol, label) =
             if is_best { ("bar best", "★", " (best)") } else { ("bar", "", "") };
         let percent = |value: f64| format!("{}%", format_px(value / max * 100.0));
-        let whisker = span.as_ref().map(|[(low, _), _, (high, _)]| {
+        let whisker = seed_range.as_ref().map(|[(low, _), _, (high, _)]| {
             let (left, width) = (percent(*low), percent(high - low));
             view! { <span class="bar-range" style:left=left style:width=width></span> }
         });
-        let range_links = span.as_ref().map(|range| {
+        let range_links = seed_range.as_ref().map(|range| {
             let seed_link = |(index, (_, seed)): (usize, &(f64, &VariantResult))| {
                 let formatted = seed.metric(&metric_row.name, name).map(|metric| metric.formatted.clone());
                 let title = format!("{}: open seed {}", ["Minimum", "Median", "Maximum"][index], seed.value);

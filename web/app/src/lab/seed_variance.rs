@@ -46,7 +46,7 @@ impl SeedVariance {
     /// Clears the marks that rank a cluster best or worst in a metric if the difference may be
     /// noise. Clears all marks until every seed has run.
     #[must_use]
-    pub fn retain_significant(
+    pub fn clear_insignificant_ranks(
         self,
         mut metrics: Vec<ComparedMetric>,
         cluster_names: &[String],

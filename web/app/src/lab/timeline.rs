@@ -41,8 +41,8 @@ fn lab_specific_lanes(
 ) -> impl Iterator<Item = (usize, TimelineLane)> {
     let lanes =
         labs.views.iter().copied().filter_map(|lab_ui| Some((lab_ui.clusters, lab_ui.lane?)));
-    lanes.flat_map(|(clusters, lane)| {
-        clusters(session).into_iter().map(move |cluster| (cluster, lane))
+    lanes.flat_map(|(clusters_of_lab, lane)| {
+        clusters_of_lab(session).into_iter().map(move |cluster| (cluster, lane))
     })
 }
 
@@ -52,8 +52,8 @@ pub fn Timeline(
     /// The name of the metric to draw.
     selected_series: RwSignal<String>,
 ) -> impl IntoView {
-    let node = NodeRef::<html::Div>::new();
-    let size = use_element_size(node);
+    let lanes_element = NodeRef::<html::Div>::new();
+    let size = use_element_size(lanes_element);
     let lanes = player.lanes;
     let end = player.watch_run(|session| session.end().0);
     let computed_until = player.watch_run(|session| session.frontier_time().0);
@@ -68,7 +68,8 @@ pub fn Timeline(
         let (width, _) = size.get();
         TimeScale::new(start, range_end, width)
     });
-    let fraction = Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
+    let playhead_fraction =
+        Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
     let time_label = Memo::new(move |_| unit::clock(player.render_time()));
     let now_and_end_ms =
         Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get() as f64 / 1e3));
@@ -85,18 +86,19 @@ pub fn Timeline(
             ScrubAction::EndDrag => {}
         }
     };
-    let wheel = move |event: WheelEvent| {
+    let zoom_on_wheel = move |event: WheelEvent| {
         if !(event.ctrl_key() || event.meta_key() || event.shift_key()) {
             return;
         }
         event.prevent_default();
         let current_scale = scale.get_untracked();
         let delta = if event.delta_y() == 0.0 { event.delta_x() } else { event.delta_y() };
-        let x = node.get_untracked().map_or(0.0, |element| {
+        let x = lanes_element.get_untracked().map_or(0.0, |element| {
             f64::from(event.client_x()) - element.get_bounding_client_rect().left()
         });
         let run_end = end.get_untracked();
-        let (start, range_end) = current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
+        let (start, range_end) =
+            current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
         zoom_range.set(if start == 0 && range_end >= run_end {
             None
         } else {
@@ -151,8 +153,8 @@ pub fn Timeline(
                     }}
                 </select>
             </label>
-            <div class="lanes" node_ref=node on:wheel=wheel>
-                <Scrubber fraction=fraction time_label=time_label times_ms=now_and_end_ms on_scrub=scrub>
+            <div class="lanes" node_ref=lanes_element on:wheel=zoom_on_wheel>
+                <Scrubber fraction=playhead_fraction time_label=time_label times_ms=now_and_end_ms on_scrub=scrub>
                     <Axis scale=scale />
                     <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lanes.with(|lanes| lanes.faults.clone())) />
                     <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(annotation_markers)) />
@@ -411,10 +413,10 @@ fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<
             None => markers.push(VerdictMarker { x, outcome, at, seq: mark.seq, label }),
         }
     }
-    let mut next = scale.width;
+    let mut right_neighbor_x = scale.width;
     for marker in markers.iter_mut().rev() {
-        marker.x = marker.x.min(next - VERDICT_MARKER_WIDTH);
-        next = marker.x;
+        marker.x = marker.x.min(right_neighbor_x - VERDICT_MARKER_WIDTH);
+        right_neighbor_x = marker.x;
     }
     markers
 }

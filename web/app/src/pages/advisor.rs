@@ -11,7 +11,7 @@ use std::time::Duration;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{DragEvent, Event, File, HtmlInputElement};
 
-use crate::panels::files::{ADVISOR_TABLE, looks_binary, read_chunk};
+use crate::panels::files::{ADVISOR_FILE, looks_binary, read_chunk};
 use shardlab_layout::unit;
 use shardlab_ui::player::encode_link;
 use shardlab_ui::player::session::placement_scenario;
@@ -153,13 +153,13 @@ impl AdvisorState {
 
     /// Samples a table and analyzes it. Without `input`, the queries are guessed.
     fn load_file(self, file: File, input: Option<WorkloadInput>) {
-        ADVISOR_TABLE.set(Some(file.clone()));
+        ADVISOR_FILE.set(Some(file.clone()));
         let generation = self.begin_task();
         self.analysis.set(Ok(None));
         spawn_local(async move {
             let name = file.name();
             let chunks = (file.size() / CHUNK_BYTES).ceil().max(1.0);
-            let step = (chunks / MAX_CHUNKS).max(1.0);
+            let chunk_stride = (chunks / MAX_CHUNKS).max(1.0);
             let (mut sample, mut chunk_index) = (None::<TableSample>, 0.0);
             while chunk_index < chunks {
                 let from = chunk_index.floor() * CHUNK_BYTES;
@@ -175,8 +175,8 @@ impl AdvisorState {
                         "File {name} is not text. Save it as UTF-8 CSV or plain text."
                     ));
                 }
-                chunk_index += step;
-                if step > 1.0 {
+                chunk_index += chunk_stride;
+                if chunk_stride > 1.0 {
                     // Non-adjacent chunks are trimmed to whole rows.
                     let end =
                         chunk.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
@@ -212,7 +212,7 @@ impl AdvisorState {
             self.guessed.set(guessed);
             self.assumptions.set(assumptions);
             self.sample.set_value(Some(sample));
-            self.table.set((name, 1.0 / step));
+            self.table.set((name, 1.0 / chunk_stride));
             self.evaluate_candidates();
         });
     }
@@ -259,7 +259,7 @@ impl AdvisorState {
         );
         spawn_local(async move {
             let mut candidates = Vec::new();
-            for (index, columns) in candidate_keys.iter().enumerate() {
+            for (index, key) in candidate_keys.iter().enumerate() {
                 self.status.set(format!(
                     "Evaluating key {} of {}",
                     index + 1,
@@ -270,9 +270,7 @@ impl AdvisorState {
                     return;
                 }
                 candidates.extend(self.sample.with_value(|sample| {
-                    sample
-                        .as_ref()
-                        .and_then(|sample| shard_key::measure(sample, columns, &workload))
+                    sample.as_ref().and_then(|sample| shard_key::measure(sample, key, &workload))
                 }));
             }
             let advice = self.sample.with_value(|sample| {
@@ -308,7 +306,7 @@ async fn yield_to_browser() {
 pub fn ShardKeyAdvisor() -> impl IntoView {
     let state = AdvisorState::new();
     // Restore the table when the user returns from the lab.
-    if let Some(table) = ADVISOR_TABLE.with_borrow(Clone::clone) {
+    if let Some(table) = ADVISOR_FILE.with_borrow(Clone::clone) {
         state.load_file(table, LAST_WORKLOAD.with_borrow(Clone::clone));
     }
     let edit_count = StoredValue::new(0_u32);

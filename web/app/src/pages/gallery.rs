@@ -30,9 +30,9 @@ pub fn Gallery(
     request_animation_frame(move || set_timeout(move || _ = painted.try_set(true), Duration::ZERO));
     let ready = Memo::new(move |_| painted.get());
     // The skip link may be used before its target is rendered.
-    let skipped = RwSignal::new(false);
+    let skip_link_clicked = RwSignal::new(false);
     Effect::new(move || {
-        if skipped.get() && ready.get() {
+        if skip_link_clicked.get() && ready.get() {
             set_timeout(|| focus_section("gallery"), Duration::ZERO);
         }
     });
@@ -40,7 +40,7 @@ pub fn Gallery(
         <div class="gallery-page">
             <a class="skip" href="#gallery" on:click=move |event| {
                 event.prevent_default();
-                skipped.set(true);
+                skip_link_clicked.set(true);
             }>"Skip to the gallery"</a>
             <header class="header wide">
                 <a class="wordmark" href="#" aria-label="Shardlab"><Wordmark /></a>
@@ -95,14 +95,16 @@ fn Catalog(
         match_count if match_count == total => format!("{total} scenarios"),
         match_count => format!("{match_count} of {total} scenarios"),
     };
-    let rendered = RwSignal::new(if render_eagerly { themes.len() } else { 0 });
-    render_incrementally(rendered, themes.len());
-    let theme = |index: usize, title: &'static str, headers: Vec<&'static ScenarioHeader>| {
+    let rendered_theme_count = RwSignal::new(if render_eagerly { themes.len() } else { 0 });
+    render_incrementally(rendered_theme_count, themes.len());
+    let theme_section = |index: usize,
+                         title: &'static str,
+                         headers: Vec<&'static ScenarioHeader>| {
         let card = move |&header: &&'static ScenarioHeader| {
             let preview = Signal::derive(move || previews.get()?.ok()?.get(header.name));
             view! { <Card header=header filter=filter preview=preview /> }
         };
-        let rendered = Memo::new(move |_| rendered.get() > index);
+        let rendered = Memo::new(move |_| rendered_theme_count.get() > index);
         view! {
             <section class="topic" hidden=move || !has_matches(index)>
                 <h2 id=format!("theme-{index}") tabindex="-1">{title}</h2>
@@ -154,7 +156,7 @@ fn Catalog(
             <ErrorBoundary fallback=|_| view! {
                 <p class="muted previews-failed" role="status">"The previews could not be loaded. Every card still opens its scenario."</p>
             }>{move || previews.get().map(|loaded| loaded.map(drop))}</ErrorBoundary>
-            {themes.into_iter().enumerate().map(|(index, (title, headers))| theme(index, title, headers)).collect_view()}
+            {themes.into_iter().enumerate().map(|(index, (title, headers))| theme_section(index, title, headers)).collect_view()}
         </section>
     }
 }
@@ -166,11 +168,12 @@ fn first_match(filter: &GalleryFilter) -> Option<&'static ScenarioHeader> {
 }
 
 /// Renders one theme per event loop task to keep the page responsive.
-fn render_incrementally(rendered: RwSignal<usize>, total: usize) {
+fn render_incrementally(rendered_theme_count: RwSignal<usize>, total: usize) {
     let next = move || {
-        if let Some(count) = rendered.try_get_untracked().filter(|count| *count < total) {
-            rendered.set(count + 1);
-            render_incrementally(rendered, total);
+        if let Some(count) = rendered_theme_count.try_get_untracked().filter(|count| *count < total)
+        {
+            rendered_theme_count.set(count + 1);
+            render_incrementally(rendered_theme_count, total);
         }
     };
     set_timeout(next, Duration::ZERO);

@@ -188,7 +188,7 @@ pub fn Lab(
         0 => String::new(),
         count => format!("{count} saved"),
     });
-    let narration = narration(player);
+    let narration = screen_reader_announcement(player);
     let captions_hidden = RwSignal::new(false);
     let on_edit_from_here = move |()| {
         notice.set(Some(Notice::new(
@@ -429,8 +429,8 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
             let trace = player.read(export::trace_json);
             export::download_text("trace.json", "application/json", &trace);
         } />
-        <Button label="Image as SVG" on_press=move |()| export::download_svg(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
-        <Button label="Image as PNG" on_press=move |()| export::download_png(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Image as SVG" on_press=move |()| export::download_svg(export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Image as PNG" on_press=move |()| export::download_png(export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
         <Button label="Embed code" on_press=move |()| {
             let embed_url = url::absolute(&url_state_of(player, true));
             let code = format!("<iframe src=\"{embed_url}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
@@ -458,7 +458,7 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
 }
 
 /// The latest verdict, caption, fault or protocol event on the timeline, for screen readers.
-fn narration(player: Player) -> Memo<String> {
+fn screen_reader_announcement(player: Player) -> Memo<String> {
     Memo::new(move |_| {
         player.throttled_revision.track();
         player.playing.track();

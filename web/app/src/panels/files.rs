@@ -25,7 +25,7 @@ const MAX_PASTED_BYTES: usize = 60_000;
 
 thread_local! {
     /// The file opened on the shard key advisor's page, kept so that a scenario can reuse it.
-    pub static ADVISOR_TABLE: RefCell<Option<File>> = const { RefCell::new(None) };
+    pub static ADVISOR_FILE: RefCell<Option<File>> = const { RefCell::new(None) };
 }
 
 #[derive(Clone, Copy)]
@@ -134,7 +134,8 @@ impl KeyImport {
                     column.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
                 let mut rest = &chunk[..];
                 while key_count < MAX_FILE_KEYS
-                    && let Some(cell) = column.next(&mut rest, /* is_last_chunk */ offset >= file.size())
+                    && let Some(cell) =
+                        column.next(&mut rest, /* is_last_chunk */ offset >= file.size())
                 {
                     non_utf8_count += usize::from(std::str::from_utf8(cell).is_err());
                     csv::push_row(
@@ -383,7 +384,8 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
     // Try the advisor's file and browser storage first.
     Effect::new(move || {
         for name in missing.get() {
-            let advisor_file = ADVISOR_TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
+            let advisor_file =
+                ADVISOR_FILE.with_borrow(Clone::clone).filter(|file| file.name() == name);
             if let Some(advisor_file) = advisor_file {
                 import.open_file(advisor_file);
                 continue;

@@ -34,7 +34,7 @@ struct Sweep {
     scenario: StoredValue<String>,
     files: StoredValue<Rc<Files>, LocalStorage>,
     reports: RwSignal<Vec<SeedReport>>,
-    requested_seeds: RwSignal<u64>,
+    requested_seed_count: RwSignal<u64>,
     worker: Worker,
     shrink: Shrink,
 }
@@ -45,7 +45,7 @@ impl Sweep {
             scenario: StoredValue::default(),
             files: StoredValue::new_local(Rc::default()),
             reports: RwSignal::default(),
-            requested_seeds: RwSignal::new(0),
+            requested_seed_count: RwSignal::new(0),
             worker: Worker::default(),
             shrink: Shrink::default(),
         }
@@ -55,7 +55,7 @@ impl Sweep {
     fn start(self, player: Player, count: u64) {
         self.shrink.clear();
         self.reports.set(Vec::new());
-        self.requested_seeds.set(count);
+        self.requested_seed_count.set(count);
         self.scenario.set_value(player.text.get_untracked());
         self.files.set_value(player.read(Session::files));
         let job = SweepJob {
@@ -131,7 +131,7 @@ fn describe_seed(report: &SeedReport) -> String {
 pub fn SweepPanel(player: Player) -> impl IntoView {
     let sweep = Sweep::new();
     let count = RwSignal::new(100_u64);
-    let start = move |_| {
+    let start_or_cancel = move |_| {
         if sweep.worker.is_running() {
             sweep.worker.stop();
         } else {
@@ -163,14 +163,14 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
                         on:keydown=|event| event.stop_propagation()
                     />
                 </label>
-                <button type="button" class="button small" data-role="sweep-start" on:click=start>
+                <button type="button" class="button small" data-role="sweep-start" on:click=start_or_cancel>
                     {move || if sweep.worker.is_running() { "Cancel" } else { "Run" }}
                 </button>
             </div>
-            <Show when=move || { sweep.requested_seeds.get() > 0 }>
+            <Show when=move || { sweep.requested_seed_count.get() > 0 }>
                 <progress
                     aria-label="Seeds run"
-                    max=move || sweep.requested_seeds.get().to_string()
+                    max=move || sweep.requested_seed_count.get().to_string()
                     prop:value=move || sweep.reports.with(Vec::len).to_string()
                 ></progress>
                 <p data-role="sweep-summary" role="status">{move || summary(sweep)}</p>
@@ -190,7 +190,7 @@ fn summary(sweep: Sweep) -> String {
         let mut text = format!(
             "{} of {} seeds, {} failed",
             unit::with_commas(seeds.len() as u64),
-            unit::with_commas(sweep.requested_seeds.get()),
+            unit::with_commas(sweep.requested_seed_count.get()),
             unit::with_commas(count(SeedStatus::Failed) as u64),
         );
         let untested = count(SeedStatus::Untested);
@@ -220,7 +220,7 @@ fn summary(sweep: Sweep) -> String {
 #[component]
 fn SeedGrid(sweep: Sweep) -> impl IntoView {
     let cells = Memo::new(move |_| {
-        let total = usize::try_from(sweep.requested_seeds.get()).unwrap_or_default();
+        let total = usize::try_from(sweep.requested_seed_count.get()).unwrap_or_default();
         sweep.reports.with(|seeds| {
             let mut outcomes: Vec<SeedStatus> = seeds.iter().map(outcome).collect();
             // Placeholders are limited to the size of the grid.

@@ -96,7 +96,7 @@ impl Comparison {
     }
 
     /// The table as rows of cells, header first.
-    fn lines(self) -> Vec<Vec<String>> {
+    fn export_rows(self) -> Vec<Vec<String>> {
         let mut lines = vec![vec!["name".to_owned(), "strategy".to_owned()]];
         lines[0].extend(headings().into_iter().map(|(heading, _)| heading.to_owned()));
         for row in untrack(|| self.sorted_rows()) {
@@ -121,9 +121,9 @@ fn csv(lines: &[Vec<String>]) -> String {
 
 fn markdown(lines: &[Vec<String>]) -> String {
     let mut text = String::new();
-    for (number, line) in lines.iter().enumerate() {
+    for (index, line) in lines.iter().enumerate() {
         text += &format!("| {} |\n", line.join(" | "));
-        if number == 0 {
+        if index == 0 {
             text += &format!("|{}\n", " --- |".repeat(line.len()));
         }
     }
@@ -198,9 +198,9 @@ pub fn Compare(player: Player) -> impl IntoView {
                 </Tables>
                 <div class="button-row">
                     <Button label="Export CSV" class="small" data_role="compare-csv"
-                        on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.lines())) />
+                        on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.export_rows())) />
                     <Button label="Export Markdown" class="small" data_role="compare-markdown"
-                        on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.lines())) />
+                        on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.export_rows())) />
                 </div>
             </Show>
         </div>

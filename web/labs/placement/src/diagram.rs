@@ -103,7 +103,7 @@ fn ring_diagram(
             slice.end,
         );
     }
-    let dense = slices.len() > 300 && geometry.zoom < 4.0;
+    let has_dense_arcs = slices.len() > 300 && geometry.zoom < 4.0;
     let show_density = placement.keys as usize > MAX_KEY_DOTS;
     let sample_count =
         if show_density { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
@@ -163,7 +163,7 @@ fn ring_diagram(
                     let node = placement.nodes.get(owner).filter(|_| !merge_by_hue);
                     let title = node.map(|node| format!("{}: {} of the ring", node.name, unit::percent(f64::from(node.share) / 1e6)));
                     node_path(
-                        if dense { "arc dense" } else { "arc" },
+                        if has_dense_arcs { "arc dense" } else { "arc" },
                         node.map_or(NodeId(owner as u32), |node| node.node),
                         path,
                         title.unwrap_or_default(),
@@ -359,11 +359,11 @@ fn slot_run_labels(
         let middle = run_start + run_length / 2;
         let (row, column) = (middle / columns, middle % columns);
         // Only the part of the run in its middle row can hold the label.
-        let visible =
+        let cells_in_middle_row =
             (run_start + run_length).min((row + 1) * columns) - run_start.max(row * columns);
         let run_height = height * (run_length as f64 / columns as f64).max(1.0);
         if run_height >= 12.0
-            && visible as f64 * width > 26.0
+            && cells_in_middle_row as f64 * width > 26.0
             && let Some(node) = placement.nodes.get(owners[run_start])
         {
             let x = frame.x + (column as f64 + 0.5) * width;

@@ -126,14 +126,14 @@ impl Geometry {
             };
             geometry.diagram = DiagramKind::Ranges(placement_layout::bars(&counts, range_area));
         }
-        let start = if has_partitions {
+        let node_area_offset = if has_partitions {
             inner.height * PARTITION_HEIGHT_SHARE + label_height
         } else {
             label_height
         };
         let node_area = Rect {
-            y: inner.y + start,
-            height: (inner.height - start - label_height).max(10.0),
+            y: inner.y + node_area_offset,
+            height: (inner.height - node_area_offset - label_height).max(10.0),
             ..inner
         };
         geometry.baseline = node_area.y + node_area.height;

@@ -57,7 +57,7 @@ struct NodeAppearance {
 
 impl NodeAppearance {
     fn new(placement: &AnalysisView, geometry: &Geometry, index: usize) -> Option<Self> {
-        let (node, frame) = (placement.nodes.get(index)?, geometry.node_bounds.get(index)?);
+        let (node, bounds) = (placement.nodes.get(index)?, geometry.node_bounds.get(index)?);
         let keys = unit::with_commas(u64::from(node.keys));
         // `node.share` is in millionths.
         let share = unit::percent(f64::from(node.share) / 1e6);
@@ -66,7 +66,7 @@ impl NodeAppearance {
             full_name: full_name(placement, &node.name),
             hue: hue(node.node),
             summary: format!("{keys} keys, {share} of the key space"),
-            highlighted: frame.width > MIN_HIGHLIGHT_WIDTH_PX
+            highlighted: bounds.width > MIN_HIGHLIGHT_WIDTH_PX
                 && placement.moves.iter().any(|(_, to, _)| *to == node.name),
         })
     }
@@ -99,12 +99,12 @@ fn NodeMark(
         geometry
             .node_bounds
             .get(index)
-            .map(|frame| diagram::node_shape(placement, geometry, index, *frame))
+            .map(|bounds| diagram::node_shape(placement, geometry, index, *bounds))
     });
     if is_thumbnail {
         return Either::Left(view! { <g class=class style=("--hue", hue)>{shape}</g> });
     }
-    let name = move || appearance.with(NodeAppearance::selection).encode();
+    let encoded_selection = move || appearance.with(NodeAppearance::selection).encode();
     let select_node = move |extend_selection| {
         player.select(appearance.with_untracked(NodeAppearance::selection), extend_selection);
     };
@@ -128,7 +128,7 @@ fn NodeMark(
         <g
             class=class
             data-role="placement-node"
-            data-node=name
+            data-node=encoded_selection
             role="button"
             tabindex="0"
             aria-pressed=move || selected.get().to_string()
@@ -139,7 +139,7 @@ fn NodeMark(
             on:pointermove=move |event| drag_controller.move_to(&event)
             on:pointerup=move |_| drag_controller.release(player)
         >
-            <title>{move || format!("{}, {}", name(), appearance.read().summary)}</title>
+            <title>{move || format!("{}, {}", encoded_selection(), appearance.read().summary)}</title>
             {shape}
         </g>
     })
@@ -184,7 +184,7 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
             let (node_bounds, pointer) =
                 (&layout.as_ref()?.geometry.node_bounds, pointer_position(&event)?);
             let distances =
-                node_bounds.iter().map(|frame| frame.center().distance(pointer)).enumerate();
+                node_bounds.iter().map(|bounds| bounds.center().distance(pointer)).enumerate();
             distances.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(index, _)| index)
         });
         select_node(nearest, event.shift_key());

@@ -138,7 +138,7 @@ pub fn GroupView(
     let name = player.watch_snapshot(move |snapshot| {
         snapshot.clusters.get(cluster).map(|group| group.name.clone())
     });
-    let state = Memo::new(move |_| {
+    let status_text = Memo::new(move |_| {
         replicas(player).with(|replicas| status_line(replicas, cluster, frame.get().width))
     });
     let is_narrow = Memo::new(move |_| frame.get().width < NARROW_WIDTH);
@@ -162,7 +162,7 @@ pub fn GroupView(
                     {move || title.get()}
                 </text>
                 <text class="ring-subtitle" display=move || is_compact.get().then_some("none") x=x y=move || format_px(title_anchor.get().1 - 10.0) text-anchor="middle" data-role="group-state">
-                    {move || state.get()}
+                    {move || status_text.get()}
                 </text>
             </Show>
             <joint_consensus::JointConsensus player=player cluster=cluster layout=layout is_thumbnail=is_thumbnail />

@@ -41,7 +41,7 @@ struct LogWindow {
     first_index: u64,
     last_index: u64,
     /// The last index of the longest log, which may lie beyond the window.
-    longest: u64,
+    longest_log_end: u64,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -69,13 +69,16 @@ pub fn Logs(
             let members = || replicas.iter().filter(in_cluster);
             // The prefix that every replica has compacted needs only one column.
             let min_snapshot = members().map(|replica| replica.snapshot_index).min().unwrap_or(0);
-            let longest = members().map(|replica| replica.last_index).max().unwrap_or(0);
+            let longest_log_end = members().map(|replica| replica.last_index).max().unwrap_or(0);
             // A long divergent tail must not push the shared entries out of view.
             let leader_last = leader_or_most_recent_replica(replicas, cluster)
-                .map_or(longest, |replica| replica.last_index);
-            let (first_index, last_index) =
-                log_window(min_snapshot, longest.min(leader_last + MAX_TAIL_COLUMNS), MAX_COLUMNS);
-            LogWindow { first_index, last_index, longest }
+                .map_or(longest_log_end, |replica| replica.last_index);
+            let (first_index, last_index) = log_window(
+                min_snapshot,
+                longest_log_end.min(leader_last + MAX_TAIL_COLUMNS),
+                MAX_COLUMNS,
+            );
+            LogWindow { first_index, last_index, longest_log_end }
         })
     });
     let hovered = RwSignal::new(None::<CellPosition>);
@@ -139,11 +142,11 @@ pub fn Logs(
             shardlab_layout::replica_group::window_caption(
                 log_range.first_index,
                 log_range.last_index,
-                log_range.longest,
+                log_range.longest_log_end,
             )
         })
     };
-    let group_frame = move || {
+    let drawing_frame = move || {
         let (drawing, _grid) = split_frame(frame.get(), ids.with(Vec::len));
         drawing
     };
@@ -154,10 +157,10 @@ pub fn Logs(
     view! {
         <div
             class="group-tools"
-            class:narrow=move || group_frame().width < NARROW_GROUP_WIDTH
-            style:display=move || if group_frame().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
-            style:left=move || format!("{}px", format_px(group_frame().x + if group_frame().width < NARROW_GROUP_WIDTH { 4.0 } else { 12.0 }))
-            style:top=move || format!("{}px", format_px(group_frame().y + 8.0))
+            class:narrow=move || drawing_frame().width < NARROW_GROUP_WIDTH
+            style:display=move || if drawing_frame().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
+            style:left=move || format!("{}px", format_px(drawing_frame().x + if drawing_frame().width < NARROW_GROUP_WIDTH { 4.0 } else { 12.0 }))
+            style:top=move || format!("{}px", format_px(drawing_frame().y + 8.0))
         >
             <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add_node />
         </div>
@@ -261,7 +264,8 @@ fn LogRow(
     let is_down = player.watch_snapshot(move |snapshot| {
         snapshot.nodes.iter().any(|node| node.id.0 == id && node.power == PowerState::Down)
     });
-    let snapshot = Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot_index));
+    let snapshot_index =
+        Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot_index));
     let progress = Memo::new(move |_| log.read().as_ref()?.progress);
     let indices = Memo::new(move |_| {
         log.read().iter().flat_map(|log| &log.cells).map(|cell| cell.index).collect::<Vec<_>>()
@@ -269,7 +273,7 @@ fn LogRow(
     view! {
         <div class="log-row" role="row" data-log=name>
             <span role="rowheader" class="log-name" class:fault=move || is_down.get()>{name}<small>{term}</small></span>
-            {move || snapshot_block(snapshot.get(), first_index.get())}
+            {move || snapshot_block(snapshot_index.get(), first_index.get())}
             <For each=move || indices.get() key=|index| *index let:index>
                 <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop selected_index=selected_index show_commands=show_commands />
             </For>
@@ -324,11 +328,11 @@ fn columns_through(index: u64, first_index: u64) -> String {
 }
 
 /// The compacted prefix of a log, if it reaches the visible columns.
-fn snapshot_block(snapshot: u64, first_index: u64) -> impl IntoView {
-    (snapshot >= first_index).then(|| {
-        let label = format!("snapshot up to {snapshot}");
+fn snapshot_block(snapshot_index: u64, first_index: u64) -> impl IntoView {
+    (snapshot_index >= first_index).then(|| {
+        let label = format!("snapshot up to {snapshot_index}");
         let title = label.clone();
-        view! { <span role="gridcell" class="log-snapshot" style:grid-column=columns_through(snapshot, first_index) title=title>{label}</span> }
+        view! { <span role="gridcell" class="log-snapshot" style:grid-column=columns_through(snapshot_index, first_index) title=title>{label}</span> }
     })
 }
 

@@ -12,7 +12,7 @@ use shardlab_ui::views::event::EventList;
 
 const OPERATIONS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
 
-const MAX_EVENTS: usize = 6;
+const MAX_LISTED_EVENTS: usize = 6;
 const MAX_LISTED_CLIENTS: usize = 20;
 const SCAN_LIMIT: u32 = 10;
 
@@ -61,11 +61,13 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         player.throttled_revision.track();
         view_model::client(session, &client.read())
     });
-    let responses = player.watch_text(move |session| {
+    let client_events = player.watch_text(move |session| {
         player.throttled_revision.track();
-        client_state.get().map_or_else(Vec::new, |client| session.client_log(client.id, MAX_EVENTS))
+        client_state
+            .get()
+            .map_or_else(Vec::new, |client| session.client_log(client.id, MAX_LISTED_EVENTS))
     });
-    let waiting = move || {
+    let paused_with_pending_request = move || {
         !player.playing.get() && client_state.get().is_some_and(|client| client.pending_ops > 0)
     };
     let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
@@ -81,13 +83,13 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             </Show>
             <button type="submit" class="button small main" data-role="request-send">"Send"</button>
         </form>
-        <Show when=move || !responses.with(Vec::is_empty)>
+        <Show when=move || !client_events.with(Vec::is_empty)>
             <div class="request-responses" data-role="request-responses">
                 <h3>{move || format!("Requests and responses of {}", client.get())}</h3>
-                <EventList player=player events=responses />
+                <EventList player=player events=client_events />
             </div>
         </Show>
-        <Show when=waiting>
+        <Show when=paused_with_pending_request>
             <p class="muted" data-role="request-pending">"Resume playback to receive the response."</p>
         </Show>
     }

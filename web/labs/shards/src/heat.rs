@@ -27,7 +27,7 @@ const SHADES: u32 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum HeatMetric {
-    All,
+    Operations,
     Reads,
     Writes,
     Bytes,
@@ -38,7 +38,7 @@ enum HeatMetric {
 }
 
 const METRICS: [(HeatMetric, &str); 8] = [
-    (HeatMetric::All, "All"),
+    (HeatMetric::Operations, "All"),
     (HeatMetric::Reads, "Reads"),
     (HeatMetric::Writes, "Writes"),
     (HeatMetric::Bytes, "Bytes"),
@@ -52,7 +52,7 @@ impl HeatMetric {
     /// Latency is a mean; queue is the total waiting time.
     fn value(self, cell: HeatCell) -> u64 {
         match self {
-            Self::All => u64::from(cell.reads) + u64::from(cell.writes),
+            Self::Operations => u64::from(cell.reads) + u64::from(cell.writes),
             Self::Reads => u64::from(cell.reads),
             Self::Writes => u64::from(cell.writes),
             Self::Bytes => cell.bytes,
@@ -65,7 +65,7 @@ impl HeatMetric {
 
     fn unit(self) -> &'static str {
         match self {
-            Self::All => "operations",
+            Self::Operations => "operations",
             Self::Reads => "reads",
             Self::Writes => "writes",
             Self::Bytes => "bytes",
@@ -88,7 +88,7 @@ fn MetricButtons(metric: RwSignal<HeatMetric>) -> impl IntoView {
 /// One heat map per sharded store, for the charts in the results panel.
 #[component]
 pub(crate) fn Charts(player: Player) -> impl IntoView {
-    let metric = RwSignal::new(HeatMetric::All);
+    let metric = RwSignal::new(HeatMetric::Operations);
     let clusters = player.watch_text(view_model::clusters);
     view! {
         <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
@@ -137,18 +137,18 @@ fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
 /// The heat maps in the side panel, which support selection and zooming.
 #[component]
 pub(crate) fn HeatPanel(player: Player) -> impl IntoView {
-    let metric = RwSignal::new(HeatMetric::All);
+    let metric = RwSignal::new(HeatMetric::Operations);
     let clusters = player.watch_text(view_model::clusters);
     view! {
         <MetricButtons metric />
         <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-            <StoreHeat player cluster metric />
+            <ZoomableHeatMap player cluster metric />
         </For>
     }
 }
 
 #[component]
-fn StoreHeat(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> impl IntoView {
+fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let zoom = RwSignal::new(None::<HeatArea>);
     let map = player.watch(move |session| {
@@ -195,10 +195,10 @@ fn time_to_x(map: &HeatMap, at: Time) -> f64 {
 
 /// A logarithmic scale: `max` gets the strongest shade, and each halving one shade less. Only zero
 /// gets shade 0.
-fn shade(count: u64, max: u64) -> u32 {
-    match count {
+fn shade(value: u64, max: u64) -> u32 {
+    match value {
         0 => 0,
-        _ => (SHADES - 1).saturating_sub((max / count).ilog2()).max(1),
+        _ => (SHADES - 1).saturating_sub((max / value).ilog2()).max(1),
     }
 }
 
@@ -242,13 +242,15 @@ fn boundaries_path(map: &HeatMap, width: usize) -> String {
 }
 
 fn caption(map: &HeatMap, metric: HeatMetric) -> String {
-    let sum = |row: &HeatRow| {
+    let row_value = |row: &HeatRow| {
         metric.value(row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine))
     };
-    let total: u64 = map.rows.iter().map(sum).sum();
+    let total: u64 = map.rows.iter().map(row_value).sum();
     let max = map.rows.iter().flat_map(|row| &row.counts).map(|cell| metric.value(*cell)).max();
     let (max, column_duration) = (max.unwrap_or(0) as f64, unit::time(map.bucket_width.0 as f64));
-    let Some(busiest) = map.rows.iter().max_by_key(|row| sum(row)) else { return String::new() };
+    let Some(busiest) = map.rows.iter().max_by_key(|row| row_value(row)) else {
+        return String::new();
+    };
     if max == 0.0 && metric == HeatMetric::Cpu && map.overhead.0 == 0 {
         return "This scenario has no CPU costs. Add a line such as \"node message 100us\" to set \
          one."
@@ -257,7 +259,7 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     if max == 0.0 {
         return format!("No activity. Each column spans {column_duration}.");
     }
-    let (name, busiest_total) = (&busiest.name, sum(busiest));
+    let (name, busiest_value) = (&busiest.name, row_value(busiest));
     // Only range-sharded stores have boundaries. Their rows are named after their start keys.
     let subject = match (map.boundaries.is_empty(), metric) {
         (true, HeatMetric::Latency) => format!("{name} has the highest latency:"),
@@ -273,13 +275,13 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let amount = match metric {
         HeatMetric::Queue => format!(
             "the longest queue: {} on average",
-            format_queue(busiest_total as f64 / busiest.counts.len() as f64)
+            format_queue(busiest_value as f64 / busiest.counts.len() as f64)
         ),
         HeatMetric::Latency => {
-            format!("{} on average", unit::format_value(busiest_total as f64, metric.unit()))
+            format!("{} on average", unit::format_value(busiest_value as f64, metric.unit()))
         }
         _ => {
-            let share = unit::percent(busiest_total as f64 / total.max(1) as f64);
+            let share = unit::percent(busiest_value as f64 / total.max(1) as f64);
             format!("{share} of {}", unit::format_value(total as f64, metric.unit()))
         }
     };

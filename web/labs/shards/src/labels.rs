@@ -29,12 +29,12 @@ pub fn title(store: &ShardedStoreView) -> String {
     let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
     let plural = if shards == 1 { "" } else { "s" };
     let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
-    let size = format!(
+    let summary = format!(
         "{shards} {}{plural} on {groups}, {} migration",
         shard_noun(store),
         store.strategy.keyword()
     );
-    if store.name.is_empty() { size } else { format!("{}: {size}", store.name) }
+    if store.name.is_empty() { summary } else { format!("{}: {summary}", store.name) }
 }
 
 /// The CSS class and text of the status line.

@@ -147,11 +147,11 @@ fn toolbar(player: Player, cluster: usize, store: &ShardedStoreView) -> impl Int
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         player.inject(&format!("join {name}"));
     };
-    let (command, label) = labels::throttle(store);
+    let (toggle_migration_limit, label) = labels::throttle(store);
     view! {
         <div class="button-row">
             <button type="button" class="button small" data-role="add-machine" on:click=add_machine>"Add machine and group"</button>
-            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject(&command)>{label}</button>
+            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject(&toggle_migration_limit)>{label}</button>
         </div>
     }
 }

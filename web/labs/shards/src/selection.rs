@@ -168,11 +168,11 @@ fn area_label(area: &HeatArea) -> String {
     let range_label = match &area.range {
         RowRange::Shards(shards) if shards.len() == 1 => format!("s{}", shards.start),
         RowRange::Shards(shards) => format!("s{} to s{}", shards.start, shards.end - 1),
-        RowRange::Keys { start: first, end: next } => {
+        RowRange::Keys { start: first, end: exclusive_end } => {
             let first = if first.is_empty() { String::new() } else { format!(" from {first}") };
             format!(
                 "Keys{first}{}",
-                next.as_ref().map(|it| format!(" before {it}")).unwrap_or_default()
+                exclusive_end.as_ref().map(|it| format!(" before {it}")).unwrap_or_default()
             )
         }
     };

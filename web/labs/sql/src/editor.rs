@@ -99,9 +99,9 @@ pub(crate) fn QueryForm(
         // The player normally halts and asks for confirmation before an event that would block the
         // page; `force_continue` disables that. If the whole run had already been simulated, only
         // the new SQL could be slow, and its dry run was either fast or confirmed by the user.
-        let is_complete = player.read(Session::is_complete);
+        let was_fully_simulated = player.read(Session::is_complete);
         run(player, &client, &text);
-        if is_complete {
+        if was_fully_simulated {
             player.force_continue();
         }
         if statement_count == 1 {
@@ -112,7 +112,7 @@ pub(crate) fn QueryForm(
             player.play();
         }
     };
-    let on_decision = move |confirmed: bool| {
+    let on_slow_sql_decision = move |confirmed: bool| {
         let submission = awaiting_confirmation.get_untracked();
         awaiting_confirmation.set(None);
         let _ = textarea.get_untracked().map(|textarea| textarea.focus());
@@ -166,7 +166,7 @@ pub(crate) fn QueryForm(
             completions.set(candidates);
         });
     };
-    let complete = move |word: &str| {
+    let insert_completion = move |word: &str| {
         let Some(field) = textarea.get_untracked() else { return };
         let (mut text, after) = split_at_caret(&field);
         let (partial_word, _) = command::completions(&text, &[]);
@@ -189,24 +189,24 @@ pub(crate) fn QueryForm(
             event.prevent_default();
             run();
         } else if event.key() == "Escape" && awaiting_confirmation.get_untracked().is_some() {
-            on_decision(false);
+            on_slow_sql_decision(false);
         } else if let Some(first) = completions.get_untracked().first() {
             match &*event.key() {
                 "Tab" if !event.shift_key() => {
                     event.prevent_default();
-                    complete(first);
+                    insert_completion(first);
                 }
                 _ => completions.set(Vec::new()),
             }
         }
     };
-    let completion = move |word: String| {
+    let completion_button = move |word: String| {
         let label = word.clone();
-        view! { " " <button type="button" class="link" on:click=move |_| complete(&word)><code>{label}</code></button> }
+        view! { " " <button type="button" class="link" on:click=move |_| insert_completion(&word)><code>{label}</code></button> }
     };
     let hint = move || match example.get() {
         _ if !completions.read().is_empty() => EitherOf3::A(view! {
-            <kbd>"Tab"</kbd>{completions.get().into_iter().map(completion).collect_view()}
+            <kbd>"Tab"</kbd>{completions.get().into_iter().map(completion_button).collect_view()}
         }),
         Some(query) => {
             let label = query.clone();
@@ -231,7 +231,7 @@ pub(crate) fn QueryForm(
             </select>
             <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
             <p class="muted" data-role="sql-example" aria-live="polite">{hint}</p>
-            {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_decision))))}
+            {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_slow_sql_decision))))}
             <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-error">{error}</pre> })}</div>
             <div role="status">{move || {
                 let warnings = warnings.get();

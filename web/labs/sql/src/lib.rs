@@ -99,7 +99,7 @@ fn overview(
     };
     view! {
         <h3>{title}</h3>
-        {tables::nodes(player, cluster_view)}
-        {tables::tables(player, cluster, cluster_view)}
+        {tables::node_status_list(player, cluster_view)}
+        {tables::table_charts(player, cluster, cluster_view)}
     }
 }

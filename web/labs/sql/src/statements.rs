@@ -125,7 +125,7 @@ fn StatementDetails(
     view! {
         <div class="sql-statement" data-role="sql-statement">
             {is_thumbnail.then(|| view! { <code>{move || statement.read().as_ref().map(|it| it.text.clone())}</code> })}
-            {move || statement.read().as_ref().map(status)}
+            {move || statement.read().as_ref().map(status_message)}
             <Show when=move || !is_thumbnail && statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>
                 <ResultTable player statement />
             </Show>
@@ -138,7 +138,7 @@ fn StatementDetails(
     }
 }
 
-fn status(statement: &StatementView) -> impl IntoView + use<> {
+fn status_message(statement: &StatementView) -> impl IntoView + use<> {
     if statement.status == CompletionStatus::Failed {
         return Either::Left(view! { <pre class="sql-error">{statement.message.clone()}</pre> });
     }

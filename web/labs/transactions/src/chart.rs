@@ -30,9 +30,9 @@ fn lane_y(lane: usize) -> u32 {
 }
 
 pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
-    let (sessions, step_count) = (db.sessions.len(), db.steps.len() as u32);
+    let (session_count, step_count) = (db.sessions.len(), db.steps.len() as u32);
     let (width, height) =
-        (step_x(step_count.max(4)), (sessions + db.rows.len()) as u32 * LANE_HEIGHT);
+        (step_x(step_count.max(4)), (session_count + db.rows.len()) as u32 * LANE_HEIGHT);
     let label = format!("{} transactions on {} rows", db.transactions.len(), db.rows.len());
     let names = db.sessions.iter().chain(db.rows.iter().map(|row| &row.name));
     let names = names.enumerate().map(|(lane, name)| {
@@ -40,7 +40,8 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
     });
     let spans = db.transactions.iter().map(|span| span_view(span, step_count));
     let chains = db.rows.iter().enumerate();
-    let chains = chains.map(|(index, row)| version_chain(db, row, sessions + index, step_count));
+    let chains =
+        chains.map(|(index, row)| version_chain(db, row, session_count + index, step_count));
     let steps = db
         .steps
         .iter()
@@ -51,7 +52,7 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
         let line = format!(
             "M{} {}V{height}",
             step_x(*step) - STEP_WIDTH / 2,
-            sessions as u32 * LANE_HEIGHT
+            session_count as u32 * LANE_HEIGHT
         );
         view! { <path class="watermark" data-role="watermark" d=line></path> }
     });
@@ -139,7 +140,7 @@ fn step_mark(
     index: u32,
     step_count: u32,
 ) -> impl IntoView + use<> {
-    let (left, center_y) = (step_x(index), lane_y(step.session));
+    let (center_x, center_y) = (step_x(index), lane_y(step.session));
     let symbol = match (&step.result, &step.step) {
         (StepResult::Blocked(_), _) => "…",
         (StepResult::Failed(_), _) | (StepResult::Ended { committed: false }, _) => "✕",
@@ -153,7 +154,7 @@ fn step_mark(
     };
     let wait_line = (!step.blocked_by.is_empty()).then(|| {
         let until = step_x(step.completed_at.unwrap_or(step_count.saturating_sub(1)).max(index));
-        view! { <path class="wait" d=format!("M{left} {}H{}", center_y + 9, until + 8)></path> }
+        view! { <path class="wait" d=format!("M{center_x} {}H{}", center_y + 9, until + 8)></path> }
     });
     let completed_x = step_x(step.completed_at.unwrap_or(index).max(index));
     let mut lines = String::new();
@@ -170,6 +171,6 @@ fn step_mark(
     view! {
         {wait_line}
         <path class=line_class style=("--hue", hue(step.session)) d=lines></path>
-        <text class=class x=left y=center_y + 4>{symbol}</text>
+        <text class=class x=center_x y=center_y + 4>{symbol}</text>
     }
 }

@@ -154,7 +154,7 @@ fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl I
     let arrows = edges.iter().map(|edge| {
         let (from, to) = (center_x(edge.from), center_x(edge.to));
         // The part of each path from the lowercase `m` on draws the arrowhead.
-        let (path, y) = if edge.to == edge.from + 1 {
+        let (path, label_y) = if edge.to == edge.from + 1 {
             (format!("M{} 20H{}m-6-4l6 4l-6 4", from + NODE_WIDTH / 2, to - NODE_WIDTH / 2), 14)
         } else {
             detour_y += 20;
@@ -163,7 +163,7 @@ fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl I
         description.extend(["; ", nodes[edge.from].0, " to ", nodes[edge.to].0, ", ", &edge.label]);
         let class = if edge.highlighted { "dependency highlighted" } else { "dependency" };
         let (x, label) = (from.min(to) + NODE_PITCH / 2, unit::truncate(edge.label.clone(), MAX_LABEL_CHARS));
-        view! { <path class=class d=path></path><text text-anchor="middle" x=x y=y>{label}</text> }
+        view! { <path class=class d=path></path><text text-anchor="middle" x=x y=label_y>{label}</text> }
     });
     let (arrows, width) =
         (arrows.collect_view(), nodes.len().saturating_sub(1) * NODE_PITCH + NODE_WIDTH + 2);

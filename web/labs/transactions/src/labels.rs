@@ -153,7 +153,7 @@ mod tests {
     use super::*;
     use shardlab_ui::player::session::Time;
 
-    fn step(step: SessionStep, result: StepResult, blocked_by: &[&str]) -> SessionStepView {
+    fn step(step: SessionStep, result: StepResult, blockers: &[&str]) -> SessionStepView {
         SessionStepView {
             session: 0,
             transaction: Some(0),
@@ -161,7 +161,7 @@ mod tests {
             seq: 0,
             step,
             result,
-            blocked_by: blocked_by.iter().map(|name| (*name).into()).collect(),
+            blocked_by: blockers.iter().map(|name| (*name).into()).collect(),
             completed_at: Some(0),
             reads: Vec::new(),
             writes: Vec::new(),

@@ -50,7 +50,7 @@ fn run_scenario(labs: Registry, text: &str) -> Option<DatabaseView> {
 
 impl Table {
     /// Computes the next level's row; `None` when finished or on failure.
-    fn advance(&mut self, labs: Registry) -> Option<()> {
+    fn compute_next_row(&mut self, labs: Registry) -> Option<()> {
         let (_, level, _) = *LEVELS.get(self.rows.len())?;
         let href = |text: &str| format!("#{}", encode_link(text));
         if let Some(pasted_sessions) = &self.pasted_sessions {
@@ -95,7 +95,7 @@ impl Table {
 
 /// Computes one row per frame until the table is complete or unmounted.
 fn compute_rows(labs: Registry, table: RwSignal<Table>) {
-    if table.try_update(|table| table.advance(labs)).flatten().is_some() {
+    if table.try_update(|table| table.compute_next_row(labs)).flatten().is_some() {
         request_animation_frame(move || compute_rows(labs, table));
     }
 }

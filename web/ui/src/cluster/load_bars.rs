@@ -47,13 +47,13 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
             })
         })
     });
-    let width = move || {
+    let bar_width = move || {
         layout.with(|layout| {
             let spacing = layout.geometry.radius * TAU / layout.storage_ids.len().max(1) as f64;
             format_px((spacing * 0.75).clamp(0.6, 5.0))
         })
     };
-    let selected = Memo::new(move |_| {
+    let selected_index = Memo::new(move |_| {
         let selection = player.selection.get();
         let is_selected = |node: &NodeSnapshot| {
             selection.iter().any(|item| *item == SelectedItem::Node(node.name.clone()))
@@ -94,13 +94,13 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     };
     let on_keydown = move |event: KeyboardEvent| {
         let count = layout.with_untracked(|layout| layout.storage_ids.len());
-        if let Some(index) = navigate(&event, selected.get_untracked(), count) {
+        if let Some(index) = navigate(&event, selected_index.get_untracked(), count) {
             select(index, /* extend_selection */ false);
         }
     };
     let description = move || {
         player.throttled_revision.track();
-        let id = selected
+        let id = selected_index
             .get()
             .and_then(|index| layout.with(|layout| layout.storage_ids.get(index).copied()));
         let description = id.and_then(|id| {
@@ -111,7 +111,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
         description.unwrap_or_else(|| "no node selected".to_owned())
     };
     let selection_path = move || {
-        let index = selected.get()?;
+        let index = selected_index.get()?;
         layout.with(|layout| {
             let (center, placement) = (layout.geometry.center, layout.geometry.nodes.get(index)?);
             let (start, end) = (
@@ -129,7 +129,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     };
     // The selected node's name, drawn inside the ring.
     let label = move || {
-        let index = selected.get()?;
+        let index = selected_index.get()?;
         let position = layout.with(|layout| {
             Some(
                 layout
@@ -149,7 +149,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
                 .into_iter()
                 .enumerate()
                 .map(|(index, status)| view! {
-                    <path class=format!("load-bars {status}") d=move || paths.with(|paths| paths[index].clone()) stroke-width=width></path>
+                    <path class=format!("load-bars {status}") d=move || paths.with(|paths| paths[index].clone()) stroke-width=bar_width></path>
                 })
                 .collect_view()}
             <path class="load-selection" d=selection_path></path>
@@ -163,7 +163,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
                     aria-label="Nodes"
                     aria-valuemin="1"
                     aria-valuemax=move || layout.with(|layout| layout.storage_ids.len().to_string())
-                    aria-valuenow=move || selected.get().map_or(0, |index| index + 1).to_string()
+                    aria-valuenow=move || selected_index.get().map_or(0, |index| index + 1).to_string()
                     aria-valuetext=description
                     cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
                     cy=move || layout.with(|layout| format_px(layout.geometry.center.y))

@@ -98,8 +98,8 @@ pub fn RingView(
             .get(cluster)
             .map(|state| (state.keys, state.moved, state.unavailable, state.lost))
     });
-    let compact = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
-    let narrow = Memo::new(move |_| frame.get().width < 300.0);
+    let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
+    let is_narrow = Memo::new(move |_| frame.get().width < 300.0);
     let caption = move || {
         title.get().map_or_else(
             String::new,
@@ -135,10 +135,14 @@ pub fn RingView(
             }
         };
         push_count(moved, "moved", "moved");
-        push_count(unavailable, "waiting", if narrow.get() { "unavail." } else { "unavailable" });
+        push_count(
+            unavailable,
+            "waiting",
+            if is_narrow.get() { "unavail." } else { "unavailable" },
+        );
         push_count(lost, "fault", "lost");
         // Drop the total first when space is short.
-        if narrow.get() && parts.len() > 2 {
+        if is_narrow.get() && parts.len() > 2 {
             parts.remove(0);
             parts[0].1 = parts[0].1.replace(" · ", "");
         }
@@ -161,17 +165,17 @@ pub fn RingView(
                 <text
                     class="ring-title"
                     x=move || format_px(layout.read().geometry.center.x)
-                    y=move || format_px(layout.read().geometry.top - if compact.get() { 8.0 } else { 28.0 })
+                    y=move || format_px(layout.read().geometry.top - if is_short.get() { 8.0 } else { 28.0 })
                     text-anchor="middle"
                 >
                     {caption}
                     <tspan class="ring-activity" class:busy=move || activity().is_some()>
-                        {move || activity().or_else(|| (!narrow.get()).then(|| "steady".to_owned())).map(|activity| format!("  {activity}"))}
+                        {move || activity().or_else(|| (!is_narrow.get()).then(|| "steady".to_owned())).map(|activity| format!("  {activity}"))}
                     </tspan>
                 </text>
                 <text
                     class="ring-subtitle"
-                    display=move || compact.get().then_some("none")
+                    display=move || is_short.get().then_some("none")
                     x=move || format_px(layout.read().geometry.center.x)
                     y=move || format_px(layout.read().geometry.top - 10.0)
                     text-anchor="middle"

@@ -42,7 +42,7 @@ pub fn NodeMark(
     let name = Memo::new(move |_| {
         state.with(|state| state.as_ref().map(|node| node.name.clone()).unwrap_or_default())
     });
-    let node_text = move |format: fn(&NodeSnapshot) -> &'static str| {
+    let format_node = move |format: fn(&NodeSnapshot) -> &'static str| {
         state.with(|state| state.as_ref().map_or("", format))
     };
     let description =
@@ -88,12 +88,12 @@ pub fn NodeMark(
         });
         format!(
             "node {}{}{}",
-            node_text(display::status_class),
+            format_node(display::status_class),
             if selected.get() { " selected" } else { "" },
             if is_non_member { " outside" } else { "" }
         )
     };
-    let load_arc = move || {
+    let key_count_arc = move || {
         let max = max_keys.get().max(1) as f64;
         let keys = state.with(|state| state.as_ref().map_or(0, |node| node.keys)) as f64;
         let mut path = String::new();
@@ -124,14 +124,14 @@ pub fn NodeMark(
         })
     };
     // "!" marks a running node that has an active fault.
-    let is_degraded = move || node_text(display::status_symbol) == "!";
-    let anchor = move || position.get().map_or("middle", |position| position.anchor);
+    let is_degraded = move || format_node(display::status_symbol) == "!";
+    let label_text_anchor = move || position.get().map_or("middle", |position| position.anchor);
     view! {
         <g
             class=class
             data-node=move || name.get()
             data-role="storage"
-            data-state=move || node_text(display::status_label)
+            data-state=move || format_node(display::status_label)
             role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
             aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
@@ -145,23 +145,23 @@ pub fn NodeMark(
             <title>{description}</title>
             <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
             <circle class="node-disk" r=move || format_px(radius.get())></circle>
-            <path class="node-load" d=load_arc></path>
+            <path class="node-load" d=key_count_arc></path>
             <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(font_size.get().unwrap_or_default()))>
                 {move || font_size.get().map(|_| name.with(|name| display::short_name(name).to_owned()))}
             </text>
             {(!thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
-            <Badge radius=radius symbol=Memo::new(move |_| node_text(display::status_symbol)) />
+            <Badge radius=radius symbol=Memo::new(move |_| format_node(display::status_symbol)) />
             <Show when=move || show_labels.get()>
                 <text
                     class="node-metric"
-                    text-anchor=anchor
+                    text-anchor=label_text_anchor
                     x=move || format_px(label_offset().x)
                     y=move || format_px(label_offset().y)
                 >
                     <tspan>{move || state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))}</tspan>
                     <tspan class="node-status" class:node-degraded=is_degraded x=move || format_px(label_offset().x) dy="1.25em">
                         {move || {
-                            let status = node_text(display::status_label);
+                            let status = format_node(display::status_label);
                             let annotation_text = faults_and_badges();
                             let serving = state.with(|state| state.as_ref().is_some_and(display::is_serving));
                             if serving && !annotation_text.is_empty() {

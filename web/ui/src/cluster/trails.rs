@@ -57,7 +57,7 @@ pub fn TrailCanvas(
         let throttled = player.throttled.get();
         let trails = traffic.with(|Traffic { now, paths, deliveries }| {
             // Use dots in dense traffic, where lines would overlap.
-            let dot = paths.len() > MAX_MESSAGE_MARKS || throttled;
+            let use_dots = paths.len() > MAX_MESSAGE_MARKS || throttled;
             layout.with_untracked(|layout| {
                 // `fraction` is how far along its link a message is, or `None` once delivered.
                 let trail =
@@ -76,7 +76,7 @@ pub fn TrailCanvas(
                             start: (chord.start.x - left, chord.start.y - top),
                             position: (point.x - left, point.y - top),
                             color_class: class.color_group().css_class(),
-                            dot: dot && fraction.is_some(),
+                            dot: use_dots && fraction.is_some(),
                         })
                     };
                 let in_flight = paths.iter().filter_map(|path| {

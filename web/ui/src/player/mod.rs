@@ -341,19 +341,19 @@ impl Player {
     /// Whether all verdicts are hidden, even past ones, so as not to spoil a narrated scenario.
     pub fn hides_verdicts(self) -> bool {
         let has_captions = || self.lanes.with(|lanes| !lanes.captions.is_empty());
-        self.verdicts_withheld() && has_captions()
+        self.hides_future_verdicts() && has_captions()
     }
 
     /// Whether verdicts ahead of the playback position are hidden, in any kind of scenario.
 
-    fn verdicts_withheld(self) -> bool {
+    fn hides_future_verdicts(self) -> bool {
         !self.verdicts_revealed.get() && self.stage_mode.get() != StageMode::Results
     }
 
     /// Verdicts decided at or after this time are not shown yet.
     pub fn verdicts_hidden_from(self) -> Memo<Option<Time>> {
         Memo::new(move |_| {
-            let now = Time(self.verdicts_withheld().then(|| self.clock.get())?);
+            let now = Time(self.hides_future_verdicts().then(|| self.clock.get())?);
             self.lanes.with(|lanes| {
                 lanes.verdicts.iter().map(|(marker, _)| marker.at).filter(|at| *at > now).min()
             })

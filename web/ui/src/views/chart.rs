@@ -164,7 +164,8 @@ fn ChartFrame(
     let on_keydown = move |event: KeyboardEvent| {
         let (from, to) = cursor_range.get_untracked();
         let (x, y) = cursor.get_untracked().unwrap_or((from, 0.0));
-        let step = (to - from) / if event.shift_key() { COARSE_CURSOR_STEPS } else { FINE_CURSOR_STEPS };
+        let step =
+            (to - from) / if event.shift_key() { COARSE_CURSOR_STEPS } else { FINE_CURSOR_STEPS };
         let (next_x, next_y) = match event.key().as_str() {
             "ArrowRight" => (x + step, y),
             "ArrowLeft" => (x - step, y),
@@ -345,9 +346,9 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
     };
     let series_labels = plot.lines.iter().zip(ends).zip(label_positions).filter_map(|((line, (_, y)), position)| {
         let (x, position) = position?;
-        let leader_line = format!("M{} {}L{} {}h5", format_px(right + 1.0), format_px(y), format_px(x - 8.0), format_px(position));
+        let label_connector = format!("M{} {}L{} {}h5", format_px(right + 1.0), format_px(y), format_px(x - 8.0), format_px(position));
         Some(view! {
-            {(!is_scatter).then(|| view! { <path class=format!("{} lead", line_class(line.color)) d=leader_line></path> })}
+            {(!is_scatter).then(|| view! { <path class=format!("{} lead", line_class(line.color)) d=label_connector></path> })}
             <text class="chart-name" x=format_px(x) y=format_px(position) dominant-baseline="middle">{series_label(&line.name)}</text>
         })
     });

@@ -30,9 +30,9 @@ const NO_VIOLATIONS: [String; 0] = [];
 fn parallel_commits_save_one_consensus_round() {
     for (shards, replicas) in [(2, 3), (5, 3), (3, 5)] {
         // `delays` (between groups) and consensus `rounds` are those before the client's response.
-        // `messages` counts all messages between groups. `forced_rounds` counts forced log writes,
+        // `messages` counts all messages between groups. `forced_writes` counts forced log writes,
         // and `total_rounds` all replicated writes (`None` skips that check).
-        for (protocol, delays, rounds, messages, forced_rounds, total_rounds) in [
+        for (protocol, delays, rounds, messages, forced_writes, total_rounds) in [
             ("two-phase", 4, 2, 4 * shards, 2 * shards + 1, Some(2 * shards + 2)),
             ("two-phase, client-coordinated", 2, 1, 4 * shards, 2 * shards + 1, Some(2 * shards)),
             ("parallel", 4, 1, 3 * shards, shards, Some(2 * shards)),
@@ -54,7 +54,7 @@ fn parallel_commits_save_one_consensus_round() {
                 "{scenario}"
             );
             assert_eq!(metric(&session, "transfer-messages"), messages, "{scenario}");
-            assert_eq!(metric(&session, "transfer-writes"), forced_rounds, "{scenario}");
+            assert_eq!(metric(&session, "transfer-writes"), forced_writes, "{scenario}");
             let transfer_events = events(&session).into_iter().filter(|it| it.at.0 >= 200_000);
             let appends = transfer_events
                 .filter(|it| it.kind == "sent" && it.text.contains("append"))

@@ -143,9 +143,9 @@ fn fault_scenario(seed: u64, bank: &str, extra: &str) -> String {
     );
     // Audits count as transactions, and are serializable only with snapshot reads.
     let has_any_option = |options: &[&str]| options.iter().any(|option| bank.contains(option));
-    let has_snapshots =
+    let all_reads_are_isolated =
         has_any_option(&["snapshot-reads", "20ms"]) || !has_any_option(&["auditors"]);
-    let is_serializable = has_snapshots && !has_any_option(&["saga", "queued"]);
+    let is_serializable = all_reads_are_isolated && !has_any_option(&["saga", "queued"]);
     let serializability_expectation =
         if is_serializable { "expect serializable-transfers\n" } else { "" };
     format!(
@@ -159,9 +159,9 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
     let bank =
         format!("transfers 3 shards, 12 accounts = 20, 4 clients, 2 auditors, {options}, until 7s");
     let mut scenario = fault_scenario(seed, &bank, extra).replace("end      20s", "end      15s");
-    let has_clocks = options.contains("20ms");
+    let uses_clock_snapshots = options.contains("20ms");
     let mut rng = Rng::derive(seed, 0x636c);
-    for node in ["n1", "n2", "n3", "c"].iter().filter(|_| has_clocks) {
+    for node in ["n1", "n2", "n3", "c"].iter().filter(|_| uses_clock_snapshots) {
         let mut offset = 0;
         for at_millis in [100, 1_500, 3_000, 4_500] {
             let next = rng.between(0, 40) as i64 - 20;
@@ -169,10 +169,10 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
             offset = next;
         }
     }
-    if has_clocks || options.contains("snapshot-reads") {
+    if uses_clock_snapshots || options.contains("snapshot-reads") {
         scenario += "expect consistent-audits\n";
     }
-    if options.contains("snapshot-reads") || (has_clocks && !scenario.contains("mix,")) {
+    if options.contains("snapshot-reads") || (uses_clock_snapshots && !scenario.contains("mix,")) {
         scenario += "expect fresh-audits\n";
     }
     if options.contains("lock-order") {
@@ -270,7 +270,7 @@ fn final_imbalance(scenario: &str) -> Option<u64> {
 }
 
 #[test]
-fn events_lost_in_failover_leave_no_imbalance() {
+fn imbalance_metric_recovers_from_trace_events_lost_in_failover() {
     for seed in [19, 42, 62, 88] {
         let fault_scenario =
             audited_scenario(seed, AUDITED_OPTIONS[seed as usize % AUDITED_OPTIONS.len()], "");

@@ -157,10 +157,10 @@ impl KeyState {
             self.holders.iter().filter(|(_, cells)| predicate(cells)).map(|(node, _)| *node);
         let hinted =
             self.hints.iter().filter(|(_, _, cells)| predicate(cells)).map(|(node, ..)| *node);
-        let mut disks: Vec<NodeId> = stored.chain(hinted).collect();
-        disks.sort();
-        disks.dedup();
-        disks
+        let mut nodes: Vec<NodeId> = stored.chain(hinted).collect();
+        nodes.sort();
+        nodes.dedup();
+        nodes
     }
 
     /// Removes `node`, which now stores `cells`, from `lost_on` of every write that they contain.

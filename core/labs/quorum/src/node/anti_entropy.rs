@@ -149,7 +149,7 @@ impl Node {
         &mut self,
         from: NodeId,
         leaves: &[u32],
-        bounds: (u64, u64),
+        page_bounds: (u64, u64),
         records: &[Record],
         ctx: &mut ProcessContext<'_>,
     ) {
@@ -162,11 +162,11 @@ impl Node {
                 .get(&(record.key.position(), record.key.text()))
                 .is_some_and(|it| *it == record)
         };
-        let local = self.records_in_leaves(from, leaves, bounds, ctx);
-        let missing: Vec<Record> =
+        let local = self.records_in_leaves(from, leaves, page_bounds, ctx);
+        let missing_on_peer: Vec<Record> =
             local.filter(|record| !peer_has_record(record)).take(PAGE_RECORDS).cloned().collect();
-        if !missing.is_empty() {
-            ctx.send(from, Message::MissingRecords { records: missing.into() });
+        if !missing_on_peer.is_empty() {
+            ctx.send(from, Message::MissingRecords { records: missing_on_peer.into() });
         }
         self.merge_from_peer(from, records, ReplicationReason::Repair, ctx);
     }

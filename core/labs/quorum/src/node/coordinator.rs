@@ -60,7 +60,7 @@ pub(super) struct PendingPut {
     waiting: Vec<NodeId>,
     /// Pairs of hint holder (possibly the coordinator) and intended replica. Entries outlive their
     /// acknowledgement so that no peer is asked twice: two hints on one disk are one copy.
-    fallbacks: Vec<(NodeId, NodeId)>,
+    hint_placements: Vec<(NodeId, NodeId)>,
     fallback_acks: Vec<NodeId>,
     /// Replicas that count toward the consistency level.
     eligible: Vec<NodeId>,
@@ -316,7 +316,7 @@ impl Node {
                 record: record.clone(),
                 started_at: ctx.now,
                 waiting: preference.replicas.clone(),
-                fallbacks: Vec::new(),
+                hint_placements: Vec::new(),
                 fallback_acks: Vec::new(),
                 eligible,
                 needed,
@@ -387,7 +387,7 @@ impl Node {
             && !put.local_disk_counted
             && let waiting = &put.waiting
             && let Some((_, replica)) = put
-                .fallbacks
+                .hint_placements
                 .iter()
                 .find(|(node, replica)| *node == local_id && waiting.contains(replica))
         {
@@ -412,7 +412,8 @@ impl Node {
             put.hinted_replicas.retain(|replica| *replica != from);
             put.replica_acks += 1;
             put.eligible_acks += u32::from(put.eligible.contains(&from));
-        } else if let Some((_, replica)) = put.fallbacks.iter().find(|(node, _)| *node == from)
+        } else if let Some((_, replica)) =
+            put.hint_placements.iter().find(|(node, _)| *node == from)
             && !put.fallback_acks.contains(&from)
         {
             let replica = *replica;
@@ -486,20 +487,20 @@ impl Node {
     fn place_hint(&mut self, token: u32, replica: NodeId, ctx: &mut ProcessContext<'_>) {
         let sloppy = self.config.spec.sloppy;
         let Some(put) = self.puts.get(&token) else { return };
-        let has_hint = put.fallbacks.iter().any(|(_, other)| *other == replica);
+        let has_hint = put.hint_placements.iter().any(|(_, other)| *other == replica);
         if has_hint || !self.config.spec.hints || replica == ctx.id {
             return;
         }
         let (key, record, counts_for_quorum) =
             (put.record.key.clone(), put.record.clone(), put.counts_hints);
         let candidates = self.config.layout.preference_list(&key).fallbacks;
-        let is_used = |node: &NodeId| put.fallbacks.iter().any(|(other, _)| other == node);
+        let is_used = |node: &NodeId| put.hint_placements.iter().any(|(other, _)| other == node);
         let is_available = |node: &&NodeId| !is_used(node) && !self.suspects.contains(node);
         let candidate =
             candidates.iter().find(|node| is_available(node) && **node != ctx.id).copied();
         let fallback = candidate.filter(|_| sloppy).unwrap_or(ctx.id);
         if let Some(put) = self.puts.get_mut(&token) {
-            put.fallbacks.push((fallback, replica));
+            put.hint_placements.push((fallback, replica));
         }
         if fallback != ctx.id {
             let reason = ReplicationReason::Hint;

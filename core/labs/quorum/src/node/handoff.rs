@@ -151,12 +151,13 @@ impl Node {
                 .map(|hint| (hint.id, hint.payload.clone()))
                 .collect();
             for (hint_id, record) in due {
-                let in_flight = self.handoffs.iter().find(|(_, sent_id)| **sent_id == hint_id);
+                let in_flight =
+                    self.in_flight_hints.iter().find(|(_, sent_id)| **sent_id == hint_id);
                 let token = match in_flight.map(|(token, _)| *token) {
                     Some(token) => token,
                     None => self.next_token(),
                 };
-                self.handoffs.insert(token, hint_id);
+                self.in_flight_hints.insert(token, hint_id);
                 if !is_tombstone(&record.cells) {
                     self.value_forwarded_at.insert(record.key.position(), ctx.now);
                 }
@@ -170,7 +171,7 @@ impl Node {
     }
 
     pub(super) fn on_hint_delivered(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
-        let Some(hint_id) = self.handoffs.remove(&token) else { return };
+        let Some(hint_id) = self.in_flight_hints.remove(&token) else { return };
         let delivered = self.hints.iter().find(|hint| hint.id == hint_id);
         let Some((replica, key)) = delivered.map(|hint| (hint.target, hint.payload.key.clone()))
         else {
@@ -179,7 +180,7 @@ impl Node {
         self.hints.acknowledge(hint_id);
         self.persist(Write::RemoveHint { hint_id }, ctx);
         ctx.trace(QuorumEvent::HintDelivered { hint_id, replica, key });
-        if self.hints.iter().any(|hint| hint.target == replica) && self.handoffs.is_empty() {
+        if self.hints.iter().any(|hint| hint.target == replica) && self.in_flight_hints.is_empty() {
             // The replica is reachable, so send the next batch immediately.
             self.deliver_hints(ctx);
         }

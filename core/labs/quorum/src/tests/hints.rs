@@ -105,7 +105,7 @@ fn read_after_sloppy_write(bugs: &[Bug]) -> TestCluster {
 }
 
 #[test]
-fn counting_hints_as_replica_acks_causes_stale_read() {
+fn counting_hints_as_replica_acks_violates_reads_latest_write() {
     // Both runs read the old value. That is allowed after a write that relied on hints, but the bug
     // claims that a quorum of real replicas has the write.
     let correct = read_after_sloppy_write(&[]);
@@ -131,7 +131,7 @@ fn replica_that_also_holds_hints_counts_once() {
 }
 
 #[test]
-fn quorum_hints_neither_expire_nor_resurrect() {
+fn hints_counted_toward_write_quorum_never_expire_or_resurrect_deleted_keys() {
     let grace = Duration::seconds(2);
     let spec = Spec {
         sloppy: true,
@@ -208,7 +208,7 @@ fn write_is_hinted_once() {
 }
 
 #[test]
-fn hint_satisfies_any_in_strict_store() {
+fn hint_satisfies_level_any_in_strict_store() {
     let mut cluster = TestCluster::new(24, 5, default_spec(), &[]);
     for replica in cluster.replicas("x") {
         cluster.crash(replica);

@@ -165,8 +165,9 @@ fn run_workload(workload: CartWorkload) -> TestCluster {
 #[ignore = "full tier: the estimate needs 100,000 operations"]
 fn siblings_come_from_concurrent_writers_not_failures() {
     // 600 ppm is the 0.06 % of reads for which the paper saw more than one version.
-    let robots = run_workload(CartWorkload { rounds: 100_000, robots_ppm: 600, failures: false });
-    let failures = run_workload(CartWorkload { rounds: 4_000, robots_ppm: 0, failures: true });
+    let robot_run =
+        run_workload(CartWorkload { rounds: 100_000, robots_ppm: 600, failures: false });
+    let failure_run = run_workload(CartWorkload { rounds: 4_000, robots_ppm: 0, failures: true });
     let percent_of_reads = |cluster: &TestCluster, count: usize| {
         let total_reads: u64 = cluster.reads_by_version_count.values().sum();
         cluster.reads_by_version_count.get(&count).copied().unwrap_or(0) as f64 * 100.0
@@ -175,21 +176,26 @@ fn siblings_come_from_concurrent_writers_not_failures() {
     println!("versions   paper       robots, no failures   failures, one writer");
     for (count, published_percent) in [(1, 99.94), (2, 0.00057), (3, 0.00047), (4, 0.00009)] {
         let (with_robots, with_failures) =
-            (percent_of_reads(&robots, count), percent_of_reads(&failures, count));
+            (percent_of_reads(&robot_run, count), percent_of_reads(&failure_run, count));
         println!(
             "{count}        {published_percent:9.5} % {with_robots:12.5} % {with_failures:20.5} %"
         );
     }
-    println!("{} operations failed under failures", failures.failed_ops);
-    let single_version_percent = percent_of_reads(&robots, 1);
+    println!("{} operations failed under failures", failure_run.failed_ops);
+    let single_version_percent = percent_of_reads(&robot_run, 1);
     assert!((single_version_percent - 99.94).abs() < 0.03, "{single_version_percent}");
     // There are never more versions than writers.
     assert!(
-        robots.reads_by_version_count.keys().all(|count| (1..=CLIENTS as usize).contains(count))
+        robot_run.reads_by_version_count.keys().all(|count| (1..=CLIENTS as usize).contains(count))
     );
     // At least three distinct version counts occur, so some round had several robots.
-    assert!(robots.reads_by_version_count.len() > 2, "{:?}", robots.reads_by_version_count);
-    assert_eq!(robots.failed_ops, 0);
-    assert!(failures.failed_ops > 100, "{}", failures.failed_ops);
-    assert_eq!(failures.reads_by_version_count.len(), 1, "{:?}", failures.reads_by_version_count);
+    assert!(robot_run.reads_by_version_count.len() > 2, "{:?}", robot_run.reads_by_version_count);
+    assert_eq!(robot_run.failed_ops, 0);
+    assert!(failure_run.failed_ops > 100, "{}", failure_run.failed_ops);
+    assert_eq!(
+        failure_run.reads_by_version_count.len(),
+        1,
+        "{:?}",
+        failure_run.reads_by_version_count
+    );
 }

@@ -82,7 +82,7 @@ type Delivery = Reverse<(u64, u64, u32)>;
 struct TestCluster {
     nodes: Vec<Process>,
     /// The number of completed disk writes, by node.
-    durable_writes: Vec<u32>,
+    completed_writes: Vec<u32>,
     rng: Rng,
     network: NetworkModel,
     now: Time,
@@ -119,7 +119,7 @@ impl TestCluster {
             .collect();
         Self {
             nodes,
-            durable_writes: vec![0; NODES as usize],
+            completed_writes: vec![0; NODES as usize],
             rng,
             network,
             now: Time::ZERO,
@@ -135,7 +135,7 @@ impl TestCluster {
         while let Some(input) = inputs.pop() {
             let mut effects = Vec::new();
             let mut ctx = Context::new(node, self.now, &mut self.rng, &mut effects);
-            ctx.completed_writes = self.durable_writes[node.index()];
+            ctx.completed_writes = self.completed_writes[node.index()];
             self.nodes[node.index()].step(input, &mut ctx);
             let is_replica_request = |effect: &Effect<Process>| {
                 matches!(
@@ -151,7 +151,7 @@ impl TestCluster {
             for effect in effects {
                 let to_replica = is_replica_request(&effect);
                 match effect {
-                    Effect::Persist(_) => self.durable_writes[node.index()] += 1,
+                    Effect::Persist(_) => self.completed_writes[node.index()] += 1,
                     // Disks are instant, so this timer fires at once. All other timers are ignored.
                     Effect::SetTimer { timer: timer @ Timer::LocalWriteDurable { .. }, .. } => {
                         inputs.push(Input::Timer(timer));
@@ -253,19 +253,19 @@ fn t_visibility(
 }
 
 /// Percentage of reads that return one of the last `versions` versions.
-fn k_staleness(versions: u64, trials: u64) -> f64 {
+fn k_staleness(k: u64, trials: u64) -> f64 {
     let mut fresh_reads = 0;
     for trial in 0..trials {
         let mut cluster = TestCluster::new(trial, 1, 1, NetworkModel::RandomReplica);
         let key = Key::new("k");
         let non_replicas = cluster.layout.preference_list(&key).fallbacks;
         // Write a few more versions than count as fresh, so that a read can return an older one.
-        let write_count = versions + 3;
+        let write_count = k + 3;
         for version in 1..=write_count {
             cluster.put(non_replicas[0], &key, version);
             cluster.run(Some(cluster.now));
         }
-        fresh_reads += u64::from(cluster.get(non_replicas[1], &key) + versions > write_count);
+        fresh_reads += u64::from(cluster.get(non_replicas[1], &key) + k > write_count);
     }
     fresh_reads as f64 * 100.0 / trials as f64
 }

@@ -400,21 +400,22 @@ impl<A: TestApp> FaultRun<A> {
         }
         self.run_for(Duration::seconds(4));
         for group in &groups {
-            let members = (0..self.host_count).filter_map(|host| self.world.machine(NodeId(host)));
-            let members: Vec<_> = members.filter_map(|host| host.replica(*group)).collect();
+            let running_hosts =
+                (0..self.host_count).filter_map(|host| self.world.machine(NodeId(host)));
+            let replicas: Vec<_> = running_hosts.filter_map(|host| host.replica(*group)).collect();
             let digest = |member: &GroupReplica<A>| A::state_digest(member.state());
-            if members.len() != 3 || members.iter().any(|it| digest(it) != digest(members[0])) {
-                let states: Vec<_> = members.iter().map(|it| it.state()).collect();
+            if replicas.len() != 3 || replicas.iter().any(|it| digest(it) != digest(replicas[0])) {
+                let states: Vec<_> = replicas.iter().map(|it| it.state()).collect();
                 failures.push(format!("{group:?} has missing or divergent replicas: {states:?}"));
             }
-            let count = members.first().map_or(0, |it| A::state_size(it.state()));
-            if count == 0 {
+            let applied_size = replicas.first().map_or(0, |it| A::state_size(it.state()));
+            if applied_size == 0 {
                 failures.push(format!("{group:?} applied no commands"));
             }
-            if !members.iter().all(|it| it.is_quiesced()) {
+            if !replicas.iter().all(|it| it.is_quiesced()) {
                 let describe = |replica: &&GroupReplica<A>| {
                     let node = replica.node();
-                    let members = node.members();
+                    let membership = node.members();
                     let last = node.log().last();
                     let matched: Vec<_> = node
                         .progress()
@@ -424,14 +425,14 @@ impl<A: TestApp> FaultRun<A> {
                         })
                         .collect();
                     format!(
-                        "{:?} {:?} {last} commit {:?} quiesced {} {members:?} {matched:?}",
+                        "{:?} {:?} {last} commit {:?} quiesced {} {membership:?} {matched:?}",
                         node.role(),
                         node.term(),
                         node.commit(),
                         replica.is_quiesced()
                     )
                 };
-                let details: Vec<_> = members.iter().map(describe).collect();
+                let details: Vec<_> = replicas.iter().map(describe).collect();
                 failures.push(format!("{group:?} did not quiesce: {details:#?}"));
             }
         }

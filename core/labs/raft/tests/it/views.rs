@@ -78,7 +78,7 @@ fn stale_read_explanation_names_missed_write() {
     let session = run_to_end(text);
     let replies = session.events(0, session.event_count());
     let replies = replies.iter().filter(|event| event.kind == "completed");
-    let (mut stale, mut fresh) = (0, 0);
+    let (mut stale, mut not_stale) = (0, 0);
     for reply in replies {
         let steps = session.explain_event(reply.seq);
         match reply.text.as_str() {
@@ -88,12 +88,12 @@ fn stale_read_explanation_names_missed_write() {
                 assert!(steps.last().is_some_and(|step| step.at >= reply.at));
             }
             _ => {
-                fresh += 1;
+                not_stale += 1;
                 assert_eq!(steps, []);
             }
         }
     }
-    assert!(stale > 0 && fresh > 0, "{stale} stale, {fresh} fresh");
+    assert!(stale > 0 && not_stale > 0, "{stale} stale, {not_stale} fresh");
 }
 
 #[test]

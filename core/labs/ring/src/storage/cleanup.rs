@@ -74,13 +74,14 @@ impl Storage {
         // After an outage, the other owners may lack versions that this node stored while it or
         // they were considered down. `reconcile_from` is the time from which that is possible, so
         // newer versions are offered even for keys that this node still owns.
-        let since = self.reconcile_from.filter(|_| self.serves(me)).map(Version::at);
+        let min_version_to_reconcile =
+            self.reconcile_from.filter(|_| self.serves(me)).map(Version::at);
         let mut by_owners: BTreeMap<Vec<NodeId>, KeyVersions> = BTreeMap::new();
         for item in self.items.iter() {
             let owners = map.owners(&item.key);
             let all_serving = || owners.as_slice().iter().all(|node| map.serves(*node));
-            let needs_offer =
-                !owners.contains(me) || since.is_some_and(|since| item.version >= since);
+            let needs_offer = !owners.contains(me)
+                || min_version_to_reconcile.is_some_and(|since| item.version >= since);
             let mut others = owners.as_slice().to_vec();
             others.retain(|node| *node != me);
             if !needs_offer || others.is_empty() {

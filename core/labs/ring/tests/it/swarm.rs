@@ -173,9 +173,11 @@ fn guarantees_hold_under_random_faults() {
     let overlapping_crashes: u32 =
         results.iter().map(|(schedule, _)| schedule.overlapping_crashes).sum();
     println!("{overlapping_crashes:>6} intact replicas crashed during a disk loss");
-    let moved = results.iter().filter(|(_, result)| result.moved > 0).count();
+    let runs_with_moved_keys = results.iter().filter(|(_, result)| result.moved > 0).count();
     let operations: i64 = results.iter().map(|(_, result)| result.operations).sum();
-    println!("{moved:>6} of {runs} schedules move keys; {operations} operations in total");
+    println!(
+        "{runs_with_moved_keys:>6} of {runs} schedules move keys; {operations} operations in total"
+    );
     let failures: Vec<_> =
         results.iter().filter(|(_, result)| !result.violations.is_empty()).collect();
     for (schedule, result) in &failures {
@@ -198,7 +200,7 @@ fn guarantees_hold_under_random_faults() {
     }
     assert!(uncovered.is_empty(), "no schedule includes {uncovered:?}");
     assert!(overlapping_crashes as usize > runs / 10, "{overlapping_crashes} of {runs}");
-    assert!(moved > runs / 3 && operations > 300 * runs as i64);
+    assert!(runs_with_moved_keys > runs / 3 && operations > 300 * runs as i64);
 }
 
 /// A write is acknowledged without the replicas that are down. Before it wipes a disk, the nemesis

@@ -123,7 +123,7 @@ impl ShardData {
         self.mvcc.as_ref().and_then(|history| history.chains.get(key)).map_or(&[], |it| &it.items)
     }
 
-    pub(super) fn backdated_of(&self, key: &Key) -> &[BackdatedVersion] {
+    pub(super) fn backdated_versions_of_key(&self, key: &Key) -> &[BackdatedVersion] {
         self.mvcc
             .as_ref()
             .and_then(|history| history.chains.get(key))
@@ -131,10 +131,10 @@ impl ShardData {
     }
 
     #[must_use]
-    pub fn backdated(&self, items: &[Item]) -> Vec<BackdatedVersion> {
+    pub fn backdated_versions_of_items(&self, items: &[Item]) -> Vec<BackdatedVersion> {
         items
             .iter()
-            .filter_map(|it| find_backdated(self.backdated_of(&it.key), it))
+            .filter_map(|it| find_backdated(self.backdated_versions_of_key(&it.key), it))
             .cloned()
             .collect()
     }
@@ -211,7 +211,8 @@ impl ShardData {
         // The newest version at or below the horizon stays, because a read at the horizon sees it.
         let obsolete =
             self.versions(newest).take_while(|it| is_expired(it.version)).count().saturating_sub(1);
-        let expired_backdated = self.backdated_of(key).partition_point(|it| is_expired(it.version));
+        let expired_backdated =
+            self.backdated_versions_of_key(key).partition_point(|it| is_expired(it.version));
         let Some(history) =
             self.mvcc.as_mut().filter(|_| obsolete + expired_backdated > 0).map(Rc::make_mut)
         else {

@@ -35,7 +35,7 @@ impl ShardData {
                 self.retain_version(older.clone());
             }
             // A backdated version is visible from an earlier timestamp than its number encodes.
-            other.backdated_of(&item.key).iter().for_each(|it| self.backdate(it));
+            other.backdated_versions_of_key(&item.key).iter().for_each(|it| self.backdate(it));
         }
     }
 

@@ -47,7 +47,7 @@ impl ShardMetrics {
 
     /// A leader partitioned from its quorum or from all clients counts as absent.
     #[cold]
-    pub fn update_partitions(&mut self, cluster: &ClusterView<'_, Process>) {
+    pub fn update_partitioned_leaders(&mut self, cluster: &ClusterView<'_, Process>) {
         let mut partitioned = Vec::new();
         for (group, (_, leader)) in self.leaders.iter().filter(|_| cluster.has_partitions()) {
             let is_unreachable =

@@ -75,7 +75,7 @@ impl ShardMetrics {
             let config = self.configurations.get((epoch as usize).checked_sub(1)?);
             config.map(|(_, it)| it.shard(key))
         };
-        let is_retained = |migration: &MigrationRecord| {
+        let source_still_stores_key = |migration: &MigrationRecord| {
             let is_outgoing =
                 migration.source_stopped_at.is_some() && migration.source_deleted_at.is_none();
             is_outgoing
@@ -85,7 +85,10 @@ impl ShardMetrics {
         let status = self.groups.get(&outgoing.from);
         status.is_some_and(|it| {
             shard_at(it.epoch).is_some_and(|shard| it.serving.contains_key(&shard))
-        }) || self.migrations.iter().any(|it| it.epoch > outgoing.epoch && is_retained(it))
+        }) || self
+            .migrations
+            .iter()
+            .any(|it| it.epoch > outgoing.epoch && source_still_stores_key(it))
     }
 
     /// An outcome without a key, as for an absent one, counts towards the region's start key.

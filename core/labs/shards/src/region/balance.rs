@@ -79,10 +79,10 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
     rules: &BalanceRules,
     allow_move: &dyn Fn(BalanceStep<R, S>) -> bool,
 ) -> BalanceResult<R, S> {
-    let (mut owned, mut replicated) = (Loads::new(), Loads::new());
+    let (mut owner_loads, mut replica_loads) = (Loads::new(), Loads::new());
     for store in stores {
-        owned.insert(*store, 0);
-        replicated.insert(*store, 0);
+        owner_loads.insert(*store, 0);
+        replica_loads.insert(*store, 0);
     }
     let add = |loads: &mut Loads<S>, store: &S, load| {
         if let Some(sum) = loads.get_mut(store) {
@@ -90,16 +90,18 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
         }
     };
     for region in regions {
-        add(&mut owned, &region.owner, region.load);
+        add(&mut owner_loads, &region.owner, region.load);
         for store in region.followers.iter().chain([&region.owner]) {
-            add(&mut replicated, store, region.replica_load);
+            add(&mut replica_loads, store, region.replica_load);
         }
     }
-    let owner_result = shed_load(regions, &owned, (rules, allow_move), true);
+    let owner_result = shed_load(regions, &owner_loads, (rules, allow_move), true);
     match owner_result {
         Ok(_) => owner_result,
         // Owner load cannot be improved, so try replica load.
-        Err(reason) => shed_load(regions, &replicated, (rules, allow_move), false).or(Err(reason)),
+        Err(reason) => {
+            shed_load(regions, &replica_loads, (rules, allow_move), false).or(Err(reason))
+        }
     }
 }
 
@@ -152,18 +154,18 @@ fn shed_load<R: Copy + Ord, S: Copy + Ord>(
             false => (region.followers.contains(from), region.replica_load),
         };
         for (to, target_load) in loads.iter().filter(|_| on_source && load > 0) {
-            let on_target = *to == region.owner || region.followers.contains(to);
+            let target_has_replica = *to == region.owner || region.followers.contains(to);
             let step = BalanceStep { region: region.id, from: *from, to: *to, moves_data: true };
             // A target that has a replica can take over ownership, but cannot take a second
             // replica.
-            let is_allowed = if on_target { balance_owners } else { allow_move(step) };
+            let is_allowed = if target_has_replica { balance_owners } else { allow_move(step) };
             if !is_allowed || target_load + load + rules.min_gain >= *max {
                 continue;
             }
             // The lowest rank wins: prefer moving no data, then the largest drop in the sum of
             // squared loads (half of which is computed here), then the lowest IDs for determinism.
-            let gain = u128::from(load) * u128::from(max - target_load - load);
-            let rank = (!on_target, u128::MAX - gain, region.id, *to);
+            let variance_reduction = u128::from(load) * u128::from(max - target_load - load);
+            let rank = (!target_has_replica, u128::MAX - variance_reduction, region.id, *to);
             if best.is_none_or(|best_rank| rank < best_rank) {
                 best = Some(rank);
             }

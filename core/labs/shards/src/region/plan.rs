@@ -194,11 +194,11 @@ fn plan_merge(
     // `check_merge` allows a merged region half of `split_load`. Under high load, lower that limit,
     // so that regions stay small enough, relative to a group's mean load, to balance with.
     let total_load: u64 = shards.iter().map(|it| it.stats.load).sum();
-    let half_group_load = total_load / (config.groups.len() as u64).max(1) / 2;
+    let half_mean_group_load = total_load / (config.groups.len() as u64).max(1) / 2;
     let capped_split_load = if total_load < limits.split_load {
         limits.split_load
     } else {
-        limits.split_load.min(half_group_load)
+        limits.split_load.min(half_mean_group_load)
     };
     let limits = &RegionLimits { split_load: capped_split_load, ..*limits };
     let mut colocation = None;

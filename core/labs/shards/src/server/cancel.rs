@@ -94,7 +94,7 @@ impl Server {
         if self.transfers.remove(&migration).is_some() {
             self.streams.remove(&migration);
             let (_, epoch) = migration;
-            self.end_pause(group, epoch, ctx);
+            self.release_held_writes(group, epoch, ctx);
         }
     }
 

@@ -112,7 +112,7 @@ impl Server {
             end,
             items,
             // An item written by a transaction is backdated to that transaction's commit timestamp.
-            txn_commit_timestamps: data.backdated(core::slice::from_ref(item)),
+            txn_commit_timestamps: data.backdated_versions_of_items(core::slice::from_ref(item)),
             clients: None,
             handoff: None,
             is_final: false,
@@ -170,7 +170,12 @@ impl Server {
 
     /// Answers the group's pending dual writes up to `epoch` and resumes its paused writes. Called
     /// when the group moves to `epoch` or gives up the migration.
-    pub(super) fn end_pause(&mut self, group: GroupId, epoch: u32, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn release_held_writes(
+        &mut self,
+        group: GroupId,
+        epoch: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         self.complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
         self.pauses.retain(|(paused_group, _), _| *paused_group != group);
         self.resume_writes(|it| it.group == group);

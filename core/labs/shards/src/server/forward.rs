@@ -90,8 +90,9 @@ impl Server {
         let config =
             self.local_leader(group).and_then(|it| it.state().store.configuration().cloned());
         let Some(config) = config else { return };
-        let epoch = forwarded_by.map_or(0, |(_, epoch)| epoch);
-        let to = config.owner(shard).filter(|owner| *owner != group && config.epoch >= epoch);
+        let sender_epoch = forwarded_by.map_or(0, |(_, sender_epoch)| sender_epoch);
+        let to =
+            config.owner(shard).filter(|owner| *owner != group && config.epoch >= sender_epoch);
         ctx.trace(ShardEvent::Forwarded { shard, key: request.operation.key.clone(), to });
         let (request, via) = (request.clone(), group);
         let forward = ForwardedRequest {
@@ -109,7 +110,7 @@ impl Server {
                 client,
                 (group, shard),
                 &forward.request,
-                epoch.max(config.epoch),
+                sender_epoch.max(config.epoch),
                 ctx,
             );
             let sender = forwarded_by.map_or(group, |(sender, _)| sender);

@@ -56,11 +56,11 @@ pub(super) struct Planner {
     /// The group and target node of a leadership transfer whose outcome is not yet checked.
     pending_transfer: Option<(GroupId, NodeId)>,
     /// The node that last failed to take over leadership, and when that was noticed.
-    excluded: Option<(NodeId, Time)>,
+    failed_transfer_target: Option<(NodeId, Time)>,
     polled_at: Time,
     /// The latest configuration that `observe_changes` has processed.
     observed_epoch: u32,
-    changed_at: BTreeMap<ShardId, Time>,
+    shard_changed_at: BTreeMap<ShardId, Time>,
     /// When a shard, replica or leader last moved or a shard split, which outdates measured loads.
     last_change: Time,
     /// The most recently traced reasons for taking no action.
@@ -71,7 +71,8 @@ pub(super) struct Planner {
 
 impl Planner {
     pub(super) fn new(now: Time) -> Self {
-        let (reports, changed_at, hold_reasons) = (BTreeMap::new(), BTreeMap::new(), Rc::default());
+        let (reports, shard_changed_at, hold_reasons) =
+            (BTreeMap::new(), BTreeMap::new(), Rc::default());
         let (polled_at, last_command) = (Time::ZERO, (0, Time::ZERO));
         let (leaders, last_seen) = (BTreeMap::new(), BTreeMap::new());
         Self {
@@ -80,10 +81,10 @@ impl Planner {
             last_seen,
             first_polled: BTreeMap::new(),
             pending_transfer: None,
-            excluded: None,
+            failed_transfer_target: None,
             polled_at,
             observed_epoch: 0,
-            changed_at,
+            shard_changed_at,
             last_change: now,
             hold_reasons,
             last_command,
@@ -122,7 +123,7 @@ impl Planner {
                 _ => {}
             }
             for shard in changed_shards {
-                self.changed_at.insert(shard, now);
+                self.shard_changed_at.insert(shard, now);
                 self.last_change = now;
             }
         }
@@ -144,8 +145,9 @@ impl Planner {
         let now = ctx.now;
         let is_load_remeasured = now.since(self.last_change) >= REMEASURE_TIME;
         if let Some((group, to)) = self.pending_transfer.take_if(|_| is_load_remeasured) {
-            self.excluded =
-                (self.leaders.get(&group) != Some(&to)).then_some((to, now)).or(self.excluded);
+            self.failed_transfer_target = (self.leaders.get(&group) != Some(&to))
+                .then_some((to, now))
+                .or(self.failed_transfer_target);
         }
         let is_drained =
             |machine| controller.latest_config().is_some_and(|it| it.topology.is_drained(machine));
@@ -172,7 +174,7 @@ impl Planner {
                     .is_some_and(|at| now.since(*at) >= NODE_DOWN_AFTER)
             },
             excluded: self
-                .excluded
+                .failed_transfer_target
                 .filter(|(_, at)| now.since(*at) < EXCLUSION_TIME)
                 .map(|(node, _)| node),
         };
@@ -209,7 +211,7 @@ impl Planner {
                 now.since(*at) < REPORT_TTL && report.epoch == config.epoch && report.is_settled;
             let shard_report =
                 report.shards.iter().find(|it| it.shard == shard).filter(|_| is_current)?;
-            let changed_at = self.changed_at.get(&shard).copied().unwrap_or(Time::ZERO);
+            let changed_at = self.shard_changed_at.get(&shard).copied().unwrap_or(Time::ZERO);
             let (since_change, load) =
                 (now.since(changed_at), shard_report.load.map_or(0, |(_, peak)| peak));
             let stats = RegionStats { bytes: shard_report.bytes, load, since_change };
@@ -234,7 +236,7 @@ impl Server {
     }
 
     /// A split or merge invalidates the measured load.
-    pub(super) fn reset_load(&mut self, group: GroupId, next: &Configuration) {
+    pub(super) fn reset_load_after_split_or_merge(&mut self, group: GroupId, next: &Configuration) {
         if let ConfigChange::Split { left, right, .. }
         | ConfigChange::Merge { left, absorbed: right } = next.reason
         {

@@ -47,7 +47,7 @@ fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
 }
 
 impl Server {
-    fn locks(&self) -> Vec<(GroupId, Rc<TxnLock>)> {
+    fn locks_in_led_groups(&self) -> Vec<(GroupId, Rc<TxnLock>)> {
         let mut locks = Vec::new();
         for (group, replica) in
             self.host.replicas().filter(|(group, _)| self.local_leader(*group).is_some())
@@ -91,7 +91,7 @@ impl Server {
     }
 
     pub(super) fn resolve_expired_locks(&mut self, ctx: &mut ProcessContext<'_>) {
-        let locks = self.locks();
+        let locks = self.locks_in_led_groups();
         self.watched_locks.retain(|it| locks.iter().any(|(_, lock)| *lock == it.lock));
         for (group, lock) in &locks {
             let on_conflict = false;
@@ -116,10 +116,10 @@ impl Server {
             return self.resolve(group, lock, on_conflict, ctx);
         };
         let is_expired = now.since(watched.since) >= self.config.lock_ttl;
-        let is_recent = watched.last_attempt.is_some_and(|at| {
+        let was_tried_recently = watched.last_attempt.is_some_and(|at| {
             now.since(at) < if on_conflict { MIN_CHECK_INTERVAL } else { RETRY_INTERVAL }
         });
-        if is_recent || !is_expired && (!on_conflict || lock.is_primary()) {
+        if was_tried_recently || !is_expired && (!on_conflict || lock.is_primary()) {
             return;
         }
         let is_retry = watched.last_attempt.replace(now).is_some();
@@ -149,7 +149,9 @@ impl Server {
     /// Resolves a secondary according to its primary's status.
     pub(super) fn on_txn_status(&mut self, result: &TxnStepResult, self_id: NodeId) {
         let step = match (result.request.step.as_deref(), result.status) {
-            (Some(TxnStep::CheckStatus), TxnStatus::Committed(at, _)) => TxnStep::RollForward(at),
+            (Some(TxnStep::CheckStatus), TxnStatus::Committed(commit_ts, _)) => {
+                TxnStep::RollForward(commit_ts)
+            }
             // A primary's record is forgotten only if the transaction can never commit or has
             // already written both keys, so a remaining lock is safe to roll back.
             (Some(TxnStep::CheckStatus), TxnStatus::RolledBack | TxnStatus::Forgotten) => {
@@ -157,7 +159,7 @@ impl Server {
             }
             _ => return,
         };
-        for (group, lock) in self.locks() {
+        for (group, lock) in self.locks_in_led_groups() {
             if lock.txn_id == (result.request.client, result.request.op) && !lock.is_primary() {
                 self.tasks.push_back(Task::Client(
                     self_id,

@@ -46,7 +46,7 @@ pub(super) struct Transfer {
     /// Send time and size of the unacknowledged chunk.
     in_flight: Option<(Time, u64)>,
     /// Recipient of the latest chunk, until an acknowledgement clears it.
-    to: Option<(GroupId, NodeId)>,
+    unacked_recipient: Option<(GroupId, NodeId)>,
     /// Overrides the presumed leader for the next chunk; see `on_redirect`.
     leader_hint: Option<NodeId>,
     /// Retransmission timeout; doubles on each retry.
@@ -70,7 +70,7 @@ impl Default for Transfer {
             cursor,
             target_ready: false,
             in_flight: None,
-            to: None,
+            unacked_recipient: None,
             leader_hint: None,
             retry_backoff: RETRY_INTERVAL,
             chunk_bytes: MAX_CHUNK_BYTES,
@@ -156,21 +156,21 @@ impl Server {
             if local.phase != ShardPhase::Serving {
                 continue;
             }
-            let key = (shard, next.epoch);
-            if store.is_cancelled(shard, next.epoch) {
+            let migration = (shard, next.epoch);
+            if store.is_migration_aborted(shard, next.epoch) {
                 continue;
             }
             if self.migration_control.is_cancelled(shard, next.epoch)
                 || self.migration_control.is_paused(shard)
             {
                 (may_stop_serving, may_pause_writes) = (false, false);
-                self.suspend_transfer(group, key, ctx);
+                self.suspend_transfer(group, migration, ctx);
                 if self.migration_control.is_cancelled(shard, next.epoch) {
-                    self.send_abort(key, to, ctx);
+                    self.send_abort(migration, to, ctx);
                 }
                 continue;
             }
-            let transfer = self.transfers.entry(key).or_default();
+            let transfer = self.transfers.entry(migration).or_default();
             // A target is ready once it adopts `next`. If it also loses shards, it first waits here
             // for its own targets, so count it as ready: groups that swap shards would deadlock.
             let target_ready =
@@ -218,7 +218,9 @@ impl Server {
             (transfer.in_flight, transfer.timed_out) = (None, true);
             // Transfers to a group share one leader guess. Advance it only if it still names the
             // silent node; otherwise three timeouts would cycle through three replicas back to it.
-            if self.presumed_leader(outgoing.to, ctx.id) == transfer.to.map(|(_, node)| node) {
+            if self.presumed_leader(outgoing.to, ctx.id)
+                == transfer.unacked_recipient.map(|(_, node)| node)
+            {
                 self.guess_next_leader(outgoing.to);
             }
         }
@@ -275,7 +277,7 @@ impl Server {
                 return;
             }
             transfer.probed_at = is_probe.then_some(ctx.now).or(transfer.probed_at);
-            (transfer.in_flight, transfer.to, transfer.leader_hint) =
+            (transfer.in_flight, transfer.unacked_recipient, transfer.leader_hint) =
                 (Some((ctx.now, bytes)), Some((outgoing.to, to)), None);
             self.transfers.insert(key, transfer);
             if is_throttled {
@@ -301,7 +303,7 @@ impl Server {
         let since = transfer.throttled_period.map_or(now, |(first, _)| first);
         // A transfer that was deferred within `recent_window` counts as still waiting.
         let queue = || self.transfers.values().filter_map(|it| it.throttled_period);
-        let is_retransmission = transfer.to.is_some();
+        let is_retransmission = transfer.unacked_recipient.is_some();
         let must_yield = is_retransmission
             && queue().any(|(first, last)| first < since && now.since(last) <= recent_window);
         let budget = self.throttle_budget(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
@@ -375,7 +377,7 @@ impl Server {
         for transfer in
             self.transfers.values_mut().filter(|_| self.migration_control.rate_limit.is_some())
         {
-            if transfer.to.is_some_and(|(to, _)| to == group) {
+            if transfer.unacked_recipient.is_some_and(|(to, _)| to == group) {
                 transfer.leader_hint = Some(leader);
             }
         }
@@ -461,7 +463,7 @@ fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -
     let OutgoingShard { shard, epoch, from, to, ref data } = *outgoing;
     let CopyBatch { items, end, handoff, is_final } = batch;
     // A transaction's writes are visible from its commit timestamp, which `items` do not record.
-    let txn_commit_timestamps = data.backdated(&items);
+    let txn_commit_timestamps = data.backdated_versions_of_items(&items);
     let (start, items, total_keys) = (start.clone(), items.into(), data.key_count());
     let (requested_key, is_dual_write, shard_checksum) = (None, false, None);
     MigrationChunk {

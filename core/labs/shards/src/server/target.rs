@@ -121,8 +121,8 @@ impl Server {
                 return self.send_aborted((*shard, *epoch), ctx);
             }
             ApplyResult::Adopted(transition) => {
-                self.reset_load(group, &transition.configuration);
-                return self.end_pause(group, transition.configuration.epoch, ctx);
+                self.reset_load_after_split_or_merge(group, &transition.configuration);
+                return self.release_held_writes(group, transition.configuration.epoch, ctx);
             }
             _ => return,
         };

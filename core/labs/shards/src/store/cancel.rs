@@ -14,7 +14,7 @@ impl GroupStore {
     }
 
     #[must_use]
-    pub fn is_cancelled(&self, shard: ShardId, epoch: u32) -> bool {
+    pub fn is_migration_aborted(&self, shard: ShardId, epoch: u32) -> bool {
         self.aborted_outgoing.contains_key(&(shard, epoch))
             || self.has_aborted_incoming(shard, epoch)
     }

@@ -61,8 +61,8 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
     (times, [leader_of("g1"), leader_of("g2"), leader_of("the controller")])
 }
 
-fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
-    let base = SCENARIO.replace("STRATEGY", strategy) + extra;
+fn crash_scenarios(strategy: &str, extra_lines: &str) -> Vec<String> {
+    let base = SCENARIO.replace("STRATEGY", strategy) + extra_lines;
     let (times, leaders) = crash_points(&run_headless(LABS, &base));
     let mut scenarios = Vec::new();
     // `wipe` is a crash that also erases the disk. `c1` is the first client.
@@ -81,13 +81,13 @@ fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
 #[test]
 fn migration_survives_crash_at_each_step() {
     let (quick_stride, full_stride) = (997, 113);
-    let step = scale::step(quick_stride, full_stride);
-    for (strategy, extra) in
+    let stride = scale::step(quick_stride, full_stride);
+    for (strategy, extra_lines) in
         STRATEGIES.into_iter().flat_map(|strategy| [(strategy, ""), (strategy, CANCEL_COMMAND)])
     {
-        let scenarios = crash_scenarios(strategy, extra);
+        let scenarios = crash_scenarios(strategy, extra_lines);
         assert!(scenarios.len() > 150, "{strategy}: too few crash points");
-        let sample: Vec<String> = scenarios.into_iter().step_by(step).collect();
+        let sample: Vec<String> = scenarios.into_iter().step_by(stride).collect();
         scale::par_map(&sample, |scenario| assert_holds(&run_headless(LABS, scenario)));
     }
 }
@@ -110,7 +110,7 @@ fn group_leader_selector_restarts_the_crashed_node() {
             (0, 0),
             "{group}"
         );
-        let mut machines = |millis: u64| {
+        let mut machines_at_millis = |millis: u64| {
             session.seek(Time(millis * 1_000));
             session
                 .views::<Process>()
@@ -121,13 +121,18 @@ fn group_leader_selector_restarts_the_crashed_node() {
         let is_leader = |it: &&ShardMachineView| {
             it.replicas.iter().any(|it| it.group.ends_with(group) && it.is_leader)
         };
-        let leader = machines(1_999)
+        let leader = machines_at_millis(1_999)
             .iter()
             .find(is_leader)
             .expect("group should have a leader")
             .name
             .clone();
-        assert!(machines(2_900).iter().find(is_leader).is_some_and(|next| next.name != leader));
+        assert!(
+            machines_at_millis(2_900)
+                .iter()
+                .find(is_leader)
+                .is_some_and(|next| next.name != leader)
+        );
         let events = session.events(0, u32::MAX).into_iter();
         // Selects the crash at 2 s and the restart at 3 s, omitting the skew and the node starts.
         let faults = events.filter(|it| it.lane == TimelineLane::Fault && it.at.0 % 1_000_000 == 0);

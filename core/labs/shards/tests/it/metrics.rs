@@ -225,7 +225,7 @@ fn chunked_dedup_table_survives_faults() {
 
 /// The 2,000 clients of `a` and `b` fill the deduplication table; `c` writes while it is copied.
 #[test]
-fn late_dual_write_does_not_block_client_chunks() {
+fn dual_writes_do_not_block_dedup_table_chunks() {
     for seed in [1, 5] {
         run_checked(&format!(
             "seed {seed}\nnetwork latency 1ms..10ms\nshards 3 machines, 2 groups, 1 shard, moves dual-write\n\
@@ -277,7 +277,7 @@ fn partitioned_leader_counts_as_outage() {
 }
 
 #[test]
-fn key_downtime_includes_open_waits() {
+fn key_downtime_includes_requests_still_waiting() {
     let text = "shards 3 machines, 2 groups, 2 shards\nload 400 keys, values 1kB\ntraffic c: 50/s, 100% get\n\
                 at 500ms throttle-moves 10kB/s\nat 1s move s0 to g2\nend 5s\nexpect shard-moves = 0";
     for (extra, downtime) in [("", "in 3s..4s"), ("at 2s cancel-move s0", "in 500ms..1500ms")] {

@@ -445,7 +445,8 @@ mod dslabs {
         let mut session = run_checked(&format!(
             "{RELIABLE}shards 9 machines, 1 group, 10 shards\n{COMMANDS}end 5s\n"
         ));
-        let configs: Vec<_> = configurations(&mut session).into_iter().map(|(_, config)| config).collect();
+        let configs: Vec<_> =
+            configurations(&mut session).into_iter().map(|(_, config)| config).collect();
         let cluster =
             session.lab_clusters::<Process>().next().expect("scenario should have a sharded store");
         let last = cluster.nodes().last().and_then(|node| cluster.machine(node));

@@ -386,7 +386,7 @@ fn concurrent_updates_follow_the_isolation_level() {
 
 #[test]
 fn shard_failure_before_prepare_aborts() {
-    let transfer = |faults: &str, read_time: &str| {
+    let run_update = |faults: &str, read_time: &str| {
         run_to_end(
             LABS,
             &format!(
@@ -396,16 +396,16 @@ fn shard_failure_before_prepare_aborts() {
             ),
         )
     };
-    let session = transfer("", "5s");
+    let session = run_update("", "5s");
     assert_eq!(client_results(&session, "bob"), ["390"]);
     // The restarted shard has lost its unprepared writes.
-    let session = transfer("at 3.5s crash n1\nat 3.6s restart n1", "5s");
+    let session = run_update("at 3.5s crash n1\nat 3.6s restart n1", "5s");
     let ann = client_results(&session, "ann");
     // Ann's statements are CREATE TABLE, INSERT, BEGIN, UPDATE and, at index 4, COMMIT.
     assert!(ann[4].contains("was restarted"), "{ann:?}");
     assert_eq!(client_results(&session, "bob"), ["400"]);
     // The partitioned shard never votes, so the transaction aborts.
-    let session = transfer("at 3.5s partition n1 | gateway\nat 5s heal", "6s");
+    let session = run_update("at 3.5s partition n1 | gateway\nat 5s heal", "6s");
     let ann = client_results(&session, "ann");
     assert!(ann[4].starts_with("TimedOut"), "{ann:?}");
     assert_eq!(client_results(&session, "bob"), ["400"]);

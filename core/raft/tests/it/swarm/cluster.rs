@@ -43,7 +43,7 @@ pub(crate) struct Outcome {
     /// Snapshot chunks that were duplicated and delayed.
     pub(crate) delayed_chunks: u32,
     /// Nodes that were crashed again while they recovered from a corrupted disk.
-    pub(crate) recovery_crashes: u32,
+    pub(crate) recovery_crash_faults: u32,
     /// Nodes crashed by `check_minority_outage`.
     pub(crate) minority_outage_nodes: u32,
     pub(crate) events: u32,
@@ -60,7 +60,7 @@ pub(crate) struct SwarmRun {
     /// The highest index committed by any node.
     committed: Index,
     /// Pending reads and the commit index when each was issued.
-    reads: BTreeMap<RequestId, Index>,
+    pending_reads: BTreeMap<RequestId, Index>,
     /// A node whose disk reports syncs before they are durable, and which therefore must not crash.
     lying_disk: Option<NodeId>,
     leases_enabled: bool,
@@ -139,7 +139,7 @@ impl SwarmRun {
             events,
             checksums: BTreeMap::new(),
             committed: Index(0),
-            reads: BTreeMap::new(),
+            pending_reads: BTreeMap::new(),
             lying_disk,
             leases_enabled,
             unlimited_disk_loss,
@@ -242,7 +242,8 @@ impl SwarmRun {
     }
 
     fn check_read(&mut self, id: RequestId, reply: &Reply, node: NodeId) {
-        let (Some(min_read_index), Reply::ReadAt(index)) = (self.reads.remove(&id), reply) else {
+        let (Some(min_read_index), Reply::ReadAt(index)) = (self.pending_reads.remove(&id), reply)
+        else {
             return;
         };
         self.outcome.reads += 1;
@@ -297,7 +298,7 @@ impl SwarmRun {
         let mut events = Vec::new();
         let id = self.world.request(node, command, &mut events);
         if is_read {
-            self.reads.insert(id, min_read_index);
+            self.pending_reads.insert(id, min_read_index);
         }
         self.events.append(&mut events);
         self.process_events();
@@ -311,10 +312,10 @@ impl SwarmRun {
         }
     }
 
-    pub(crate) fn run_with_faults(mut self, faults: u32) -> Outcome {
+    pub(crate) fn run_with_faults(mut self, fault_count: u32) -> Outcome {
         self.process_events();
         self.run_for(Duration::millis(400));
-        for _ in 0..faults {
+        for _ in 0..fault_count {
             self.inject_random_fault();
             for _ in 0..self.rng.below(5) {
                 self.propose_commands();

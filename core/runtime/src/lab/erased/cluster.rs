@@ -63,7 +63,8 @@ pub trait DynSpec: DynEq {
         resolve: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool>;
     /// Checks limits shared with the scenario's other clusters of this lab.
-    fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> ParseResult<()>;
+    fn check_shared_limits(&self, reader: &mut Reader<'_, '_>, others: &[&Spec])
+    -> ParseResult<()>;
     fn clock_drift_warning(
         &self,
         drift_range_ppm: (i32, i32),
@@ -72,7 +73,7 @@ pub trait DynSpec: DynEq {
     /// Creates the cluster's empty metrics.
     fn new_metrics(&self) -> LabMetrics;
     fn build(&self, context: &mut dyn BuildContext) -> ClusterState;
-    fn apply_change(
+    fn apply_topology_change(
         &self,
         state: &ClusterState,
         change: &TopologyChange,
@@ -125,7 +126,11 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         L::Spec::restores_initial_state(command.get::<L>()?, common, resolve)
     }
 
-    fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> ParseResult<()> {
+    fn check_shared_limits(
+        &self,
+        reader: &mut Reader<'_, '_>,
+        others: &[&Spec],
+    ) -> ParseResult<()> {
         self.0.check_shared_limits(reader, others.iter().filter_map(|other| other.get::<L>()))
     }
 
@@ -148,7 +153,7 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         ClusterState::new::<L>(self.0.build(&mut Builder::new(context)))
     }
 
-    fn apply_change(
+    fn apply_topology_change(
         &self,
         state: &ClusterState,
         change: &TopologyChange,
@@ -302,7 +307,7 @@ pub trait DynCommand: DynEq + DynClone {
     /// `state` is indexed by cluster.
     fn command_request(
         &self,
-        state: &mut [ClusterState],
+        cluster_states: &mut [ClusterState],
         world: &World<Process>,
         nodes: &NodeTable,
         node: NodeId,
@@ -334,7 +339,7 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
 
     fn command_request(
         &self,
-        state: &mut [ClusterState],
+        cluster_states: &mut [ClusterState],
         world: &World<Process>,
         nodes: &NodeTable,
         node: NodeId,
@@ -342,7 +347,8 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
         // A node of another lab has no configuration of lab `L`.
         cluster.config(node)?;
-        let state = Typed::<L, _>::downcast_mut(&mut *state.get_mut(cluster.cluster_index())?.0)?;
+        let state =
+            Typed::<L, _>::downcast_mut(&mut *cluster_states.get_mut(cluster.cluster_index())?.0)?;
         L::Spec::command_request(&self.0, state, cluster, node).map(Request::new::<L>)
     }
 }

@@ -142,7 +142,7 @@ pub trait DynProcess: Any + Debug + DynClone {
     /// Completed and total units of that work.
     fn precompute_progress(&self) -> Option<(usize, usize)>;
     /// The term in which the node leads or, with several Raft groups, how many of them it leads.
-    fn leader_term(&self) -> Option<u32>;
+    fn leader_rank(&self) -> Option<u32>;
     /// The term in which the node leads the named Raft group.
     fn group_leader_term(&self, name: &str) -> Option<u32>;
     /// Number of operations in a client's queue.
@@ -175,7 +175,7 @@ impl<L: Lab> DynProcess for Typed<L, L> {
         L::Spec::precompute_progress(&self.0)
     }
 
-    fn leader_term(&self) -> Option<u32> {
+    fn leader_rank(&self) -> Option<u32> {
         L::Spec::leader_rank(&self.0)
     }
 

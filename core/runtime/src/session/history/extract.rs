@@ -28,7 +28,7 @@ struct HistoryBuilder {
     last_step: Option<(NodeId, u32)>,
     /// Initial value and load event of each key not yet accessed.
     loaded: BTreeMap<Symbol, (Symbol, u32)>,
-    clients: BTreeMap<NodeId, u32>,
+    client_indexes: BTreeMap<NodeId, u32>,
     /// Row limit and invocation event of each pending scan.
     pending_scans: BTreeMap<(NodeId, u32), (u16, u32)>,
     /// All loaded or written keys, tracked only if the run has scans. A loaded key maps to its
@@ -91,8 +91,8 @@ impl HistoryExtractor {
 
     fn record_event(&mut self, event: &Event<Process>, run: &Run, has_scans: bool) {
         let SimEventKind::Traced(traced) = &event.kind else { return };
-        let Some(entry) = run.nodes.get(event.node) else { return };
-        let Some(builder) = self.builders.get_mut(entry.cluster) else { return };
+        let Some(node_info) = run.nodes.get(event.node) else { return };
+        let Some(builder) = self.builders.get_mut(node_info.cluster) else { return };
         if let TraceEvent::Script(ScriptEvent::Loaded(batch)) = traced {
             for item in &batch.items {
                 let key = builder.history.symbols.intern(item.key.text());
@@ -109,7 +109,7 @@ impl HistoryExtractor {
             client::ClientEvent::Invoked(invocation) if invocation.is_historical => {
                 builder.historical_reads += 1;
             }
-            client::ClientEvent::Invoked(invocation) if entry.role == Role::Client => {
+            client::ClientEvent::Invoked(invocation) if node_info.role == Role::Client => {
                 let client::Invocation { op, kind, key, value, expected, .. } = &**invocation;
                 if has_scans && !kind.is_read() {
                     builder.mark_written(key);
@@ -137,14 +137,14 @@ impl HistoryExtractor {
                 builder.record_invocation(
                     (event.node, event.cause),
                     *op,
-                    &entry.name,
+                    &node_info.name,
                     key,
                     input,
                     event.seq,
                 );
             }
             client::ClientEvent::Completed { op, outcome: Outcome::Rows(rows) } => {
-                builder.record_scan((event.node, *op), &entry.name, rows, event.seq);
+                builder.record_scan((event.node, *op), &node_info.name, rows, event.seq);
             }
             client::ClientEvent::Completed { op, outcome } => {
                 builder.record_response(event.node, *op, outcome, event.seq);
@@ -190,7 +190,7 @@ impl HistoryBuilder {
             Some(operation) => self.extend_batch(node, op, operation, (key, input)),
             None => {
                 let client = self.client_index(node, client_name);
-                self.push(client, key, input, seq);
+                self.push_open_operation(client, key, input, seq);
                 0
             }
         };
@@ -204,7 +204,7 @@ impl HistoryBuilder {
         if let Some((value, load_seq)) = self.loaded.remove(&key) {
             // The loader is not a real node, so it uses the simulator's own ID.
             let client = self.client_index(NodeId::WORLD, PRELOAD_CLIENT_NAME);
-            self.push(client, key, Input::Put(value), load_seq);
+            self.push_open_operation(client, key, Input::Put(value), load_seq);
             self.complete_last(Output::Done, load_seq);
         }
     }
@@ -246,7 +246,7 @@ impl HistoryBuilder {
             let key = self.history.symbols.intern(key.text());
             self.record_initial_write(key);
             let client = self.client_index(node, client_name);
-            self.push(client, key, Input::Get, invoked_seq);
+            self.push_open_operation(client, key, Input::Get, invoked_seq);
             self.complete_last(Output::Found(found), seq);
         }
     }
@@ -285,7 +285,7 @@ impl HistoryBuilder {
 
     /// Appends an operation that has not returned yet. Logical timestamps are `2 * seq`, so that an
     /// initial write, invoked and completed by one event, can return one tick after its invocation.
-    fn push(&mut self, client: u32, key: Symbol, input: Input, seq: u32) {
+    fn push_open_operation(&mut self, client: u32, key: Symbol, input: Input, seq: u32) {
         self.history.operations.push(Operation {
             client,
             key,
@@ -350,13 +350,13 @@ impl HistoryBuilder {
     }
 
     fn client_index(&mut self, node: NodeId, client_name: &str) -> u32 {
-        if let Some(client) = self.clients.get(&node) {
+        if let Some(client) = self.client_indexes.get(&node) {
             return *client;
         }
         let symbol = self.history.symbols.intern(client_name);
         let client = self.history.clients.len() as u32;
         self.history.clients.push(symbol);
-        self.clients.insert(node, client);
+        self.client_indexes.insert(node, client);
         client
     }
 }

@@ -111,10 +111,13 @@ impl HistoryFileCheck {
         let history = &**self.checker.history();
         if let Some(report) = &self.isolation {
             let (verdict, holds, reason) = summarize(report);
-            let view =
-                view_model::history_view(&self.checker, /* key */ None, /* counterexample_only */ false, reason, &|_, logical_time| {
-                    u64::from(logical_time)
-                });
+            let view = view_model::history_view(
+                &self.checker,
+                /* key */ None,
+                /* counterexample_only */ false,
+                reason,
+                &|_, logical_time| u64::from(logical_time),
+            );
             return OperationHistoryView { verdict, holds, ..view };
         }
         let reason = match (self.checker.verdict(), self.checker.violation()) {
@@ -154,14 +157,16 @@ impl HistoryFileCheck {
 mod tests {
     use super::*;
 
-    const STALE: &str = "INFO  jepsen.util - 0 :invoke :write 1\nINFO  jepsen.util - 0 :ok :write 1
+    const STALE_READ_LOG: &str =
+        "INFO  jepsen.util - 0 :invoke :write 1\nINFO  jepsen.util - 0 :ok :write 1
 INFO  jepsen.util - 1 :invoke :write 2\nINFO  jepsen.util - 1 :ok :write 2
 INFO  jepsen.util - 2 :invoke :read nil\nINFO  jepsen.util - 3 :invoke :read nil
 INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 
     #[test]
     fn reports_minimal_counterexample() {
-        let mut check = HistoryFileCheck::open("", STALE.as_bytes()).expect("valid Jepsen log");
+        let mut check =
+            HistoryFileCheck::open("", STALE_READ_LOG.as_bytes()).expect("valid Jepsen log");
         while !check.advance(5) {}
         let (_, total_operations) = check.progress();
         assert_eq!(total_operations, 4);
@@ -191,7 +196,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
             HistoryFileCheck::open("", b"apples").map(|_| ()).map_err(|(line, _)| line),
             Err(1)
         );
-        let truncated = STALE.replace("3 :ok :read 2", "3 :o");
+        let truncated = STALE_READ_LOG.replace("3 :ok :read 2", "3 :o");
         assert_eq!(
             HistoryFileCheck::open("", truncated.as_bytes()).map(|_| ()).map_err(|(line, _)| line),
             Err(7)

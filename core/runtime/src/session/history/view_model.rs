@@ -122,11 +122,11 @@ pub fn history_view(
     view.key_operations = operation_count(chosen) as u32;
     let violation = violation.filter(|_| is_violated(chosen));
     // With a violation, only the history before the culprit's return has a linearization.
-    let ordered =
+    let linearization =
         violation.map_or(partition.order.as_slice(), |it| it.prefix_linearization.as_slice());
-    let states = states(history, &partition.keys, ordered);
+    let states = states(history, &partition.keys, linearization);
     let is_multi_key = partition.keys.len() > 1;
-    let position_in_order = |index: u32| ordered.iter().position(|it| *it == index);
+    let position_in_order = |index: u32| linearization.iter().position(|it| *it == index);
     let shown = match violation.filter(|_| counterexample_only) {
         Some(violation) => violation.counterexample.as_slice(),
         None => partition.operations.as_slice(),
@@ -164,7 +164,7 @@ fn visible_window(operations: &[u32], culprit: Option<u32>) -> &[u32] {
     let culprit_position =
         culprit.and_then(|culprit| operations.iter().position(|index| *index == culprit));
     let end = culprit_position
-        .map_or(MAX_HISTORY_BARS, |last| (last + BARS_AFTER_CULPRIT).max(MAX_HISTORY_BARS))
+        .map_or(MAX_HISTORY_BARS, |position| (position + BARS_AFTER_CULPRIT).max(MAX_HISTORY_BARS))
         .min(operations.len());
     &operations[end.saturating_sub(MAX_HISTORY_BARS)..end]
 }
@@ -180,10 +180,12 @@ fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
         let operation = history.operations[*index as usize];
         // The checker ignores the output of an operation that returned after the culprit. If the
         // recorded output is illegal in this order, replay the operation without it.
-        let open = Operation { output: Output::Unknown, ..operation };
+        let without_output = Operation { output: Output::Unknown, ..operation };
         // `KvEntry` is the sequential model of one key; `apply` fails if the output is illegal.
         let next = model::apply(&KvEntry, history, &values, &operation);
-        values = next.or_else(|| model::apply(&KvEntry, history, &values, &open)).unwrap_or(values);
+        values = next
+            .or_else(|| model::apply(&KvEntry, history, &values, &without_output))
+            .unwrap_or(values);
         // A key without an entry still has its initial value; an entry of `None` means no value.
         let format_value = |key: Symbol| match values.get(&key) {
             Some(Some(text)) => truncate_start(text),

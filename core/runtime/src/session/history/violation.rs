@@ -26,7 +26,7 @@ pub(super) fn describe_violation(
     let key = history.symbols.display(culprit.key);
     let client_name = |op_index: u32| history.client_name(op_index).to_string();
     let time_of = |seq: u32| trace.get(seq).map_or(Time::ZERO, |event| event.at);
-    let observation = match (culprit.input, culprit.output) {
+    let culprit_clause = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => format!(
             "{} read {key} = {} at {}",
             client_name(violation.culprit),
@@ -41,7 +41,7 @@ pub(super) fn describe_violation(
             history.format_return(violation.culprit)
         ),
     };
-    let observed = match (culprit.input, culprit.output) {
+    let observed_value = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => Some(found),
         (Input::Cas { expected: from, .. }, Output::Done) => Some(from),
         _ => None,
@@ -63,11 +63,11 @@ pub(super) fn describe_violation(
         _ => None,
     };
     // A counterexample of one operation fails on its own: no write accounts for the value it saw.
-    if observed.is_some_and(|observed| observed != shardlab_check::ABSENT)
+    if observed_value.is_some_and(|observed| observed != shardlab_check::ABSENT)
         && violation.counterexample.len() == 1
-        && !violation.counterexample.iter().any(|index| written_value(index) == observed)
+        && !violation.counterexample.iter().any(|index| written_value(index) == observed_value)
     {
-        return format!("{observation}, but that value was never written.");
+        return format!("{culprit_clause}, but that value was never written.");
     }
     // Find the last operation that completed before the culprit began and implies a different
     // value.
@@ -79,36 +79,38 @@ pub(super) fn describe_violation(
         };
         **index != violation.culprit
             && operation.return_time < culprit.call_time
-            && found != observed
+            && found != observed_value
     });
     let last = before.max_by_key(|index| history.operations[**index as usize].return_time);
     let Some(last) = last else {
         let count = violation.counterexample.len();
-        return format!("{observation}, and these {count} operations have no valid linearization.");
+        return format!(
+            "{culprit_clause}, and these {count} operations have no valid linearization."
+        );
     };
     let operation = &history.operations[*last as usize];
     let time = time_of(operation.return_ref);
     // A synthetic client writes the values that keys held before the run began.
     if client_name(*last) == PRELOAD_CLIENT_NAME {
         return format!(
-            "{observation}, although the key was preloaded by {}.",
+            "{culprit_clause}, although the key was preloaded by {}.",
             history.format_call(*last)
         );
     }
     match (operation.input, operation.output) {
         (Input::Get, Output::Found(found)) => {
             let found = history.format_value(found);
-            format!("{observation}, after {} had read {found} at {time}.", client_name(*last))
+            format!("{culprit_clause}, after {} had read {found} at {time}.", client_name(*last))
         }
         (Input::Put(value), _) => {
             let value = history.format_value(value);
             format!(
-                "{observation}, after {}'s write of {value} had been acknowledged at {time}.",
+                "{culprit_clause}, after {}'s write of {value} had been acknowledged at {time}.",
                 client_name(*last)
             )
         }
         _ => format!(
-            "{observation}, after {}'s {} had been acknowledged at {time}.",
+            "{culprit_clause}, after {}'s {} had been acknowledged at {time}.",
             client_name(*last),
             history.format_call(*last)
         ),
@@ -124,7 +126,7 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
         format!("{}'s {}", history.client_name(index), history.format_operation_with_keys(index))
     };
     let culprit = violation.culprit;
-    let observation = format!("{} completed at {}", describe(culprit), time_of(culprit));
+    let culprit_clause = format!("{} completed at {}", describe(culprit), time_of(culprit));
     let others = || violation.counterexample.iter().copied().filter(|index| *index != culprit);
     // The last operation that completed before the culprit began.
     let completed =
@@ -151,7 +153,7 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
     }
     let count = violation.counterexample.len();
     format!(
-        "{observation}{after}{atomicity_note}: these {count} operations on {} have no valid \
+        "{culprit_clause}{after}{atomicity_note}: these {count} operations on {} have no valid \
          linearization.",
         history.format_keys(&keys)
     )

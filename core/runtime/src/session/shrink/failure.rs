@@ -43,7 +43,7 @@ pub(super) struct FailureSignature {
 pub(super) enum OutageSeverity {
     /// Some running node can reach a majority.
     #[default]
-    Minority,
+    QuorumAvailable,
     /// No running node can reach a majority.
     QuorumLost,
     /// No node is running.
@@ -153,7 +153,7 @@ const MAX_CONNECTIVITY_NODES: usize = 64;
 impl OutageSeverity {
     /// Runs the session to its end and returns the worst outage.
     pub(super) fn worst_in_run(session: &mut Session) -> Self {
-        let (mut worst, mut next_seq) = (Self::Minority, 0);
+        let (mut worst, mut next_seq) = (Self::QuorumAvailable, 0);
         loop {
             let ended = session.compute_without_checkpoints(1);
             let trace = session.timeline.trace();
@@ -202,7 +202,7 @@ impl OutageSeverity {
                 false => up.iter().map(|node| reachable(*node)).max().unwrap_or(0),
             };
             match max_reachable {
-                _ if 2 * max_reachable > nodes.len() => Self::Minority,
+                _ if 2 * max_reachable > nodes.len() => Self::QuorumAvailable,
                 0 => Self::Total,
                 _ => Self::QuorumLost,
             }

@@ -52,8 +52,9 @@ pub(super) fn to_text(digits: &[u32]) -> String {
 /// The number of decimal digits, not of limbs.
 
 pub(super) fn digit_count(digits: &[u32]) -> usize {
-    let highest = digits.last().map_or(0, |it| it.checked_ilog10().unwrap_or(0) as usize + 1);
-    digits.len().saturating_sub(1) * LIMB_DIGITS + highest
+    let top_limb_digits =
+        digits.last().map_or(0, |it| it.checked_ilog10().unwrap_or(0) as usize + 1);
+    digits.len().saturating_sub(1) * LIMB_DIGITS + top_limb_digits
 }
 
 pub(super) fn compare(left: &[u32], right: &[u32]) -> Ordering {
@@ -77,21 +78,21 @@ pub(super) fn sum(left: &[u32], right: &[u32]) -> Digits {
 pub(super) fn difference(minuend: &[u32], right: &[u32]) -> Digits {
     let mut result = minuend.to_vec();
     let mut borrow = 0;
-    for (pos, digit) in result.iter_mut().enumerate() {
+    for (pos, limb) in result.iter_mut().enumerate() {
         let subtrahend = u64::from(right.get(pos).copied().unwrap_or(0)) + borrow;
-        borrow = u64::from(u64::from(*digit) < subtrahend);
-        *digit = (u64::from(*digit) + borrow * BASE - subtrahend) as u32;
+        borrow = u64::from(u64::from(*limb) < subtrahend);
+        *limb = (u64::from(*limb) + borrow * BASE - subtrahend) as u32;
     }
     trimmed(result)
 }
 
 pub(super) fn product(left: &[u32], right: &[u32]) -> Digits {
     let mut result = vec![0; left.len() + right.len()];
-    for (pos, digit) in left.iter().enumerate() {
+    for (pos, limb) in left.iter().enumerate() {
         let mut carry = 0;
-        for (offset, right) in right.iter().enumerate() {
-            carry += u64::from(*digit) * u64::from(*right) + u64::from(result[pos + offset]);
-            result[pos + offset] = (carry % BASE) as u32;
+        for (right_pos, right) in right.iter().enumerate() {
+            carry += u64::from(*limb) * u64::from(*right) + u64::from(result[pos + right_pos]);
+            result[pos + right_pos] = (carry % BASE) as u32;
             carry /= BASE;
         }
         result[pos + right.len()] = carry as u32;
@@ -142,11 +143,11 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
             // Still one too high: add the divisor back.
             estimate -= 1;
             let mut carry = 0;
-            for (digit, divisor_limb) in
+            for (limb, divisor_limb) in
                 remainder[pos..=pos + width].iter_mut().zip(divisor.iter().chain(&[0]))
             {
-                carry += u64::from(*digit) + u64::from(*divisor_limb);
-                *digit = (carry % BASE) as u32;
+                carry += u64::from(*limb) + u64::from(*divisor_limb);
+                *limb = (carry % BASE) as u32;
                 carry /= BASE;
             }
         }
@@ -159,24 +160,24 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
 /// Subtracts `divisor * quotient` in place; returns false on underflow.
 fn sub_mul(remainder: &mut [u32], divisor: &[u32], quotient: u64) -> bool {
     let mut borrow = 0;
-    for (digit, divisor_limb) in remainder.iter_mut().zip(divisor.iter().chain(&[0])) {
+    for (limb, divisor_limb) in remainder.iter_mut().zip(divisor.iter().chain(&[0])) {
         borrow += u64::from(*divisor_limb) * quotient;
         let subtrahend = borrow % BASE;
         borrow /= BASE;
-        if u64::from(*digit) < subtrahend {
+        if u64::from(*limb) < subtrahend {
             borrow += 1;
-            *digit += BASE as u32;
+            *limb += BASE as u32;
         }
-        *digit -= subtrahend as u32;
+        *limb -= subtrahend as u32;
     }
     borrow == 0
 }
 
 fn div_rem_limb(digits: &[u32], divisor: u32) -> (Digits, Digits) {
     let (mut quotient, mut remainder) = (digits.to_vec(), 0);
-    for digit in quotient.iter_mut().rev() {
-        let partial_dividend = remainder * BASE + u64::from(*digit);
-        *digit = (partial_dividend / u64::from(divisor)) as u32;
+    for limb in quotient.iter_mut().rev() {
+        let partial_dividend = remainder * BASE + u64::from(*limb);
+        *limb = (partial_dividend / u64::from(divisor)) as u32;
         remainder = partial_dividend % u64::from(divisor);
     }
     (trimmed(quotient), from_u128(remainder.into()))
@@ -192,13 +193,13 @@ mod tests {
 
     /// Favors extreme limbs, which exercise the quotient correction.
     fn random_digits(rng: &mut Rng, max_limbs: u64) -> Digits {
-        let digit = |rng: &mut Rng| match rng.below(4) {
+        let limb = |rng: &mut Rng| match rng.below(4) {
             0 => 0,
             1 => 999_999_999,
             2 => 500_000_000 - rng.below(2) as u32,
             _ => rng.below(1_000_000_000) as u32,
         };
-        super::trimmed((0..rng.below(max_limbs)).map(|_| digit(rng)).collect())
+        super::trimmed((0..rng.below(max_limbs)).map(|_| limb(rng)).collect())
     }
 
     #[test]

@@ -61,7 +61,7 @@ pub struct Btree {
     pending_reads: PendingReads,
     /// Key range and parent height of each page being read, for validation.
     expected_pages: Vec<(PageId, (Key, Key), u32)>,
-    in_flight: VecDeque<BatchInfo>,
+    in_flight_batches: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
     /// Writes that wait for a checkpoint to free space in the pool.
@@ -126,7 +126,7 @@ impl Btree {
             checkpoint_io_in_flight: false,
             pending_reads: PendingReads::default(),
             expected_pages: Vec::new(),
-            in_flight: VecDeque::new(),
+            in_flight_batches: VecDeque::new(),
             batch: BatchInfo::default(),
             stalled: VecDeque::new(),
             pending_file_removals,
@@ -205,19 +205,19 @@ impl Btree {
         let PageKind::Leaf(entries) = &mut page.kind else { return };
         // After an append to the rightmost leaf, a split moves only the last entry, so that
         // sequential inserts leave full pages.
-        let mut at_end = false;
+        let mut is_rightmost_append = false;
         // An entry without a value is a delete.
         match (entries.binary_search_by_key(&entry.key, |existing| existing.key), entry.value_len) {
             (Ok(index), Some(_)) => entries[index] = entry,
             (Ok(index), None) => drop(entries.remove(index)),
             (Err(index), Some(_)) => {
-                at_end = index > 0 && index == entries.len() && page.high == Key::MAX;
+                is_rightmost_append = index > 0 && index == entries.len() && page.high == Key::MAX;
                 entries.insert(index, entry);
             }
             (Err(_), None) => {}
         }
         while let Some(page) = self.pool.get_mut(id).filter(|page| page.needs_split()) {
-            let upper = page.split(self.next_page, at_end);
+            let upper = page.split(self.next_page, is_rightmost_append);
             let (low, height) = (page.low, page.height);
             self.next_page += 1;
             let separator = (upper.low, upper.id);
@@ -320,7 +320,7 @@ impl Btree {
     }
 
     pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
-        let Some(batch) = self.in_flight.pop_front() else { return };
+        let Some(batch) = self.in_flight_batches.pop_front() else { return };
         if let Some(seq) = batch.wal_seq {
             self.wal.on_durable(seq, out);
         }
@@ -370,7 +370,7 @@ impl Btree {
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
         out.changes.append(&mut self.pending_file_removals);
         if !out.changes.is_empty() {
-            self.in_flight.push_back(core::mem::take(&mut self.batch));
+            self.in_flight_batches.push_back(core::mem::take(&mut self.batch));
         }
     }
 

@@ -160,7 +160,7 @@ impl Job {
 
     /// Whether all table I/O has been issued, leaving only the manifest update.
     #[must_use]
-    pub fn is_written(&self) -> bool {
+    pub fn is_table_io_issued(&self) -> bool {
         self.reads.is_empty() && self.write_batches.is_empty()
     }
 }

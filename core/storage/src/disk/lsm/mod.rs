@@ -344,7 +344,7 @@ impl Lsm {
         }
         // Planted bug: write the manifest before the SSTable that it references.
         let manifest_before_data = job_index == FLUSH && self.bugs.early_manifest;
-        if !job.installed && (manifest_before_data || job.is_written()) {
+        if !job.installed && (manifest_before_data || job.is_table_io_issued()) {
             // Only one manifest may be in flight, since each builds on the previous one.
             if self.next_levels.is_none() {
                 job.io_in_flight = true;

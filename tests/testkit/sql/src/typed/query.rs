@@ -101,14 +101,14 @@ impl StatementGenerator {
     }
 
     pub(super) fn select(&mut self, types: &[ExprType], outer: &Scope, depth: u32) -> String {
-        let (mut from, mut local_scope) = self.table_source(&[], depth);
+        let (mut clauses, mut local_scope) = self.table_source(&[], depth);
         for _ in 0..self.rng.below(u64::from(depth) + 1) {
             let operator =
                 self.choose(&["INNER", "INNER", "INNER", "LEFT", "LEFT", "RIGHT", "FULL"]);
             let is_lateral = matches!(operator, "INNER" | "LEFT") && self.percent_chance(40);
             let (source, joined_columns) =
                 self.table_source(if is_lateral { &local_scope } else { &[] }, depth);
-            from += &format!(
+            clauses += &format!(
                 " {operator} JOIN {source} ON {}",
                 self.join_condition(&local_scope, &joined_columns)
             );
@@ -116,14 +116,17 @@ impl StatementGenerator {
         }
         let full_scope = [&local_scope, outer].concat();
         if !outer.is_empty() && self.percent_chance(50) {
-            from += &format!(" WHERE {}", self.join_condition(outer, &local_scope));
+            clauses += &format!(" WHERE {}", self.join_condition(outer, &local_scope));
         } else if self.percent_chance(65) {
-            from += &format!(" WHERE {}", self.condition(&full_scope, depth));
+            clauses += &format!(" WHERE {}", self.condition(&full_scope, depth));
         }
         let is_grouped = self.percent_chance(30);
-        let keys: Vec<_> = (0..self.rng.below(4)).map(|_| self.choose(&local_scope)).collect();
+        let group_keys: Vec<_> =
+            (0..self.rng.below(4)).map(|_| self.choose(&local_scope)).collect();
         let item = |ty: &ExprType| match is_grouped {
-            true if !keys.is_empty() && self.percent_chance(40) => self.column(*ty, &keys),
+            true if !group_keys.is_empty() && self.percent_chance(40) => {
+                self.column(*ty, &group_keys)
+            }
             true => self.aggregate(*ty, &local_scope, /* is_window */ false),
             false if self.percent_chance(10) => {
                 let call = self.aggregate(*ty, &local_scope, /* is_window */ true);
@@ -135,15 +138,15 @@ impl StatementGenerator {
             false => self.expression(*ty, &full_scope, depth),
         };
         let items = types.iter().map(item).collect::<Vec<_>>().join(", ");
-        if is_grouped && !keys.is_empty() {
-            from += &format!(
+        if is_grouped && !group_keys.is_empty() {
+            clauses += &format!(
                 " GROUP BY {}",
-                keys.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
+                group_keys.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
             );
-            from += self.choose(&["", "", " HAVING count(*) > 1"]);
+            clauses += self.choose(&["", "", " HAVING count(*) > 1"]);
         }
         format!(
-            "SELECT {}{items} FROM {from}",
+            "SELECT {}{items} FROM {clauses}",
             if self.percent_chance(15) { "DISTINCT " } else { "" }
         )
     }

@@ -52,8 +52,8 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     });
     // The CSS class and the label of the node's status.
     let status_badge = Memo::new(move |_| {
-        let lab_state = lab_details.with(|details| details.as_ref().map(|details| details.state));
-        lab_state
+        let lab_badge = lab_details.with(|details| details.as_ref().map(|details| details.state));
+        lab_badge
             .or_else(|| {
                 node_snapshot.with(|node_snapshot| {
                     node_snapshot

@@ -18,7 +18,7 @@ use shardlab_layout::timeline::ticks;
 use shardlab_ui::widgets::focus::focusable;
 use shardlab_ui::widgets::measure::use_element_size;
 
-const LABEL_WIDTH: f64 = 72.0;
+const CLIENT_COLUMN_WIDTH: f64 = 72.0;
 const AXIS_HEIGHT: f64 = 28.0;
 const WIDTH_PER_BAR: f64 = 26.0;
 const MAX_WIDTH: f64 = 5_000.0;
@@ -38,26 +38,27 @@ pub(super) fn history_diagram(
         // A short counterexample fits on screen; a long history scrolls.
         let min_width = if bars.len() <= MAX_UNSCROLLED_BARS { 200.0 } else { 420.0 };
         let (container_width, _) = size.get();
-        let width = (container_width - LABEL_WIDTH - 12.0).max(preferred_width).max(min_width);
+        let width =
+            (container_width - CLIENT_COLUMN_WIDTH - 12.0).max(preferred_width).max(min_width);
         lay_out(&bars, width, AXIS_HEIGHT)
     });
     view! {
         <div class="history-bars" node_ref=node>
             <svg
-                width=move || format_px(LABEL_WIDTH + layout.with(|it| it.scale.width) + 8.0)
+                width=move || format_px(CLIENT_COLUMN_WIDTH + layout.with(|it| it.scale.width) + 8.0)
                 height=move || format_px(layout.with(|it| it.height))
                 role="group"
                 aria-label="Operations by client over time"
             >
                 {move || layout.with(|layout| layout.rows.iter().map(|row| view! {
                     <line class="history-line" x1="0" x2="100%" y1=format_px(row.top) y2=format_px(row.top)></line>
-                    <text class="spacetime-name" x=format_px(LABEL_WIDTH - 10.0) y=format_px(row.y + 4.0) text-anchor="end">{row.client.clone()}</text>
+                    <text class="spacetime-name" x=format_px(CLIENT_COLUMN_WIDTH - 10.0) y=format_px(row.y + 4.0) text-anchor="end">{row.client.clone()}</text>
                 }).collect_view())}
                 <Show when=move || !state.is_imported()
-                    fallback=|| view! { <text class="spacetime-time" x=format_px(LABEL_WIDTH) y="14">"in the order of calls and returns →"</text> }
+                    fallback=|| view! { <text class="spacetime-time" x=format_px(CLIENT_COLUMN_WIDTH) y="14">"in the order of calls and returns →"</text> }
                 >
                     {move || ticks(layout.read().scale, MIN_TICK_GAP).into_iter().map(|tick| {
-                        let x = format_px(LABEL_WIDTH + tick.x);
+                        let x = format_px(CLIENT_COLUMN_WIDTH + tick.x);
                         view! {
                             <line class="spacetime-tick" x1=x.clone() x2=x.clone() y1="20" y2="100%"></line>
                             <text class="spacetime-time" x=x y="14" text-anchor="middle">{tick.label}</text>
@@ -84,7 +85,7 @@ fn faults(state: HistoryState, layout: Memo<HistoryLayout>) -> impl IntoView {
                 lanes.faults.iter().filter(|fault| layout.scale.contains(fault.at.0));
             visible_faults
                 .map(|fault| {
-                    let x = format_px(LABEL_WIDTH + layout.scale.x(fault.at.0));
+                    let x = format_px(CLIENT_COLUMN_WIDTH + layout.scale.x(fault.at.0));
                     view! {
                         <g class="history-fault">
                             <title>{fault.text.clone()}</title>
@@ -103,7 +104,7 @@ fn operation_bar(
     geometry: &BarLayout,
     bar: &OperationBar,
 ) -> impl IntoView + use<> {
-    let (x, y, width) = (LABEL_WIDTH + geometry.x, geometry.y, geometry.width);
+    let (x, y, width) = (CLIENT_COLUMN_WIDTH + geometry.x, geometry.y, geometry.width);
     let mut class = String::from("operation");
     for (enabled, name) in [
         (bar.is_unlinearizable, " culprit"),
@@ -169,10 +170,10 @@ fn operation_bar(
 /// The operation's position in the linearization. Hidden from screen readers, since the bar's label
 /// includes it.
 fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl IntoView + use<>> {
-    let (point, position) = geometry.point.zip(bar.linearization_position)?;
+    let (point_x, position) = geometry.point.zip(bar.linearization_position)?;
     let middle = format!(
         "translate({},{})",
-        format_px(LABEL_WIDTH + point),
+        format_px(CLIENT_COLUMN_WIDTH + point_x),
         format_px(geometry.y + BAR_HEIGHT / 2.0)
     );
     Some(view! {

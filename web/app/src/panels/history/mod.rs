@@ -256,7 +256,7 @@ fn operation_details(
 ) -> impl IntoView + use<> {
     let is_imported = state.is_imported();
     // `call_id` and `return_id` are line numbers if imported, and trace sequence numbers otherwise.
-    let format_time = |time: u64, line: u32| {
+    let format_time_or_line = |time: u64, line: u32| {
         if is_imported { format!("line {line}") } else { unit::time(time as f64) }
     };
     let position = match bar.linearization_position {
@@ -267,17 +267,17 @@ fn operation_details(
         None if bar.is_unlinearizable => "cannot be linearized".to_owned(),
         None => "not part of the linearization".to_owned(),
     };
-    let (seq, extend_selection) = (bar.return_id, false);
+    let (return_event_seq, extend_selection) = (bar.return_id, false);
     view! {
         <h2>{format!("{}: {}", bar.client, bar.label)}</h2>
         <dl class="rows">
-            <div><dt>"Called"</dt><dd>{format_time(bar.from, bar.call_id)}</dd></div>
-            <div><dt>"Returned"</dt><dd>{bar.returned_at.map_or_else(|| "never (may still take effect)".to_owned(), |to| format_time(to, bar.return_id))}</dd></div>
+            <div><dt>"Called"</dt><dd>{format_time_or_line(bar.from, bar.call_id)}</dd></div>
+            <div><dt>"Returned"</dt><dd>{bar.returned_at.map_or_else(|| "never (may still take effect)".to_owned(), |to| format_time_or_line(to, bar.return_id))}</dd></div>
             <div><dt>"Response"</dt><dd>{bar.response.clone()}</dd></div>
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
         {(!is_imported).then(|| view! {
-            <Button label="Show causes" class="small" data_role="history-causes" on_press=move |()| state.player.select(SelectedItem::Event(seq), extend_selection) />
+            <Button label="Show causes" class="small" data_role="history-causes" on_press=move |()| state.player.select(SelectedItem::Event(return_event_seq), extend_selection) />
         })}
     }
 }

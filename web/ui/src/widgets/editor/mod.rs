@@ -76,7 +76,7 @@ pub fn Editor(
             DEBOUNCE,
         );
     };
-    let caret = move || {
+    let caret_utf16_offset = move || {
         textarea_ref
             .get_untracked()
             .and_then(|textarea| textarea.selection_start().ok().flatten())
@@ -98,7 +98,7 @@ pub fn Editor(
     };
     let on_input = move |event: Event| {
         let value = event_target_value(&event);
-        let offset = utf16_to_byte_offset(&value, caret());
+        let offset = utf16_to_byte_offset(&value, caret_utf16_offset());
         let in_word = value[..offset].chars().next_back().is_some_and(char::is_alphanumeric);
         completions.set((
             if in_word { compute_completions.run((value.clone(), offset)) } else { Vec::new() },
@@ -106,7 +106,7 @@ pub fn Editor(
         ));
         submit(value);
     };
-    let accept = move |completion: CompletionItem| {
+    let apply_completion = move |completion: CompletionItem| {
         let before = draft.get_untracked();
         let (start, end) = (completion.start.min(before.len()), completion.end.min(before.len()));
         if !before.is_char_boundary(start) || !before.is_char_boundary(end) || start > end {
@@ -140,7 +140,7 @@ pub fn Editor(
             " " if ctrl_or_meta => {
                 event.prevent_default();
                 let value = draft.get_untracked();
-                let position = utf16_to_byte_offset(&value, caret());
+                let position = utf16_to_byte_offset(&value, caret_utf16_offset());
                 completions.set((compute_completions.run((value, position)), 0));
             }
             "ArrowDown" if !items.is_empty() => {
@@ -154,7 +154,7 @@ pub fn Editor(
             }
             "Enter" | "Tab" if !items.is_empty() => {
                 event.prevent_default();
-                accept(items[selected].clone());
+                apply_completion(items[selected].clone());
             }
             "Escape" if !items.is_empty() => completions.set((Vec::new(), 0)),
             "Escape" => {
@@ -208,7 +208,7 @@ pub fn Editor(
                             set_timeout(move || { completions.try_set((Vec::new(), 0)); }, BLUR_CLOSE_DELAY);
                         }
                     ></textarea>
-                    <CompletionList completions=completions anchor=popup_anchor on_accept=Callback::new(accept) />
+                    <CompletionList completions=completions anchor=popup_anchor on_accept=Callback::new(apply_completion) />
                 </div>
             </div>
             <ul class="editor-problems" id="editor-problems" data-role="problems">
@@ -221,7 +221,7 @@ pub fn Editor(
                             let (start, end) = (diagnostic.start, diagnostic.end);
                             let fix = diagnostic.fix.clone();
                             let apply_fix = move |replacement: String| {
-                                accept(CompletionItem { text: replacement, detail: String::new(), start, end });
+                                apply_completion(CompletionItem { text: replacement, detail: String::new(), start, end });
                             };
                             view! {
                                 <li class="editor-problem" data-line=diagnostic.line>

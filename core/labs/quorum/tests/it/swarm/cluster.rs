@@ -22,7 +22,7 @@ use shardlab_storage::{Key, Value};
 use super::INVARIANTS;
 use super::faults::EXTRA_FAULT_KINDS;
 
-const STEPS: u32 = 80;
+const SCHEDULE_STEPS: u32 = 80;
 pub(super) const CLIENTS: u32 = 3;
 
 /// Counts that show whether a run exercised each mechanism.
@@ -111,8 +111,10 @@ impl SwarmRun {
                 read_quorum: spec.read_quorum(),
                 write_quorum: spec.write_quorum(),
             };
-            let (timeout, deadline) = (Duration::millis(150), Duration::millis(800));
-            let config = Rc::new(ClientConfig::new((timeout, deadline), router_config));
+            let (attempt_timeout, operation_deadline) =
+                (Duration::millis(150), Duration::millis(800));
+            let config =
+                Rc::new(ClientConfig::new((attempt_timeout, operation_deadline), router_config));
             let rng_stream = 100 + u64::from(client);
             world.add(rng_stream, Config::Client(config), DiskProfile::default());
         }
@@ -206,7 +208,7 @@ impl SwarmRun {
         }
         match self.rng.below(24) {
             0 => self.with_world(|world, out| world.crash(node, out)),
-            1 | 2 => self.start(node),
+            1 | 2 => self.restart_if_down(node),
             3 => self.with_world(|world, out| world.pause(node, out)),
             4 | 5 => self.with_world(|world, out| world.resume(node, out)),
             6 => {
@@ -226,7 +228,7 @@ impl SwarmRun {
                 self.may_lose_disk = false;
                 self.coverage.disk_wipes += 1;
                 self.with_world(|world, out| world.wipe(node, out));
-                self.start(node);
+                self.restart_if_down(node);
             }
             10 => {
                 // An outage longer than the tombstone grace period.
@@ -235,7 +237,7 @@ impl SwarmRun {
                     self.submit_random_op();
                     self.run_for(Duration::millis(400));
                 }
-                self.start(node);
+                self.restart_if_down(node);
             }
             _ => self.submit_random_op(),
         }
@@ -244,7 +246,7 @@ impl SwarmRun {
         self.run_for(Duration::millis(delay_ms));
     }
 
-    pub(super) fn start(&mut self, node: NodeId) {
+    pub(super) fn restart_if_down(&mut self, node: NodeId) {
         if self.world.power(node) == PowerState::Down {
             self.with_world(|world, out| world.start(node, out));
         }
@@ -253,7 +255,7 @@ impl SwarmRun {
     /// Runs the fault schedule, then heals the cluster and lets it converge.
     pub(super) fn simulate(seed: u64, bugs: &[Bug]) -> Self {
         let mut run = Self::new(seed, bugs);
-        for _ in 0..STEPS {
+        for _ in 0..SCHEDULE_STEPS {
             run.step();
         }
         run.with_world(World::heal);
@@ -264,7 +266,7 @@ impl SwarmRun {
         }
         for node in (0..run.nodes).map(NodeId) {
             run.with_world(|world, out| world.resume(node, out));
-            run.start(node);
+            run.restart_if_down(node);
         }
         run.run_for(Duration::seconds(8));
         for _ in 0..12 {

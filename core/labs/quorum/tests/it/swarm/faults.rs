@@ -61,7 +61,7 @@ impl SwarmRun {
     fn crash_and_restart(&mut self, node: NodeId, while_down: impl FnOnce(&mut Self)) {
         self.with_world(|world, out| world.crash(node, out));
         while_down(self);
-        self.start(node);
+        self.restart_if_down(node);
     }
 
     fn submit_op_and_run_ms(&mut self, millis: u64) {
@@ -88,7 +88,7 @@ impl SwarmRun {
                 self.submit_op_and_run_ms(300);
                 self.set_disk(node, healthy);
                 // A failed write halts the node, so it may need a restart.
-                self.start(node);
+                self.restart_if_down(node);
             }
             ExtraFault::LyingFsync => {
                 // A disk that lies about syncing loses data only on a crash.
@@ -155,7 +155,7 @@ impl SwarmRun {
                     self.with_world(|world, out| world.crash(node, out));
                 }
                 self.submit_op_and_run_ms(100);
-                (0..self.nodes).map(NodeId).for_each(|node| self.start(node));
+                (0..self.nodes).map(NodeId).for_each(|node| self.restart_if_down(node));
             }
             ExtraFault::SlowDisk => {
                 let sync_latency = DelayDistribution::Constant(Duration::millis(60));

@@ -61,7 +61,7 @@ fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
 
 /// Every committed membership, by log index.
 fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
-    let mut logs: BTreeMap<String, BTreeMap<u64, MembershipEntry>> = BTreeMap::new();
+    let mut memberships_by_node: BTreeMap<String, BTreeMap<u64, MembershipEntry>> = BTreeMap::new();
     // Keyed by log index, members and whether the membership is joint.
     let mut first_seen: BTreeMap<(u64, Names, bool), u64> = BTreeMap::new();
     let mut committed = BTreeMap::new();
@@ -77,7 +77,7 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
         Vec::new()
     }));
     for event in seqs.into_iter().filter_map(|seq| session.event(seq)) {
-        let log = logs.entry(event.node_name.clone()).or_default();
+        let log = memberships_by_node.entry(event.node_name.clone()).or_default();
         let index_in_text =
             || event.text.split_whitespace().find_map(|word| word.parse::<u64>().ok());
         match event.kind {
@@ -90,11 +90,11 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
             // and was already seen in the log of the replica that took the snapshot.
             "members" if last_snapshot_install.get(&event.node_name) == Some(&event.at) => {}
             "members" => {
-                if let Some((index, mut members)) = parse_membership(event.at.0, &event.text) {
-                    let key = (index, members.members.clone(), members.is_joint);
-                    members.first_seen_micros =
-                        *first_seen.entry(key).or_insert(members.first_seen_micros);
-                    log.insert(index, members);
+                if let Some((index, mut entry)) = parse_membership(event.at.0, &event.text) {
+                    let key = (index, entry.members.clone(), entry.is_joint);
+                    entry.first_seen_micros =
+                        *first_seen.entry(key).or_insert(entry.first_seen_micros);
+                    log.insert(index, entry);
                 }
             }
             "truncated" => {

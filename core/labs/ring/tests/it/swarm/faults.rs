@@ -204,11 +204,11 @@ impl RingFaultSchedule {
                         sides[usize::from(rng.bernoulli(500_000))].push(name);
                     }
                     if sides.iter().all(|side| !side.is_empty()) {
-                        let sign = if kind == "partition" { "|" } else { "->" };
+                        let separator = if kind == "partition" { "|" } else { "->" };
                         self.add_statement(
                             time_ms,
                             format!(
-                                "partition {} {sign} {}",
+                                "partition {} {separator} {}",
                                 sides[0].join(" "),
                                 sides[1].join(" ")
                             ),

@@ -40,19 +40,19 @@ fn half_committed() -> ShardData {
     let mut data = ShardData::default();
     assert_eq!(step(&mut data, "a", &prewrite(), 10), TxnStatus::Locked(MvccTimestamp(10)));
     assert_eq!(step(&mut data, "x", &prewrite(), 20), TxnStatus::Locked(MvccTimestamp(20)));
-    assert!(is_committed(step(&mut data, "a", &TxnStep::Commit(MvccTimestamp(20)), 30)));
+    assert!(is_committed_at_20(step(&mut data, "a", &TxnStep::Commit(MvccTimestamp(20)), 30)));
     data
 }
 
-fn is_committed(status: TxnStatus) -> bool {
+fn is_committed_at_20(status: TxnStatus) -> bool {
     matches!(status, TxnStatus::Committed(MvccTimestamp(20), _))
 }
 
 /// Checks that the lock on "x" blocks client 2 until it is committed at the primary's timestamp.
 fn assert_rolls_forward(mut data: ShardData) {
     assert!(matches!(data.apply(&request(2, "x", 40)), ExecResult::Locked(_)));
-    assert!(is_committed(step(&mut data, "a", &TxnStep::CheckStatus, 50)));
-    assert!(is_committed(step(&mut data, "x", &TxnStep::RollForward(MvccTimestamp(20)), 60)));
+    assert!(is_committed_at_20(step(&mut data, "a", &TxnStep::CheckStatus, 50)));
+    assert!(is_committed_at_20(step(&mut data, "x", &TxnStep::RollForward(MvccTimestamp(20)), 60)));
     for key in [Key::new("a"), Key::new("x")] {
         assert_eq!(data.get_at(&key, MvccTimestamp(19)), Some(Outcome::Absent));
         assert!(matches!(data.get_at(&key, MvccTimestamp(20)), Some(Outcome::Found(_))));
@@ -66,7 +66,7 @@ fn steps_are_idempotent() {
     assert!(data.apply_txn_step(&request(2, "x", 40), &prewrite()).is_err());
     let digest = data.digest();
     for late_step in [prewrite(), TxnStep::RollBack, TxnStep::Commit(MvccTimestamp(99))] {
-        assert!(is_committed(step(&mut data, "a", &late_step, 40)));
+        assert!(is_committed_at_20(step(&mut data, "a", &late_step, 40)));
     }
     assert_eq!(data.digest(), digest);
     let mut data = ShardData::default();
@@ -195,7 +195,11 @@ fn locks_survive_every_migration_strategy() {
                 .next_batch(source, &cursor, is_source_stopped, max_bytes)
                 .expect("strategy should produce a batch");
             let keep_versions = true;
-            copy.ingest(&batch.items, &data.backdated(&batch.items), keep_versions);
+            copy.ingest(
+                &batch.items,
+                &data.backdated_versions_of_items(&batch.items),
+                keep_versions,
+            );
             batch.handoff.iter().for_each(|handoff| copy.apply_handoff(handoff));
             (cursor, is_complete) = (batch.end, batch.is_final);
         }

@@ -11,7 +11,7 @@ use shardlab_base::fixed::{exp2, log2};
 
 const KEYS: u64 = 10_000;
 const OPS_PER_SECOND: usize = 10_000;
-const THRESHOLD: u64 = 2_500;
+const BUSY_OPS_PER_SECOND: u64 = 2_500;
 const TICKS_PER_SECOND: usize = 10;
 const SAMPLE_SECONDS: usize = 10;
 const SEED: u64 = 2;
@@ -29,7 +29,7 @@ impl Region {
     }
 }
 
-fn sample_key(cumulative: &[u64], rng: &mut Rng) -> u64 {
+fn random_key(cumulative: &[u64], rng: &mut Rng) -> u64 {
     let position = rng.below(cumulative[cumulative.len() - 1]);
     cumulative.partition_point(|sum| *sum <= position) as u64
 }
@@ -66,7 +66,7 @@ fn simulate_splits(
         for _ in 0..TICKS_PER_SECOND {
             let mut counts = vec![0_u32; KEYS as usize];
             for _ in 0..OPS_PER_SECOND / TICKS_PER_SECOND {
-                counts[sample_key(cumulative, &mut rng) as usize] += 1;
+                counts[random_key(cumulative, &mut rng) as usize] += 1;
             }
             for (key, count) in (0..).zip(counts).filter(|(_, count)| *count > 0) {
                 let position = regions.partition_point(|it| it.start_key <= key) - 1;
@@ -80,7 +80,7 @@ fn simulate_splits(
         }
         let mut new_regions = Vec::new();
         for region in &mut regions {
-            let is_busy = core::mem::take(&mut region.requests_this_second) >= THRESHOLD;
+            let is_busy = core::mem::take(&mut region.requests_this_second) >= BUSY_OPS_PER_SECOND;
             match &region.sample {
                 _ if !is_busy => region.sample = None,
                 None => region.sample = Some((second, SplitFinder::default())),

@@ -156,8 +156,8 @@ impl SwarmRun {
             self.world.start(node, &mut self.events);
             self.world.resume(node, &mut self.events);
         }
-        let pause_ms = self.rng.between(20, 200);
-        self.run_for(Duration::millis(pause_ms));
+        let wait_ms = self.rng.between(20, 200);
+        self.run_for(Duration::millis(wait_ms));
         let (left, right) = (NodeSelector::Only(vec![leader]), NodeSelector::Only(minority));
         let one_way = self.rng.bernoulli(500_000);
         self.world.partition(NetworkPartition { left, right, one_way }, &mut self.events);
@@ -170,8 +170,8 @@ impl SwarmRun {
         self.submit(candidate, TestCommand::Raft(Request::Campaign));
         self.outcome.isolated_leaders += 1;
         for _ in 0..self.rng.between(5, 25) {
-            let pause_ms = self.rng.between(1, 10);
-            self.run_for(Duration::millis(pause_ms));
+            let wait_ms = self.rng.between(1, 10);
+            self.run_for(Duration::millis(wait_ms));
             self.propose_commands();
             for node in self.leaders() {
                 self.submit(node, TestCommand::Raft(Request::Read { lease: true }));
@@ -189,8 +189,8 @@ impl SwarmRun {
         self.world.crash(node, &mut self.events);
         for _ in 0..self.rng.between(3, 12) {
             self.propose_commands();
-            let pause_ms = self.rng.between(1, 30);
-            self.run_for(Duration::millis(pause_ms));
+            let wait_ms = self.rng.between(1, 30);
+            self.run_for(Duration::millis(wait_ms));
         }
         self.submit(leader, TestCommand::Compact);
         self.world.start(node, &mut self.events);
@@ -251,11 +251,11 @@ impl SwarmRun {
         self.world.corrupt(node, &mut self.events);
         self.world.crash(node, &mut self.events);
         self.world.start(node, &mut self.events);
-        let pause_ms = self.rng.between(1, 60);
-        self.run_for(Duration::millis(pause_ms));
+        let wait_ms = self.rng.between(1, 60);
+        self.run_for(Duration::millis(wait_ms));
         self.world.enable_torn_writes(node, &mut self.events);
-        let pause_ms = self.rng.between(1, 60);
-        self.run_for(Duration::millis(pause_ms));
+        let wait_ms = self.rng.between(1, 60);
+        self.run_for(Duration::millis(wait_ms));
         self.world.crash(node, &mut self.events);
         if self.rng.bernoulli(700_000) {
             self.world.crash(leader, &mut self.events);
@@ -265,7 +265,7 @@ impl SwarmRun {
         if let Some(candidate) = lagging.first() {
             self.submit(*candidate, TestCommand::Raft(Request::Campaign));
         }
-        self.outcome.recovery_crashes += 1;
+        self.outcome.recovery_crash_faults += 1;
     }
     /// Duplicates a snapshot's first chunk and delays one copy. Returns whether it was in flight.
 
