@@ -1,7 +1,7 @@
 //! Published links must always decode to the same scenario.
 //!
-//! `golden/links.txt` is an append-only fixture. Each entry is a `link` line followed by the indented
-//! scenario. Trace hashes change with the engine, so they are kept in a separate snapshot.
+//! `golden/links.txt` is an append-only fixture. Each entry is a `link` line followed by the
+//! indented scenario. Trace hashes change with the engine, so they are kept in a separate snapshot.
 
 use harness::paths;
 use shardlab::LABS;

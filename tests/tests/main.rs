@@ -25,7 +25,8 @@ mod sql_workloads;
 use std::fs;
 use std::path::Path;
 
-/// Asserts that a fixture equals an external oracle's output. A differing output is saved for review.
+/// Asserts that a fixture equals an external oracle's output. A differing output is saved for
+/// review.
 fn assert_recorded(fixture: &Path, output: &str) {
     if fs::read_to_string(fixture).is_ok_and(|recorded| recorded == output) {
         return;

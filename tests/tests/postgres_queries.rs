@@ -73,7 +73,8 @@ fn random_statements_match_postgres() {
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };
     let mut client = Client::open(&server);
-    // Use the C locale, which orders text by bytes, and make psql print NULL as `query_cluster` does.
+    // Use the C locale, which orders text by bytes, and make psql print NULL as `query_cluster`
+    // does.
     client.query(
         "create database c template template0 locale 'C';\n\\c c\n\\pset null NULL\nset jit = off;",
     );

@@ -1,4 +1,5 @@
-//! TPC-H and CSV round trips. DuckDB's TPC-H results are recorded, so checking ours needs no DuckDB.
+//! TPC-H and CSV round trips. DuckDB's TPC-H results are recorded, so checking ours needs no
+//! DuckDB.
 
 use harness::paths;
 use shardlab::sql::Dialect;

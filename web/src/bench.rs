@@ -46,8 +46,9 @@ pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
     best_ms
 }
 
-/// Runs a scenario for at least `events` events, then seeks to each of `fractions`, given as fractions
-/// of the run. Returns the event count, the wasm memory size in bytes, and each seek time in milliseconds.
+/// Runs a scenario for at least `events` events, then seeks to each of `fractions`, given as
+/// fractions of the run. Returns the event count, the wasm memory size in bytes, and each seek time
+/// in milliseconds.
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {

@@ -16,8 +16,8 @@ const STEPS_PER_SLICE: u64 = 1_000_000;
 ///
 /// Invalid input yields `error` (the error message) and `line`. Otherwise the report has the
 /// `verdict`, `steps` (search steps) and `states` (search states visited). A violation adds
-/// `culprit` (the operation that cannot be linearized), `linearized_prefix` (the length of the linearized
-/// prefix) and `counterexample` (a minimal counterexample).
+/// `culprit` (the operation that cannot be linearized), `linearized_prefix` (the length of the
+/// linearized prefix) and `counterexample` (a minimal counterexample).
 pub(crate) fn check_history(
     format_name: &str,
     bytes: &[u8],

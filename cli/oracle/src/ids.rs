@@ -49,9 +49,9 @@ pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, Vector
         None => Err(VectorError::MissingId),
     }
 }
+
 /// Whether the vector's ID must fail to decode. In a vector with `prev`, words such as "overflow"
 /// refer to generating the successor instead.
-
 fn expects_rejection(vector: &TestVector<'_>, kind: &str) -> bool {
     let mentions = |field: &str, words: &[&str]| {
         let value = vector.0[field].as_str().unwrap_or_default().to_ascii_lowercase();

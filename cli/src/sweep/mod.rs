@@ -58,8 +58,8 @@ pub struct SweepArgs {
     #[arg(long)]
     shrink: bool,
 }
-/// Limit on the failing seeds whose scenario is printed.
 
+/// Limit on the failing seeds whose scenario is printed.
 const MAX_REPRODUCERS: usize = 3;
 
 /// Returns whether all expectations hold for every seed.

@@ -16,7 +16,8 @@ const HARD_LIMIT_MS: u32 = 3_000;
 /// Tracks one computation at a time.
 #[derive(Debug)]
 pub struct ExecutionBudget {
-    /// Returns the time in milliseconds. Receives the number of new rows, so tests can fake a clock.
+    /// Returns the time in milliseconds. Receives the number of new rows, so tests can fake a
+    /// clock.
     clock: fn(u32) -> u32,
     rows: AtomicU32,
     /// Time of the first charge.

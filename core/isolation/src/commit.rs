@@ -145,8 +145,8 @@ impl Engine {
         }
         self.release_locks(id);
     }
-    /// Releases the transaction's entries in the lock table and the locks recorded in rows.
 
+    /// Releases the transaction's entries in the lock table and the locks recorded in rows.
     pub(super) fn release_locks(&mut self, id: TransactionId) {
         self.locks.release_all(id);
         if !self.transactions[id.index()].has_row_locks {

@@ -190,8 +190,8 @@ impl Engine {
             [journal.conflicting_statement(id, key), journal.current_statement(older)],
         );
     }
-    /// Reports that `id` failed validation because of a conflict with `other` on `key`.
 
+    /// Reports that `id` failed validation because of a conflict with `other` on `key`.
     pub(super) fn report_validation_failure(
         &mut self,
         id: TransactionId,

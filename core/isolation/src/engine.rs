@@ -105,8 +105,8 @@ impl Engine {
         }
         id
     }
-    /// Runs a statement. Simple reads and updates of one key take a fast path.
 
+    /// Runs a statement. Simple reads and updates of one key take a fast path.
     #[inline]
     pub fn execute(&mut self, id: TransactionId, statement: Statement) -> StatementStatus {
         self.try_fast_path(id, statement).unwrap_or_else(|| self.execute_general(id, statement))

@@ -241,7 +241,8 @@ impl Engine {
         }
     }
 
-    /// `Bug::IgnoreConcurrentDeletes`: updates a concurrently deleted row from its snapshot version.
+    /// `Bug::IgnoreConcurrentDeletes`: updates a concurrently deleted row from its snapshot
+    /// version.
     pub(super) fn resurrect_row(
         &mut self,
         id: TransactionId,

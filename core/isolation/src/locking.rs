@@ -3,10 +3,10 @@
 //! Rows are addressed by `(key, incarnation)`. Under locking, re-inserting a deleted key reuses its
 //! row, so the incarnation is always 0.
 //!
-//! `LockScope` is ordered by strength. `Short` locks are released once the row is read, `Rows` keeps
-//! matching rows locked until the transaction ends, and `Ranges` keeps all scanned rows and their
-//! gaps. `Statement::Lock` is `SELECT ... FOR UPDATE`. With `strict_fifo`, a lock request queues
-//! even behind waiters that its own transaction blocks.
+//! `LockScope` is ordered by strength. `Short` locks are released once the row is read, `Rows`
+//! keeps matching rows locked until the transaction ends, and `Ranges` keeps all scanned rows and
+//! their gaps. `Statement::Lock` is `SELECT ... FOR UPDATE`. With `strict_fifo`, a lock request
+//! queues even behind waiters that its own transaction blocks.
 
 use super::engine::Engine;
 use super::level::{IsolationRules, LockScope, ReadPolicy, WritePolicy};

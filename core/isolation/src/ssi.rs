@@ -68,8 +68,8 @@ impl SsiTracker {
     pub(super) fn overwriters_of_reads(&self, id: TransactionId) -> &[TransactionId] {
         self.edges.get(&id).map_or(&[], |edges| &edges.writers.0)
     }
-    /// Transactions that read something `id` overwrote.
 
+    /// Transactions that read something `id` overwrote.
     fn readers_overwritten_by(&self, id: TransactionId) -> &[TransactionId] {
         self.edges.get(&id).map_or(&[], |edges| &edges.readers.0)
     }

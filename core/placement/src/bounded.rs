@@ -317,7 +317,6 @@ impl RebalanceProgress {
 }
 
 /// These lookups use the plain ring and ignore loads; `assign_row` gives the bounded placement.
-
 impl Placement for Bounded {
     fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         self.ring.owners(key, count)

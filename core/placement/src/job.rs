@@ -1,7 +1,7 @@
 //! Incremental key placement, so that long computations can report progress and be cancelled.
 //!
-//! Work is counted in deterministic units of a few nanoseconds: one visit to a hash slot, ring point
-//! or node. A `budget` is the work that remains for the current step.
+//! Work is counted in deterministic units of a few nanoseconds: one visit to a hash slot, ring
+//! point or node. A `budget` is the work that remains for the current step.
 //!
 //! `Bounded` is consistent hashing with bounded loads: a key skips the ring points of full nodes. A
 //! `KeySet` may repeat a key. Each occurrence is a *row*, and a key's rows form a *group* that must

@@ -1,10 +1,10 @@
 //! Maglev hashing (Eisenbud et al., NSDI 2016).
 //!
-//! Nodes take turns claiming the next free slot in their own permutation of a lookup table: `offset`,
-//! `offset + skip` and so on, modulo the size, which is prime so that every slot is visited. Equally
-//! weighted nodes differ by at most one slot; a node of half the weight misses every other turn. A
-//! membership change rebuilds the table and moves slightly more slots than necessary; the excess
-//! share shrinks in larger tables.
+//! Nodes take turns claiming the next free slot in their own permutation of a lookup table:
+//! `offset`, `offset + skip` and so on, modulo the size, which is prime so that every slot is
+//! visited. Equally weighted nodes differ by at most one slot; a node of half the weight misses
+//! every other turn. A membership change rebuilds the table and moves slightly more slots than
+//! necessary; the excess share shrinks in larger tables.
 
 use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::string::String;

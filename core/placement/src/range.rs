@@ -227,8 +227,8 @@ impl Range {
                     .iter()
                     .find(|key| **key != last_retained)
                     .cloned();
-                // If there is no split key, the tail is one repeated hot key. Split that key off, so
-                // that the keys before it can move in a later iteration. Give up on the range if
+                // If there is no split key, the tail is one repeated hot key. Split that key off,
+                // so that the keys before it can move in a later iteration. Give up on the range if
                 // `node` already has over half of its quota or no key precedes the hot one.
                 if split_key.is_some_and(|key| self.split(&key)) {
                     self.partitions[index + 1].node = node;

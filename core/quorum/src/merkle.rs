@@ -120,8 +120,8 @@ mod tests {
             let depth = rng.below(11) as u32;
             let (mut left, mut right) = (MerkleTree::new(depth), MerkleTree::new(depth));
             let mut entries_by_tree: [BTreeMap<u64, u64>; 2] = Default::default();
-            // `entries_by_tree` mirrors each tree's entries, as digests by position. Each tree gets 99 % of
-            // the entries, and then 1 % of those change (`bernoulli` takes millionths).
+            // `entries_by_tree` mirrors each tree's entries, as digests by position. Each tree gets
+            // 99 % of the entries, and then 1 % of those change (`bernoulli` takes millionths).
             for _ in 0..rng.below(300) {
                 let (position, digest) = (rng.next_u64(), rng.next_u64());
                 for (set, tree) in entries_by_tree.iter_mut().zip([&mut left, &mut right]) {

@@ -16,7 +16,8 @@
 //! message is addressed to a node's old id, the node answers only if it is a heartbeat, whose reply
 //! announces the new id. The node writes and sends nothing else until its new id is durable.
 //!
-//! The planted bug `Amnesia` disables readmission, so a node that lost data still counts in quorums.
+//! The planted bug `Amnesia` disables readmission, so a node that lost data still counts in
+//! quorums.
 
 use super::bug::Bug;
 use super::disk::Write;

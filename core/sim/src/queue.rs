@@ -159,8 +159,8 @@ impl<T> EventQueue<T> {
         }
         heap[index] = key;
     }
-    /// Replaces the root with `key` and restores the heap order.
 
+    /// Replaces the root with `key` and restores the heap order.
     fn sift_down(&mut self, key: u128) {
         let heap = self.heap.as_mut_slice();
         let mut index = 0;

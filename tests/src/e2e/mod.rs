@@ -1,9 +1,10 @@
 //! End-to-end tests in real browsers.
 //!
 //! The start page has a live demo (the *hero*) and a *gallery* of scenario cards. A scenario plays
-//! on the *lab* screen, where a *verdict* is the result of one of its `expect` lines. A *sweep* runs
-//! it under many seeds or parameter values, and a *nemesis* injects random faults. `transfers`
-//! covers bank transfers and shard migrations; `vectors` checks the wasm build against test vectors.
+//! on the *lab* screen, where a *verdict* is the result of one of its `expect` lines. A *sweep*
+//! runs it under many seeds or parameter values, and a *nemesis* injects random faults. `transfers`
+//! covers bank transfers and shard migrations; `vectors` checks the wasm build against test
+//! vectors.
 
 mod accessibility;
 mod editing;

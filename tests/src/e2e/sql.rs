@@ -135,9 +135,9 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     type_and_press(&lab, cross_join, "Control+Enter")?;
     lab.wait_for_text("[data-role=sql-statement]", "work limit of 200000000 rows")
 }
+
 /// A scenario opened from a link halts before a slow statement. A dry run in a background worker
 /// then finds out how long the statement takes, and the user may run it on the page anyway.
-
 pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // These statements would take hours to run.
     let endless = "every 10ms from 1s until 2900ms bob: run \"select count(*) from generate_series(1, 1000000) a \

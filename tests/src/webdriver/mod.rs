@@ -348,7 +348,8 @@ impl Window {
         self.post("/goog/cdp/execute", &json!({ "cmd": command, "params": parameters }))
     }
 
-    /// False if the page runs timers but renders no frame in time, which means that the browser hung.
+    /// False if the page runs timers but renders no frame in time, which means that the browser
+    /// hung.
     #[must_use]
     pub fn is_rendering(&self, timeout: Duration) -> bool {
         let script = "const [within, done] = arguments;

@@ -29,7 +29,8 @@ use crate::panels::history::OpenHistoryImport;
 
 /// Interval between URL updates. Browsers limit the rate of history calls.
 const URL_SYNC_MS: u64 = 700;
-/// A scenario that takes longer to open is rendered in a separate task, to keep the page responsive.
+/// A scenario that takes longer to open is rendered in a separate task, to keep the page
+/// responsive.
 const SLOW_OPEN_MS: f64 = 25.0;
 /// Frames to wait for the gallery to grow to its previous scroll position.
 const SCROLL_RETRIES: u32 = 60;

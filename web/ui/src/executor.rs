@@ -1,15 +1,17 @@
 //! Ties Leptos tasks to their reactive owner.
 //!
-//! Leptos disposes the signals of a removed subtree at once, but drops its render effects one nesting level per task.
-//! A nested effect that was already scheduled therefore runs once more, reads a disposed signal and panics. Playback
-//! makes this common: one clock tick both removes a component and schedules its effects.
+//! Leptos disposes the signals of a removed subtree at once, but drops its render effects one
+//! nesting level per task. A nested effect that was already scheduled therefore runs once more,
+//! reads a disposed signal and panics. Playback makes this common: one clock tick both removes a
+//! component and schedules its effects.
 //!
 //! A task that must outlive its component uses `wasm_bindgen_futures::spawn_local` directly.
 
 use any_spawner::{CustomExecutor, Executor, PinnedFuture, PinnedLocalFuture};
 use leptos::prelude::on_cleanup;
 
-/// Makes Leptos cancel each task when its owner is cleaned up. Call before mounting; later calls have no effect.
+/// Makes Leptos cancel each task when its owner is cleaned up. Call before mounting; later calls
+/// have no effect.
 pub fn init() {
     let _ = Executor::init_custom_executor(CancelOnCleanup);
 }

@@ -93,8 +93,8 @@ fn content_security_policy(html: &str) -> String {
          form-action 'none'"
     )
 }
-/// The policy's hash sources for the contents of all inline `tag` elements.
 
+/// The policy's hash sources for the contents of all inline `tag` elements.
 fn inline_hashes(html: &str, tag: &str) -> String {
     let (open, close) = (format!("<{tag}"), format!("</{tag}>"));
     html.split(&close)

@@ -252,7 +252,8 @@ impl Report {
             self.failed += count("failed");
             self.skipped += count("ignored");
         } else if line.contains("... FAIL") || line.starts_with("note: ") {
-            // Tests announce skipped checks with `note:`. Rust's backtrace hint starts the same way.
+            // Tests announce skipped checks with `note:`. Rust's backtrace hint starts the same
+            // way.
             self.notes.extend((!line.contains("RUST_BACKTRACE")).then(|| line.to_owned()));
         }
     }

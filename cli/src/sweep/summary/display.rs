@@ -69,9 +69,9 @@ impl SweepSummary {
             "metrics": self.metrics().into_iter().map(metric).collect::<serde_json::Map<_, _>>(),
         })
     }
+
     /// Seed counts by outcome and by expectation, then warnings, metric ranges and the seeds that
     /// did not pass.
-
     #[must_use]
     pub fn render_counts(&self) -> String {
         let mut text = format!("{}: {} seeds", self.title, self.records_by_seed.len());

@@ -67,7 +67,8 @@ impl CounterIndex {
         while self.0[slot] > 0 {
             let ideal_slot = self.ideal_slot(hashes[self.0[slot] as usize - 1]);
             let distance = |from: usize| slot.wrapping_sub(from) & (self.0.len() - 1);
-            // Move the entry only if the hole lies on its probe path, so that lookups still find it.
+            // Move the entry only if the hole lies on its probe path, so that lookups still find
+            // it.
             if distance(ideal_slot) >= distance(hole) {
                 self.0.swap(hole, slot);
                 hole = slot;
@@ -97,8 +98,8 @@ impl SpaceSaving {
     pub fn total(&self) -> u64 {
         self.total
     }
-    /// Counts `weight` occurrences of `key`. Keys are identified by `hash` alone.
 
+    /// Counts `weight` occurrences of `key`. Keys are identified by `hash` alone.
     pub fn add(&mut self, hash: u64, key: &str, weight: u64) {
         self.total = self.total.saturating_add(weight);
         let slot = self.index.slot(hash, &self.hashes);
@@ -152,8 +153,9 @@ impl SpaceSaving {
             node = parent;
         }
     }
-    /// Replaces the heap element at `node` by `entry`, a (count, counter ID), and restores the order.
 
+    /// Replaces the heap element at `node` by `entry`, a (count, counter ID), and restores the
+    /// order.
     fn sift_down(&mut self, mut node: usize, entry: (u64, u32)) {
         let (heap, positions) = (&mut self.heap[..], &mut self.heap_positions[..]);
         loop {

@@ -338,9 +338,9 @@ impl ExactChecker<'_> {
         self.add_read_edges(statement, key, (past, uninstalled, future));
     }
 
-    /// Orders the reader after the writer of the version it saw and before the next writer.
-    /// `past` and `future` are the installed versions up to and after the one seen; `uninstalled` is
-    /// the version seen if it was intermediate or rolled back.
+    /// Orders the reader after the writer of the version it saw and before the next writer. `past`
+    /// and `future` are the installed versions up to and after the one seen; `uninstalled` is the
+    /// version seen if it was intermediate or rolled back.
     fn add_read_edges<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         statement: &StatementRead<F>,

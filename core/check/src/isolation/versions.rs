@@ -95,7 +95,8 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
 }
 
 impl<'h> Analyzer<'h> {
-    /// Transactions whose client saw the commit. Excludes inferred commits, whose reads are unknown.
+    /// Transactions whose client saw the commit. Excludes inferred commits, whose reads are
+    /// unknown.
     fn acknowledged_transactions(
         &self,
     ) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {

@@ -1,9 +1,10 @@
 //! Rewrites appends into more constrained effects before the search.
 //!
 //! If only one append can have produced an observed value, the key's prior value must have been
-//! that value without the suffix. The append is then *bound*: it becomes a `CompareAndSwap` from the
-//! prior value to the observed one, and the same reasoning is applied to the prior value. An append
-//! whose text occurs in no observed value becomes `Set(UNOBSERVED)`. All others remain *unbound*.
+//! that value without the suffix. The append is then *bound*: it becomes a `CompareAndSwap` from
+//! the prior value to the observed one, and the same reasoning is applied to the prior value. An
+//! append whose text occurs in no observed value becomes `Set(UNOBSERVED)`. All others remain
+//! *unbound*.
 //!
 //! A state is a value of the key, and `space` numbers the states. `UNOBSERVED` stands for every
 //! value that is no prefix of an observed one. An operation *requires* the state that it read or
@@ -42,7 +43,8 @@ impl AppendIndex {
         appends.sort_by_key(|&(suffix, appender)| (text(suffix), appender));
         let mut append_index = Self::default();
         for (index, (symbol, appender)) in (0..).zip(appends) {
-            // Compare texts, not symbols: the missing value `ABSENT` has the empty string as its text.
+            // Compare texts, not symbols: the missing value `ABSENT` has the empty string as its
+            // text.
             if append_index.texts.last().is_none_or(|(last, _)| text(*last) != text(symbol)) {
                 append_index.texts.push((symbol, index));
                 append_index.lengths.push(text(symbol).len());
@@ -205,8 +207,8 @@ impl KeyHistory {
         let is_unbound =
             |appender: &&u32| matches!(effects[**appender as usize], Effect::Append(_));
         let max_suffix_len = appends.lengths.last().copied().unwrap_or(0);
-        // Observed values share long prefixes, so search only the part that each one adds. Fragments
-        // overlap by the longest appended text, so that no occurrence is cut in two.
+        // Observed values share long prefixes, so search only the part that each one adds.
+        // Fragments overlap by the longest appended text, so that no occurrence is cut in two.
         let fragments = self.space.distinct_suffixes(symbols, max_suffix_len);
         let mut unobserved = Vec::new();
         let mut any_unbound = false;

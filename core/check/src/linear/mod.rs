@@ -256,7 +256,8 @@ impl LinearizabilityChecker {
         (self.work, self.configurations)
     }
 
-    /// The number of operations in partitions that have a verdict, and the number of all operations.
+    /// The number of operations in partitions that have a verdict, and the number of all
+    /// operations.
     #[must_use]
     pub fn progress(&self) -> (u32, u32) {
         let decided = self.partitions.iter().filter(|partition| partition.verdict.is_some());

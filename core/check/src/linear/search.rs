@@ -309,8 +309,8 @@ impl<S: SearchModel> Search<S> {
         self.work += index as u64;
     }
 
-    /// Linearizes the dead writes that real-time order allows now and that the next move overwrites.
-    /// No operation can observe them there, so other positions need not be tried.
+    /// Linearizes the dead writes that real-time order allows now and that the next move
+    /// overwrites. No operation can observe them there, so other positions need not be tried.
     fn linearize_dead_writes(&mut self, move_id: u32, overwriter: u32) {
         let is_masked = |search: &Self, row: u32| {
             let class = search.model.rows().classes[row as usize];

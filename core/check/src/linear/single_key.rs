@@ -147,14 +147,14 @@ impl SearchModel for SingleKeyModel {
     fn overwrites(&self, class: u32) -> bool {
         matches!(self.effect(class), Effect::Set(_))
     }
-    /// With a single key, any overwrite completely hides a dead write.
 
+    /// With a single key, any overwrite completely hides a dead write.
     fn is_masked_by(&self, class: u32, _overwriter: u32) -> bool {
         self.is_dead_write(class)
     }
+
     /// `is_linearized` is false when backtracking undoes the operation. An operation that never
     /// completed need not be linearized at all, so it is not a consumer.
-
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
         let effect = self.effect(class);
         if let Some(state) = effect.required_state().filter(|_| is_completed) {
@@ -187,8 +187,8 @@ impl SearchModel for SingleKeyModel {
         self.key_history.producers_known && self.unproducible_count > exempt_count
             || state == UNOBSERVED && self.total_consumers > 0 && self.resets == 0
     }
-    /// The memory of states that counts against the search's limit. This model reports none.
 
+    /// The memory of states that counts against the search's limit. This model reports none.
     fn memory_words(&self) -> usize {
         0
     }

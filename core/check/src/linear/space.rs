@@ -28,8 +28,8 @@ const BLOCK_BYTES: usize = 16;
 pub(super) struct StateSpace {
     /// Sorted by text.
     observed: Vec<Symbol>,
-    /// Indexed by `StateId`. A prefix state is (index of the first `observed` value with the prefix,
-    /// prefix length); a versioned state is (version, value symbol).
+    /// Indexed by `StateId`. A prefix state is (index of the first `observed` value with the
+    /// prefix, prefix length); a versioned state is (version, value symbol).
     states: Vec<(u32, u32)>,
     /// Open-addressing index of `states`; 0 marks a free slot.
     table: Vec<u32>,

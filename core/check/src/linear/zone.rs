@@ -1,10 +1,10 @@
 //! Zone constraints (Gibbons and Korach, *Testing Shared Memories*, 1997).
 //!
 //! A value that only one operation (its *producer*) can write is current for one contiguous
-//! interval, its *zone*. Each operation that writes or reads the value takes effect within the zone.
-//! The zone thus starts no later than their earliest return and ends no earlier than their latest
-//! call. Zones cannot overlap, so zone A must precede zone B if A's earliest return is before B's
-//! latest call. If each must precede the other, the history is not linearizable.
+//! interval, its *zone*. Each operation that writes or reads the value takes effect within the
+//! zone. The zone thus starts no later than their earliest return and ends no earlier than their
+//! latest call. Zones cannot overlap, so zone A must precede zone B if A's earliest return is
+//! before B's latest call. If each must precede the other, the history is not linearizable.
 //!
 //! During the search, a zone *begins* when its producer is linearized and is *pending* until then.
 //! No zone may begin while a pending one must precede it.
@@ -87,9 +87,9 @@ impl Zones {
 
     /// Whether two zones fit in neither order.
     pub(super) fn has_conflict(&self) -> bool {
-        // The zones that must precede a given zone form a prefix of `intervals`. There is a conflict
-        // if it must also precede the one with the latest call. The prefix may include the zone
-        // itself, so record each prefix's two latest calls, as (call time, zone index).
+        // The zones that must precede a given zone form a prefix of `intervals`. There is a
+        // conflict if it must also precede the one with the latest call. The prefix may include the
+        // zone itself, so record each prefix's two latest calls, as (call time, zone index).
         let (mut latest, mut second_latest) = ((0, NONE), (0, NONE));
         let mut latest_calls = Vec::with_capacity(self.intervals.len());
         for (index, (_, max_call)) in (0..).zip(&self.intervals) {

@@ -1,6 +1,7 @@
 //! Parses Elle's list-append and read-write register histories.
 //!
-//! A `Form` is a parsed JSON or EDN value. A transaction's return time is `OPEN` until it completes.
+//! A `Form` is a parsed JSON or EDN value. A transaction's return time is `OPEN` until it
+//! completes.
 
 use super::HistoryParseError;
 use super::event::EventType;

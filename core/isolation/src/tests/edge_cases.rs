@@ -73,9 +73,9 @@ fn serializable_commit_preserves_weaker_snapshots() {
     assert_eq!(outcomes("T1 read 1; T2 update 1=11; T2 commit; T1 read 1"), "1=10 ok ok 1=10");
     assert_eq!(outcomes("T2 update 1=11; T1 read 1; T2 commit; T1 read 1"), "ok 1=10 ok 1=10");
 }
+
 /// Some levels record locks in a lock table. Others lock a row *implicitly*, by an uncommitted
 /// version or a mark on the row. Transactions of both kinds must respect each other's locks.
-
 #[test]
 fn lock_table_and_implicit_locks_conflict() {
     let outcomes = |first_level, other_level, steps| {

@@ -113,7 +113,8 @@ fn run_random_transactions(
         if client.ended || client.is_blocked {
             continue;
         }
-        // Odd seeds feed the engine wall-clock readings, which makes its clock a hybrid logical one.
+        // Odd seeds feed the engine wall-clock readings, which makes its clock a hybrid logical
+        // one.
         if seed % 2 == 1 {
             engine.observe(Timestamp::from_wall_micros(timestamps.len() as u64 + rng.below(4)));
         }
@@ -124,7 +125,8 @@ fn run_random_transactions(
                 ReadOnlyMode::Deferrable,
                 ReadOnlyMode::AsOf(timestamps[timestamps.len() / 2]),
             ];
-            // Only three of the nine indexes select a mode, so one transaction in three is read-only.
+            // Only three of the nine indexes select a mode, so one transaction in three is
+            // read-only.
             client.mode = modes.get(rng.below(9) as usize).copied();
             match client.mode {
                 Some(mode) => engine

@@ -4,14 +4,14 @@
 //! (PMP) and lost update (P4).
 //!
 //! Every schedule starts from the rows `1=10` and `2=20`. A statement selects rows by key, by value
-//! (`value:20`, `multiple-of:3`) or all of them (`*`). In an update, `=` sets the value and `+` adds
-//! to it.
+//! (`value:20`, `multiple-of:3`) or all of them (`*`). In an update, `=` sets the value and `+`
+//! adds to it.
 //!
 //! Each step has one outcome, such as the rows that it read. An extra outcome like `T2:ok` is that
 //! of T2's `blocked` statement when it resumes. A statement fails with `conflict` on a concurrent
-//! update, with `locked` instead of waiting for a lock, and with `aborted` after an earlier failure;
-//! the commit of a failed transaction yields `rolled-back`.
-//! `unserializable` is a serialization failure, and `none` an empty result.
+//! update, with `locked` instead of waiting for a lock, and with `aborted` after an earlier
+//! failure; the commit of a failed transaction yields `rolled-back`. `unserializable` is a
+//! serialization failure, and `none` an empty result.
 //!
 //! In case names, `-predicate` reads by predicate, `-write` writes by predicate, and `g2-two-edges`
 //! has a cycle with two anti-dependency edges.
@@ -345,8 +345,8 @@ fn oracle_matches_hermitage() {
         ("g2", Committed, G2, "none none ok ok ok ok 3=30,4=42"),
         // Hermitage saw an abort here once but could not reproduce it, so none is expected.
         ("g2", Serializable, G2, "none none ok ok ok ok 3=30,4=42"),
-        // Differs from Hermitage, where T1 aborts: Oracle detects conflicts per disk block, and both
-        // rows share one. This model detects them per row, so T1 commits.
+        // Differs from Hermitage, where T1 aborts: Oracle detects conflicts per disk block, and
+        // both rows share one. This model detects them per row, so T1 commits.
         (
             "g2-two-edges",
             Serializable,

@@ -305,7 +305,8 @@ impl InspectionHooks for Spec {
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
         // In a lab with several Raft groups, the rank is the number of groups that the node leads;
-        // here a node is in only one. `member.hosted_node` is the state that it keeps while leading.
+        // here a node is in only one. `member.hosted_node` is the state that it keeps while
+        // leading.
         member.hosted_node.as_ref().map(|_| 1)
     }
 }

@@ -30,7 +30,8 @@ impl Clients {
                 ..
             } => return,
             Input::Message { from, message } => {
-                // The router notes the sender as its group's leader and returns the group's address.
+                // The router notes the sender as its group's leader and returns the group's
+                // address.
                 Input::Message { from: self.router.observe_sender(from), message }
             }
             local_input @ (Input::Timer(Timer::CoordinatorTimeout(_)) | Input::WriteFailed(_)) => {

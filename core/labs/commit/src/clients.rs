@@ -1,9 +1,9 @@
 //! Closed-loop clients that issue transfers and retry transient aborts with jittered exponential
 //! backoff.
 //!
-//! A transfer moves money between bank accounts, and each of its legs debits or credits one account.
-//! An auditor sums all balances. An account starts on shard `account % shards`, and a migration is
-//! a special transfer that moves it to another shard.
+//! A transfer moves money between bank accounts, and each of its legs debits or credits one
+//! account. An auditor sums all balances. An account starts on shard `account % shards`, and a
+//! migration is a special transfer that moves it to another shard.
 //!
 //! *Background* clients generate random transfers; *scripted* ones run the scenario's commands.
 //! Each request names the coordinator's *incarnation* (its boot time or Raft term), so that a
@@ -236,7 +236,8 @@ impl Clients {
     }
 
     pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
-        // Record the sender as its replica group's leader, and identify it by the group from here on.
+        // Record the sender as its replica group's leader, and identify it by the group from here
+        // on.
         let from = self.router.observe_sender(from);
         if let Message::Response { incarnation, .. } | Message::NewLeader(incarnation) = message {
             let latest_incarnation = self.incarnations.entry(from).or_default();
@@ -291,8 +292,8 @@ impl Clients {
                 | TransferOutcome::Unknown
                 | TransferOutcome::AccountMissing
         );
-        // A scripted command follows redirects even after `workload_end`. The hop limit breaks forwarding
-        // cycles.
+        // A scripted command follows redirects even after `workload_end`. The hop limit breaks
+        // forwarding cycles.
         let within_hop_limit = client.retries as usize <= 2 * self.config.settings.shards.len();
         let follows_redirect =
             outcome == TransferOutcome::AccountMoved && client.is_scripted && within_hop_limit;

@@ -84,7 +84,8 @@ pub struct Transfer {
 pub struct TxnBranch {
     pub txn: AttemptId,
     pub legs: Rc<[Leg]>,
-    /// The node to ask for the outcome when in doubt: the coordinator or Percolator's primary shard.
+    /// The node to ask for the outcome when in doubt: the coordinator or Percolator's primary
+    /// shard.
     pub decider: NodeId,
     /// All participants.
     pub shards: Rc<[NodeId]>,
@@ -116,7 +117,8 @@ pub enum TransferOutcome {
     Unknown = 4,
     /// Addressed to an earlier coordinator incarnation, which had not committed it.
     CoordinatorRestarted = 5,
-    /// A fast clock put the commit timestamp so far ahead that commit wait would exceed the timeout.
+    /// A fast clock put the commit timestamp so far ahead that commit wait would exceed the
+    /// timeout.
     ClockAhead = 6,
     /// An account has migrated to another shard.
     AccountMoved = 7,
@@ -317,8 +319,8 @@ impl Message {
     #[must_use]
     pub fn expects_reply(&self, protocol: Protocol) -> bool {
         match self {
-            // Aborts are never acknowledged. Nor is a parallel commit's decision, which participants
-            // can derive from the votes.
+            // Aborts are never acknowledged. Nor is a parallel commit's decision, which
+            // participants can derive from the votes.
             Self::Decision { commit, .. } => *commit && protocol != Protocol::Parallel,
             Self::Transfer { .. }
             | Self::Prepare(_)
@@ -456,8 +458,8 @@ pub enum BankEventKind {
     /// The client's outcome, and the time since its first attempt.
     Completed(TransferOutcome, Duration),
     AuditStarted,
-    /// The audit found a commit so shortly after its read timestamp that, given the clock error, the
-    /// commit may have come first.
+    /// The audit found a commit so shortly after its read timestamp that, given the clock error,
+    /// the commit may have come first.
     AuditRestarted,
     AuditCompleted(Rc<AuditResult>),
     AuditFailed,

@@ -325,9 +325,9 @@ impl BankMetrics {
             .fold(0, i64::max)
             .unsigned_abs()
     }
+
     /// How far the shared account is below zero. `net_granted` is a shard's grants sent minus those
     /// received, so adding it includes the grants that are still in transit.
-
     fn shared_overdraft(&self) -> u64 {
         self.shares.values().map(|it| it.share + it.net_granted).sum::<i64>().min(0).unsigned_abs()
     }
@@ -362,7 +362,8 @@ impl BankMetrics {
         }
     }
 
-    /// The longest of `max_finished` and the open intervals, whose start `select` reads from a lock.
+    /// The longest of `max_finished` and the open intervals, whose start `select` reads from a
+    /// lock.
     fn max_duration(
         &self,
         now: Time,

@@ -31,7 +31,8 @@ pub enum AccountLocation {
         shard: u8,
     },
     /// The source's leg of a migration. If `from` equals `to`, the client believes that the account
-    /// is already at its target; nothing moves, and the shard only confirms that it has the account.
+    /// is already at its target; nothing moves, and the shard only confirms that it has the
+    /// account.
     Outgoing {
         from: u8,
         to: u8,
@@ -56,8 +57,8 @@ impl Leg {
 pub(super) fn migration_legs(account: u32, to: u8) -> Rc<[Leg]> {
     [Leg { account, delta: 0, location: AccountLocation::Outgoing { from: to, to } }].into()
 }
-/// The requested shard if `legs` are a migration, even if the account is already there.
 
+/// The requested shard if `legs` are a migration, even if the account is already there.
 pub(super) fn migration_target(legs: &[Leg]) -> Option<u8> {
     match legs.first()?.location {
         AccountLocation::Outgoing { to, .. } => Some(to),
@@ -65,8 +66,8 @@ pub(super) fn migration_target(legs: &[Leg]) -> Option<u8> {
     }
 }
 
-/// Addresses each leg to the shard that the client has cached for its account, or else to the initial
-/// one. Adds the incoming leg of a migration.
+/// Addresses each leg to the shard that the client has cached for its account, or else to the
+/// initial one. Adds the incoming leg of a migration.
 pub(super) fn route_legs(
     legs: &[Leg],
     settings: &super::settings::BankSettings,
@@ -144,8 +145,8 @@ impl DurableState {
             committed.flat_map(|(_, it)| it.branch.legs.iter()).map(count_delta).sum();
         self.accounts.len() as i64 + net_incoming
     }
-    /// The balance that the prepared migration `txn` takes from this shard, if this is its source.
 
+    /// The balance that the prepared migration `txn` takes from this shard, if this is its source.
     pub(super) fn migrated_balance(&self, txn: AttemptId) -> Option<i64> {
         let leg = self.prepared.get(&txn)?.branch.legs.first()?;
         leg.destination().map(|_| -leg.delta)
@@ -183,11 +184,7 @@ impl BankNode {
         self.on_message(
             from,
             // A vote for `Committed` is a yes vote.
-            Message::TimestampedVote {
-                txn,
-                outcome: TransferOutcome::Committed,
-                min_commit_ts: min_commit_ts,
-            },
+            Message::TimestampedVote { txn, outcome: TransferOutcome::Committed, min_commit_ts },
             ctx,
         );
     }

@@ -220,8 +220,9 @@ impl BankNode {
         shards.iter().map(participant).collect()
     }
 
-    /// Sends `Prepare` to all participants, or only to the next one if they must go in turn: ordered
-    /// locking takes locks in shard order, and a migration's destination needs the source's balance.
+    /// Sends `Prepare` to all participants, or only to the next one if they must go in turn:
+    /// ordered locking takes locks in shard order, and a migration's destination needs the source's
+    /// balance.
     pub(super) fn send_prepares(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.get_mut(&txn) else { return };
         active.phase = CoordinatorPhase::Voting;
@@ -258,8 +259,8 @@ impl BankNode {
         }
     }
 
-    /// Returns true once all participants have voted yes. An `outcome` of `Committed` is a yes vote;
-    /// any other is a no vote and aborts the transfer.
+    /// Returns true once all participants have voted yes. An `outcome` of `Committed` is a yes
+    /// vote; any other is a no vote and aborts the transfer.
     pub(super) fn record_vote(
         &mut self,
         from: NodeId,

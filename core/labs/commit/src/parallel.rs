@@ -47,8 +47,8 @@ impl BankNode {
             self.commit_implicitly(txn, ctx);
         }
     }
-    /// Announces the commit without logging it, because the durable prepares already imply it.
 
+    /// Announces the commit without logging it, because the durable prepares already imply it.
     fn commit_implicitly(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
@@ -95,8 +95,8 @@ impl BankNode {
         ctx.fence();
         self.send_vote(from, txn, outcome, ctx);
     }
-    /// Starts or retries the recovery of a branch that is prepared here and still undecided.
 
+    /// Starts or retries the recovery of a branch that is prepared here and still undecided.
     pub(super) fn query_participants(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
         let txn = branch.txn;
         ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);

@@ -49,7 +49,8 @@ impl BankNode {
         self.emit(txn, BankEventKind::Sequenced(sequence), ctx);
     }
 
-    /// Starts tracking a transfer. Calvin has no votes: `Voting` means that no outcome is known yet.
+    /// Starts tracking a transfer. Calvin has no votes: `Voting` means that no outcome is known
+    /// yet.
     pub(super) fn activate_sequenced(&mut self, sequenced: &SequencedTransfer) {
         let (transfer, from) = (sequenced.transfer.clone(), self.settings.client_node);
         let participants = self.split_by_shard(&transfer, None, sequenced.sequence);

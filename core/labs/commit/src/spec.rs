@@ -2,8 +2,8 @@
 //! two-phase`.
 //!
 //! The statement declares a *bank*: accounts spread over shards, with clients that transfer money
-//! between them and *auditors* that sum all balances. Accounts are numbered from 1.
-//! *Background* clients generate requests on their own, in addition to those that a scenario scripts.
+//! between them and *auditors* that sum all balances. Accounts are numbered from 1. *Background*
+//! clients generate requests on their own, in addition to those that a scenario scripts.
 
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;

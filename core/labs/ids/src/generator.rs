@@ -138,7 +138,8 @@ impl GeneratorNode {
                     } else {
                         StallReason::WaitingForClock
                     });
-                    // The batch reports only newly deferred requests; earlier batches reported the rest.
+                    // The batch reports only newly deferred requests; earlier batches reported the
+                    // rest.
                     batch.deferred = remaining - self.deferred.min(remaining);
                     break;
                 }
@@ -199,13 +200,13 @@ impl Machine for GeneratorNode {
             Input::Message { message, .. } => match message {},
         }
     }
-    /// The count is written atomically, so no part of an interrupted write survives.
 
+    /// The count is written atomically, so no part of an interrupted write survives.
     fn tear_write(_: IssuedCount, _: &mut Rng) -> Option<IssuedCount> {
         None
     }
-    /// Disk corruption is not modeled for this node.
 
+    /// Disk corruption is not modeled for this node.
     fn corrupt(_: &mut u32, _: &mut Rng) -> bool {
         false
     }

@@ -276,7 +276,8 @@ pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<(&'static str, NodeI
     })
 }
 
-/// Whether the timeline marks an event; `LabelledWithNode` puts the node's name in the marker's label.
+/// Whether the timeline marks an event; `LabelledWithNode` puts the node's name in the marker's
+/// label.
 #[must_use]
 pub fn marker(event: &QuorumEvent) -> TimelineMarker {
     match event {

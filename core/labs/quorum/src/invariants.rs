@@ -307,7 +307,8 @@ impl QuorumChecker {
                 });
             }
             QuorumEvent::HintsExpired { hint_ids } => {
-                // Only disk faults may destroy a write's last copy, so expiry can violate durability.
+                // Only disk faults may destroy a write's last copy, so expiry can violate
+                // durability.
                 let is_expired = |hint_holder: NodeId, hint_id: u64| {
                     hint_holder == node && hint_ids.contains(&hint_id)
                 };

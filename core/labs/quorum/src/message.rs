@@ -540,8 +540,8 @@ tagged!(QuorumEvent {
     17 LocalQuorumUsed { op, replicas },
     18 VersionRaised { op, version },
 });
-/// A write to a node's disk.
 
+/// A write to a node's disk.
 #[derive(Clone, Debug)]
 pub enum Write {
     Record(Box<Record>),

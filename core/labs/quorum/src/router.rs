@@ -1,9 +1,9 @@
 //! Client-side routing and causality tracking.
 //!
-//! A client sends each operation to a *coordinator* node, which contacts the key's replicas. A key's
-//! concurrent values are *siblings* (`Cells`), of which a read returns the greatest version. A write
-//! replaces the siblings that its *causal context*, a version vector, covers. In a *sloppy* quorum,
-//! fallback nodes keep *hints*: writes for unreachable replicas.
+//! A client sends each operation to a *coordinator* node, which contacts the key's replicas. A
+//! key's concurrent values are *siblings* (`Cells`), of which a read returns the greatest version.
+//! A write replaces the siblings that its *causal context*, a version vector, covers. In a *sloppy*
+//! quorum, fallback nodes keep *hints*: writes for unreachable replicas.
 //!
 //! Each write gets a strictly increasing wall-clock version and a *dot*: an actor ID, chosen at
 //! random on each boot (incarnation), plus a counter. Retries reuse both, so writes are idempotent

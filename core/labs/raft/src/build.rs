@@ -232,13 +232,13 @@ impl CommandHooks for Spec {
     ) -> Option<Request> {
         admin::command_request(command, cluster, node)
     }
-    /// The command's node arguments, and whether each must name exactly one node.
 
+    /// The command's node arguments, and whether each must name exactly one node.
     fn referenced_nodes(command: &admin::RaftCommand) -> (Vec<&str>, bool) {
         admin::referenced_nodes(command)
     }
-    /// For a membership change, whether it returns to the initial members; otherwise `None`.
 
+    /// For a membership change, whether it returns to the initial members; otherwise `None`.
     fn restores_initial_state(
         command: &admin::RaftCommand,
         common: &CommonConfig,
@@ -279,8 +279,8 @@ impl InspectionHooks for Spec {
     fn queued_count(process: &Process) -> u64 {
         if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
-    /// If several nodes claim to lead, the name `leader` in a scenario selects the highest term.
 
+    /// If several nodes claim to lead, the name `leader` in a scenario selects the highest term.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();

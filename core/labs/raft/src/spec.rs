@@ -184,7 +184,8 @@ impl Spec {
     /// Rejects inconsistent combinations after all options are parsed.
     pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         match self.raft_config().validate() {
-            // Checked later by `is_lease_too_long`, since a later `bug long-lease` line may allow it.
+            // Checked later by `is_lease_too_long`, since a later `bug long-lease` line may allow
+            // it.
             Ok(()) | Err(RaftConfigError::LeaseTooLong) => Ok(()),
             Err(error) => reader.fail(format!("invalid Raft configuration: {}", error.message())),
         }

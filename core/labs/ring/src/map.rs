@@ -59,9 +59,9 @@ impl Member {
             synced_until: 0,
         }
     }
+
     /// Whether this entry describes the given boot. Incarnations are random, so the initial map
     /// cannot know them: it holds 0, which matches any first boot.
-
     #[must_use]
     pub fn is_incarnation(&self, incarnation: u64, first_boot: bool) -> bool {
         self.incarnation == incarnation || first_boot && self.incarnation == 0

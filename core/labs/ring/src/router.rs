@@ -240,8 +240,8 @@ impl Router for RingRouter {
             _ => None,
         }
     }
-    /// Called after a timeout, before the resend. Moves to the next owner and refreshes the map.
 
+    /// Called after a timeout, before the resend. Moves to the next owner and refreshes the map.
     fn before_retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
         operation.route_state.failed_attempts += 1;
         operation.route_state.rejections = 0;

@@ -3,10 +3,10 @@
 //! `ctx.fence()` holds back later messages until all pending disk writes are durable. Before it
 //! drops keys that moved away, a node sends their owners an `Offer` of its versions; see `cleanup`.
 //!
-//! The *controller* publishes the cluster map, whose version is its *epoch*. A node announces itself
-//! to the controller with `Hello`. A topology change has three phases: in `Streaming`, the current
-//! owners copy keys to the next ones; in `Draining`, the new ownership is active and nodes confirm
-//! that they adopted it; in `Settled`, former owners may drop their copies.
+//! The *controller* publishes the cluster map, whose version is its *epoch*. A node announces
+//! itself to the controller with `Hello`. A topology change has three phases: in `Streaming`, the
+//! current owners copy keys to the next ones; in `Draining`, the new ownership is active and nodes
+//! confirm that they adopted it; in `Settled`, former owners may drop their copies.
 
 mod cleanup;
 mod migration;
@@ -340,8 +340,8 @@ impl Storage {
             || self.is_this_incarnation(next)
     }
 
-    /// Whether the node has restarted and either has no map yet, or its map still lists the previous
-    /// incarnation as serving. It ignores clients until a newer map arrives.
+    /// Whether the node has restarted and either has no map yet, or its map still lists the
+    /// previous incarnation as serving. It ignores clients until a newer map arrives.
     fn awaits_map(&self, me: NodeId) -> bool {
         !self.has_map || self.cluster_map.ownership.serves(me) && !self.serves(me)
     }

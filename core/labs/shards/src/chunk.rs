@@ -1,8 +1,8 @@
 //! Migration chunks and the resumable copy cursor.
 //!
-//! A migration copies a shard from a *source* Raft group to a *target* group. Besides keys, it moves
-//! *client state*: each client's deduplication entries, which keep a retried request from executing
-//! twice, and its transaction locks.
+//! A migration copies a shard from a *source* Raft group to a *target* group. Besides keys, it
+//! moves *client state*: each client's deduplication entries, which keep a retried request from
+//! executing twice, and its transaction locks.
 //!
 //! A copy proceeds in rounds: the first sends every key in order, and each later one sends the
 //! writes since the previous round began. The target replicates the cursor through its log and the
@@ -67,8 +67,9 @@ impl CopyCursor {
             && (chunk.start.from_version..=chunk.end.from_version).contains(&self.from_version)
     }
 
-    /// Whether `key` has been copied. Valid only for on-demand migration, in which the target serves
-    /// the shard while it fetches the data: round 0 sends only the `handoff`, and round 1 all keys.
+    /// Whether `key` has been copied. Valid only for on-demand migration, in which the target
+    /// serves the shard while it fetches the data: round 0 sends only the `handoff`, and round 1
+    /// all keys.
     #[must_use]
     pub fn has_backfilled(&self, key: &Key) -> bool {
         self.round > 1 || self.last_key.as_ref().is_some_and(|last_key| key <= last_key)

@@ -5,8 +5,8 @@
 //! epoch. Its *planner* decides on automatic splits, merges and moves. To *drain* a node is to move
 //! its replicas elsewhere.
 //!
-//! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even if
-//! they involve no message.
+//! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even
+//! if they involve no message.
 
 mod locks;
 

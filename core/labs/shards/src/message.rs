@@ -26,8 +26,8 @@ use shardlab_raft::{Index, Role, Term};
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{Op, Outcome};
 use shardlab_storage::Key;
-/// A client request that a group passed on because it does not serve the shard.
 
+/// A client request that a group passed on because it does not serve the shard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ForwardedRequest {
     pub client: NodeId,

@@ -598,13 +598,11 @@ impl MetricsCollector for ShardMetrics {
     }
 
     /// The `seq` of the trace event that best explains the metric.
-
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         self.longest_downtime.filter(|_| name == "shard-downtime").map(|(_, seq)| seq)
     }
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
-
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         let is_unexercised = match name {
             "shard-downtime" | "key-downtime" => {

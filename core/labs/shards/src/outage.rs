@@ -46,7 +46,8 @@ impl OutageTracker {
         self.affected_groups.insert(group, ());
     }
 
-    /// `group` is `None` for an operation scattered across groups; `elapsed` is `None` for a failure.
+    /// `group` is `None` for an operation scattered across groups; `elapsed` is `None` for a
+    /// failure.
     pub fn record_operation(&mut self, group: Option<GroupId>, elapsed: Option<Duration>) {
         self.operations += 1;
         if !self.affected_groups.is_empty()

@@ -254,7 +254,8 @@ impl Server {
         self.schedule_tasks(ctx);
     }
 
-    /// Call before issuing a disk write: a timer set after one starts only when the write completes.
+    /// Call before issuing a disk write: a timer set after one starts only when the write
+    /// completes.
     fn schedule_tasks(&self, ctx: &mut ProcessContext<'_>) {
         if !self.tasks.is_empty() {
             ctx.set_timer(Timer::RunTask, Duration::ZERO);
@@ -267,8 +268,8 @@ impl Server {
         groups.filter(|group| *group != CONTROLLER && self.local_leader(*group).is_some()).count()
             as u32
     }
-    /// This server's replica of `group`, if it is the leader.
 
+    /// This server's replica of `group`, if it is the leader.
     pub(super) fn local_leader(&self, group: GroupId) -> Option<&GroupReplica<ShardsApp>> {
         self.host.replica(group).filter(|it| it.node().role() == Role::Leader)
     }

@@ -251,8 +251,8 @@ impl GroupStore {
     pub fn copy_cursor(&self, shard: ShardId, epoch: u32) -> CopyCursor {
         self.incoming.get(&(shard, epoch)).map_or_else(CopyCursor::default, |it| it.cursor.clone())
     }
-    /// Whether the chunk continues the copy from the position (cursor) that it has reached.
 
+    /// Whether the chunk continues the copy from the position (cursor) that it has reached.
     #[must_use]
     pub fn accepts(&self, chunk: &MigrationChunk) -> bool {
         match self.incoming.get(&(chunk.shard, chunk.epoch)) {
@@ -415,8 +415,8 @@ impl GroupStore {
             starts_serving,
         }))
     }
-    /// Adds the chunk's keys to a shard that is already being served.
 
+    /// Adds the chunk's keys to a shard that is already being served.
     fn backfill(&mut self, chunk: &MigrationChunk) {
         let Some(local) = self.shards.get_mut(&chunk.shard) else { return };
         Rc::make_mut(&mut local.data).ingest(

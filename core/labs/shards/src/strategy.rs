@@ -199,7 +199,8 @@ impl MigrationProtocol for DualWrite {
         max_bytes: u64,
     ) -> Option<CopyBatch> {
         // Whether every write that the next round would copy was dual-written. Versions embed a
-        // timestamp and so have gaps: `first` may exceed `from_version` and still be the next write.
+        // timestamp and so have gaps: `first` may exceed `from_version` and still be the next
+        // write.
         let is_delta_dual_written = source.first_dual_write.is_some_and(|first| {
             cursor.from_version >= first || is_next_version(cursor.from_version, first)
         });

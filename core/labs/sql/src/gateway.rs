@@ -10,8 +10,9 @@
 //!
 //! A *batch* is the statements of one client request. `in_block` means that the client issued a
 //! statement inside a `BEGIN` block, and `is_blocked` that it waits for a lock. `is_write` covers
-//! everything except queries and EXPLAIN, and `is_two_phase` means PREPARE TRANSACTION or its commit
-//! or rollback. `ctx.fence()` holds back later effects until all pending disk writes are durable.
+//! everything except queries and EXPLAIN, and `is_two_phase` means PREPARE TRANSACTION or its
+//! commit or rollback. `ctx.fence()` holds back later effects until all pending disk writes are
+//! durable.
 
 use super::client::{ClientStatus, TRANSACTION_LOST, ends_block};
 use super::command::SqlCommand;
@@ -293,9 +294,9 @@ impl Gateway {
             return Admission::BlockQueue;
         }
         // A commit releases its locks before it is reported. A statement that overlaps it could
-        // take a lock ahead of an older waiter, and the result of NOWAIT or SKIP LOCKED would depend
-        // on timing. Waiters lose this protection once a statement is pending, since that may last
-        // indefinitely.
+        // take a lock ahead of an older waiter, and the result of NOWAIT or SKIP LOCKED would
+        // depend on timing. Waiters lose this protection once a statement is pending, since that
+        // may last indefinitely.
         let has_waiters = self.in_flight.iter().any(|running| running.is_blocked)
             && !self.in_flight.iter().any(|running| running.reported_pending);
         let needs_stable_locks = |queued: &QueuedStatement| {

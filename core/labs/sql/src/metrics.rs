@@ -171,8 +171,8 @@ impl MetricsCollector for SqlMetrics {
         let values = clusters.clone().filter_map(|metrics| metrics.total.metric(keyword, now));
         values.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
     }
-    /// Classifies an event as a successful query or a timeout. Anything else yields `None`.
 
+    /// Classifies an event as a successful query or a timeout. Anything else yields `None`.
     fn attempt_outcome(event: &SqlEvent) -> Option<AttemptOutcome> {
         match event {
             SqlEvent::Completed(outcome) => match outcome.result {

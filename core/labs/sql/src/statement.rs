@@ -85,8 +85,8 @@ pub(super) struct RequestSlot {
     attempts: u32,
     /// One bit per replica that has responded to the write, even with an error.
     ack_mask: u32,
-    /// The first error from any replica. It fails the write even if the others succeed, because that
-    /// replica may have lost the transaction's earlier writes in a restart.
+    /// The first error from any replica. It fails the write even if the others succeed, because
+    /// that replica may have lost the transaction's earlier writes in a restart.
     first_error: Option<Rc<ShardResponse>>,
     /// The response, rows scanned and latency.
     pub response: Option<(Rc<ShardResponse>, u64, Duration)>,

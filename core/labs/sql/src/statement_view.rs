@@ -1,7 +1,8 @@
 //! The view model of a completed statement: result, annotated plan and per-shard costs.
 //!
 //! A *stage* is a fragment of the plan that runs on the shards. A `CostEntry`'s `index` is a stage
-//! or a shard, depending on its list. A slow read is *hedged* by sending it to a second replica too.
+//! or a shard, depending on its list. A slow read is *hedged* by sending it to a second replica
+//! too.
 
 use super::cost::{CostEntry, StatementCost};
 use super::display;

@@ -314,7 +314,6 @@ impl Machine for Process {
     }
 
     /// This lab does not simulate corruption.
-
     fn corrupt(_: &mut EngineDisk, _: &mut Rng) -> bool {
         false
     }

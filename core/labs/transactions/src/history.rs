@@ -207,8 +207,8 @@ impl History {
         }
         true
     }
-    /// Records each row whose latest committed value differs from the recovered `rows`.
 
+    /// Records each row whose latest committed value differs from the recovered `rows`.
     pub(super) fn detect_lost_rows(&mut self, rows: &[WrittenVersion]) {
         for index in 0..self.versions.len() {
             let VersionRecord { row, value, .. } = &self.versions[index];

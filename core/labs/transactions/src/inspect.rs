@@ -1,8 +1,9 @@
 //! View models of a database's transactions and row versions.
 //!
 //! A *step* is one statement of a session that the scenario scripts. Fields ending in `_at` or
-//! `_step` are indexes into `DatabaseView::steps`. `Process::SessionClients` sends the scripted steps
-//! to a replicated database; `Process::Clients` are workload clients, which generate statements.
+//! `_step` are indexes into `DatabaseView::steps`. `Process::SessionClients` sends the scripted
+//! steps to a replicated database; `Process::Clients` are workload clients, which generate
+//! statements.
 
 use super::Process;
 use super::database::Database;

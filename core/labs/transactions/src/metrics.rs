@@ -215,8 +215,8 @@ impl MetricsCollector for DatabaseMetrics {
             clusters.clone().map(|metrics| metrics.count(keyword, None)).collect();
         Some(Number::count(per_cluster?.iter().sum()))
     }
-    /// Why the metric has no samples, so that an expectation on it would prove nothing.
 
+    /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
         let lacks_samples =
             matches!(keyword, "latency" | "p50" | "p99") && self.workload.committed == 0;

@@ -1,7 +1,7 @@
 //! A Raft replica of the database.
 //!
-//! Only the leader runs the `Database` and its transaction engine. The database's disk writes become
-//! log entries, and the effects that follow a write are deferred until the entry commits.
+//! Only the leader runs the `Database` and its transaction engine. The database's disk writes
+//! become log entries, and the effects that follow a write are deferred until the entry commits.
 //!
 //! A deposed leader drops its open transactions, as in a crash. The next leader opens the database
 //! from the applied state and reports the commits that it finds in the log, so an outcome stays in

@@ -102,8 +102,8 @@ impl Plan<'_> {
         }
     }
 
-    /// A new host for a replica that is unassigned, can improve zone diversity or, if `balance_load`,
-    /// is on an overloaded host.
+    /// A new host for a replica that is unassigned, can improve zone diversity or, if
+    /// `balance_load`, is on an overloaded host.
     fn better_host(&self, replica: usize, balance_load: bool) -> Option<usize> {
         let (zone_peers, utilization, to) = self.best_host(replica)?;
         let Some(from) = self.assignments[replica] else { return Some(to) };

@@ -127,8 +127,9 @@ impl<A: App> Host<A> {
         }
         self.step_group(group, ctx, |node, node_ctx| node.receive(from, message, node_ctx));
     }
-    /// A leader treats a follower's destruction as data loss, unless it concerns another replica ID.
 
+    /// A leader treats a follower's destruction as data loss, unless it concerns another replica
+    /// ID.
     #[inline(never)]
     fn on_replica_destroyed(
         &mut self,

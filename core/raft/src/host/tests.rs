@@ -141,9 +141,9 @@ fn every_group_elects_and_commits() {
         }
     }
 }
+
 /// A follower that receives an append twice must acknowledge neither copy before the entry is
 /// durable.
-
 #[test]
 fn duplicate_ack_waits_for_batched_write() {
     let mut cluster = TestCluster::new(7, 3, 2, |_| {});

@@ -254,8 +254,8 @@ fn detects_learners_counted_in_quorum() {
         net
     });
 }
-/// Whether `node` completed a read at a log index below `committed`.
 
+/// Whether `node` completed a read at a log index below `committed`.
 fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
     assert_eq!(violated_invariants(net), [], "a stale read should violate no log invariant");
     let reads = &net.nodes[node as usize].reads;

@@ -21,8 +21,8 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 
 type TestProgress = Progress<TestPayload>;
-/// A follower in the `Replicate` state that has acknowledged index 1.
 
+/// A follower in the `Replicate` state that has acknowledged index 1.
 fn replicating() -> TestProgress {
     let mut progress = TestProgress::new(crate::ReplicaId::FIRST, Index(1));
     progress.on_append_sent(Index(1), 10);

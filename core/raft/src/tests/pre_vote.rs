@@ -1,8 +1,8 @@
 //! Pre-vote and check-quorum.
 //!
 //! Nodes are numbered from 0. The test network's helpers are called as `propose(node, payload)`,
-//! `inject(from, to, term, body)` and `take_message(from, to)`; `from_logs` takes the entry terms of
-//! each node's log. A vote request is `forced` only in a leadership transfer.
+//! `inject(from, to, term, body)` and `take_message(from, to)`; `from_logs` takes the entry terms
+//! of each node's log. A vote request is `forced` only in a leadership transfer.
 //!
 //! Both features are on by default. Check-quorum includes *leader stickiness*: a node that recently
 //! heard from a leader ignores vote requests. A *promotable* node is one that may campaign.

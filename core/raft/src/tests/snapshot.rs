@@ -32,8 +32,8 @@ fn with_lagging_follower() -> TestNetwork {
     net.heal();
     net
 }
-/// Delivers messages until the first chunk is in flight from node 0 to node 2.
 
+/// Delivers messages until the first chunk is in flight from node 0 to node 2.
 fn start_transfer(net: &mut TestNetwork) {
     net.fire_timer(0, Timer::Heartbeat);
     while net

@@ -12,8 +12,8 @@ use shardlab_base::NodeId;
 fn transfer(net: &mut TestNetwork, from: u32, to: u32) -> Result<(), RaftError> {
     net.step(from, |node, ctx| node.transfer(NodeId(to), ctx))
 }
-/// A cluster of `count` nodes in which node 0 leads term 1 and has committed the value 1.
 
+/// A cluster of `count` nodes in which node 0 leads term 1 and has committed the value 1.
 fn with_leader(count: u32) -> TestNetwork {
     let mut net = TestNetwork::new(count);
     net.elect(0);

@@ -50,8 +50,8 @@ impl ClientInvariant {
     pub fn is_checked_at_end(self) -> bool {
         matches!(self, Self::Replicated | Self::Linearizable)
     }
-    /// Whether checking the invariant needs client operations in the scenario.
 
+    /// Whether checking the invariant needs client operations in the scenario.
     #[must_use]
     pub fn requires_operations(self) -> bool {
         // Durability also applies to preloaded keys.

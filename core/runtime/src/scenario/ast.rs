@@ -125,8 +125,8 @@ impl Scenario {
     pub fn sampling_notice(&self) -> Option<String> {
         self.loads.iter().find_map(LoadSpec::sampling_notice)
     }
-    /// Whether the cluster with this index checks the invariant.
 
+    /// Whether the cluster with this index checks the invariant.
     #[must_use]
     pub fn has_invariant(&self, cluster: usize, keyword: &str) -> bool {
         let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };

@@ -40,8 +40,8 @@ pub(super) fn parse_cluster(
             false => format!("name `{name}` is already defined"),
         });
     }
-    // `lab_spec` holds the lab-specific options, and `common` those that all labs share. `check_shared_limits`
-    // enforces limits that span the lab's clusters.
+    // `lab_spec` holds the lab-specific options, and `common` those that all labs share.
+    // `check_shared_limits` enforces limits that span the lab's clusters.
     let (lab_spec, common) = (lab.parse_cluster)(keyword, reader)?;
     lab_spec.check_shared_limits(
         reader,

@@ -22,9 +22,9 @@ const PRELOAD_COST: u64 = 1_000;
 const RESCAN_COST: u64 = 300;
 /// The most times that an `every` statement executes.
 pub const MAX_REPEATS: u64 = 10_000;
+
 /// Removes the key loads and statements that exceed `MAX_PLACEMENT_COST`, with a diagnostic for
 /// each.
-
 pub(super) fn check(
     scenario: &mut Scenario,
     lines: &[Line<'_>],

@@ -3,8 +3,8 @@
 //! A command's `Subject` is the name of the cluster that it targets, or `None` for all clusters.
 //! A node name can be qualified by a cluster, as in `a.n1`.
 //!
-//! A cluster's *lab* is the kind of system that it simulates, and `Command::Lab` is a command that a
-//! lab defines. A lab `has_clients` if it serves key-value operations, and `uses_placement` if a
+//! A cluster's *lab* is the kind of system that it simulates, and `Command::Lab` is a command that
+//! a lab defines. A lab `has_clients` if it serves key-value operations, and `uses_placement` if a
 //! `Strategy` assigns its keys to nodes. A cluster with `initial_group_names` instead assigns
 //! shards to replica groups.
 
@@ -159,7 +159,8 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 let accepting_clusters = || {
                     scenario.clusters.iter().filter(|it| it.lab_spec.accepts_command(lab_command))
                 };
-                // A command that no cluster accepts is reported by `check::report_unsupported_commands`.
+                // A command that no cluster accepts is reported by
+                // `check::report_unsupported_commands`.
                 let has_no_effect =
                     accepting_clusters().next().is_some() && !accepting_clusters().any(is_targeted);
                 return has_no_effect.then(|| {

@@ -254,9 +254,9 @@ fn session_step(
     let cluster = cluster.map(String::from);
     Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword, command }))
 }
+
 /// Parses a client's operations, with an optional mode such as `by lease`. A lone get, put or
 /// delete without a mode has its own command; anything else becomes a batch.
-
 fn parse_operation(
     labs: Registry,
     reader: &mut Reader<'_, '_>,

@@ -99,8 +99,8 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
                 index.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_quantity(before));
             // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). If
             // there is a quantity on both sides, as for `sync` in `disk write 200us sync 2ms`, the
-            // first belongs to the option before it (`write`). `index > 2` ensures that this word is
-            // an option and not the statement's keyword, like `ring` in `ring 3 nodes`.
+            // first belongs to the option before it (`write`). `index > 2` ensures that this word
+            // is an option and not the statement's keyword, like `ring` in `ring 3 nodes`.
             let value_follows = index > 2
                 && tokens[index - 2].kind == TokenKind::Word
                 && next.is_some_and(is_quantity);

@@ -2,8 +2,8 @@
 //!
 //! A lab implements one kind of cluster, such as Raft. A node has a short name within its cluster
 //! (`n1`) and a full name within the run (`a.n1`). *Untimed* statements, which have no time or
-//! trigger, take effect at the start. A `Script` is a compiled scenario, and a `Run` is the state of
-//! one execution of it. `out` collects trace events.
+//! trigger, take effect at the start. A `Script` is a compiled scenario, and a `Run` is the state
+//! of one execution of it. `out` collects trace events.
 
 use super::execute::execute;
 use super::key_source;
@@ -151,8 +151,8 @@ impl BuildContext for ClusterBuilder<'_> {
     fn bugs(&self) -> &[Bug] {
         &self.script.scenario.bugs
     }
-    /// The real-time limit on processing one event, if any.
 
+    /// The real-time limit on processing one event, if any.
     fn budget(&self) -> BudgetRef {
         self.script.budget
     }
@@ -186,8 +186,8 @@ impl BuildContext for ClusterBuilder<'_> {
     fn key_set(&self) -> KeySet {
         key_source::key_set(&self.script.scenario, &self.spec.name, &self.script.files)
     }
-    /// The items that `load` statements preload. A `Filler` value has a size but no contents.
 
+    /// The items that `load` statements preload. A `Filler` value has a size but no contents.
     fn items(&mut self, limit: usize) -> Vec<Item> {
         let loads = key_source::loads_of(&self.script.scenario, &self.spec.name).into_iter();
         let all_items = loads.flat_map(|load| {
@@ -228,8 +228,8 @@ impl BuildContext for ClusterBuilder<'_> {
     fn request(&mut self, node: NodeId, request: Request) {
         self.run.world.request(node, request, self.out);
     }
-    /// Queues an expensive request, which is prepared in slices and delivered before other events.
 
+    /// Queues an expensive request, which is prepared in slices and delivered before other events.
     fn request_after_precompute(&mut self, node: NodeId, request: Request) {
         self.run.defer_request(node, request);
     }

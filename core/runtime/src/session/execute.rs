@@ -227,7 +227,8 @@ fn execute_placement_command(
         Command::Split { key, .. } => TopologyChange::Split(key.as_str().into()),
         Command::Merge { key, .. } => TopologyChange::Merge(key.as_str().into()),
         Command::Move { key, destination: node, .. } => {
-            // The destination may name a set of nodes; static checks guarantee that it has only one.
+            // The destination may name a set of nodes; static checks guarantee that it has only
+            // one.
             let nodes = scenario.resolve_nodes(node);
             let (_, short_name) = resolve_prefix(scenario, nodes.first().copied().unwrap_or(node));
             TopologyChange::Move { key: key.as_str().into(), to: short_name.into() }

@@ -178,8 +178,8 @@ impl LoadReader {
                     offset: 0,
                     column: Box::new(ColumnReader::new(bytes, column)),
                 },
-                // `LoadCursor::next` finds no keys for a `List` reader paired with a file source, so
-                // a missing file reads as empty.
+                // `LoadCursor::next` finds no keys for a `List` reader paired with a file source,
+                // so a missing file reads as empty.
                 None => Self::List,
             },
         }

@@ -320,8 +320,8 @@ impl Session {
         // The ledger tracks all of the cluster's keys.
         metrics.map(|metrics| metrics.common.ledger.density(buckets)).unwrap_or_default()
     }
-    /// The node's name in the scenario, such as `n1`.
 
+    /// The node's name in the scenario, such as `n1`.
     #[must_use]
     pub fn name(&self, node: NodeId) -> String {
         self.timeline.frontier().nodes.name(node)

@@ -93,9 +93,9 @@ impl Session {
             self.pending_seek = Some(target);
             return;
         }
-        // Remember a target beyond the halt, so that lifting the time limit resumes the seek. Such a
-        // seek is clamped below and may stay pending; the call that continues it passes the clamped
-        // target, which must not erase the remembered one.
+        // Remember a target beyond the halt, so that lifting the time limit resumes the seek. Such
+        // a seek is clamped below and may stay pending; the call that continues it passes the
+        // clamped target, which must not erase the remembered one.
         if self.pending_seek != Some(target) || self.halted().is_some_and(|halt| halt <= target) {
             self.seek_beyond_halt = self.halted().filter(|halt| *halt <= target).and(Some(target));
         }

@@ -127,7 +127,8 @@ impl Script {
             items.map(|e| (e.negated, e.quantifier, e.assertion.clone())).collect::<Vec<_>>()
         };
         // Anything but a timed statement can affect the run from its start. That includes the end
-        // time, which sets the metrics' bucket width, and expectations, which are checked as it runs.
+        // time, which sets the metrics' bucket width, and expectations, which are checked as it
+        // runs.
         let same_setup = a.seed == b.seed
             && self.end == other.end
             && a.clusters == b.clusters

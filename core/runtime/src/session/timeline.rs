@@ -209,8 +209,8 @@ impl Timeline {
         &self.trace
     }
 
-    /// Advances the frontier by about `max_progress` units of `Run::progress`. Returns true once the
-    /// run has ended.
+    /// Advances the frontier by about `max_progress` units of `Run::progress`. Returns true once
+    /// the run has ended.
     pub fn extend(&mut self, script: &Script, max_progress: u32) -> bool {
         let goal = self.frontier.progress() + u64::from(max_progress);
         while self.frontier.ended.is_none()

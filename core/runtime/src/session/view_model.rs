@@ -3,8 +3,8 @@
 //! These are owned values that describe state, never presentation: no colors, positions or pixel
 //! sizes.
 //!
-//! The *frontier* is the latest time simulated so far, which may be ahead of the time displayed.
-//! A *lab* is one kind of simulated system, and a *machine* is the state machine that runs on a node.
+//! The *frontier* is the latest time simulated so far, which may be ahead of the time displayed. A
+//! *lab* is one kind of simulated system, and a *machine* is the state machine that runs on a node.
 //! An *expectation* is a scenario's `expect` line. `seq` is an event's position in the trace.
 
 pub use crate::lab::{MemberStatus, StreamView};
@@ -128,8 +128,8 @@ pub struct InFlightMessageView {
     pub class: MessageClass,
     /// One-line summary of the payload.
     pub text: String,
-    /// One-based position among the link's in-flight messages, by arrival time. The scenario command
-    /// `drop n1 -> n2 2` drops the message at position 2.
+    /// One-based position among the link's in-flight messages, by arrival time. The scenario
+    /// command `drop n1 -> n2 2` drops the message at position 2.
     pub number: u32,
 }
 

@@ -300,8 +300,8 @@ impl Session {
         commands
     }
 
-    /// The statement's last execution time up to `cutoff`. Fired triggers report zero, because their
-    /// time is not recorded.
+    /// The statement's last execution time up to `cutoff`. Fired triggers report zero, because
+    /// their time is not recorded.
     fn last_executed_at(&self, statement: &Statement, cutoff: Time) -> Option<Time> {
         match &statement.when {
             When::Start => Some(Time::ZERO),

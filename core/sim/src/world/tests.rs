@@ -216,7 +216,6 @@ fn messages_can_be_dropped_delayed_and_duplicated() {
 }
 
 /// Only node 1 has a CPU cost.
-
 fn two_nodes_with_cpu_cost(per_message: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
     let (mut world, out) = two_nodes(Duration::ZERO);
     let change = NodeCostChange { per_message: Some(per_message), ..NodeCostChange::default() };

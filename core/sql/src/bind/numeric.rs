@@ -76,8 +76,9 @@ impl Binder<'_> {
         self.range_checked(Expr::Chain { first: left.into(), rest: steps })
     }
 
-    /// The result type of `abs`, `mod`, `sign` and the rounding functions. PostgreSQL defines `sign`
-    /// and rounding only for NUMERIC and DOUBLE PRECISION (`Type::Decimal` and `Type::Real`).
+    /// The result type of `abs`, `mod`, `sign` and the rounding functions. PostgreSQL defines
+    /// `sign` and rounding only for NUMERIC and DOUBLE PRECISION (`Type::Decimal` and
+    /// `Type::Real`).
     pub(super) fn numeric_function_type(
         &self,
         function: Function,

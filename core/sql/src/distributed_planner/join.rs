@@ -313,7 +313,8 @@ impl Planner<'_> {
             ) => Some(Location::Replicated),
             (Location::Shards(shards, partitioning), Location::Replicated | Location::Anywhere) => {
                 // With several shards, a replicated row that has no match on one may have one on
-                // another. A join that preserves the replicated side therefore needs a single shard.
+                // another. A join that preserves the replicated side therefore needs a single
+                // shard.
                 let partitioning =
                     if join_type == JoinType::Full { None } else { partitioning.clone() };
                 (join_type != JoinType::Full || shards.len() < 2)
@@ -435,8 +436,8 @@ impl Planner<'_> {
                     cost_on_shards(gather_right, right_transfer, shards.len(), shards.len()),
                 ));
             }
-            // The join does not run on pruned shards, so right rows routed there are dropped. A full
-            // join must return them as unmatched rows.
+            // The join does not run on pruned shards, so right rows routed there are dropped. A
+            // full join must return them as unmatched rows.
             let keeps_preserved_rows =
                 shards.len() == self.shard_count || join_type != JoinType::Full;
             if keeps_preserved_rows && can_repartition(partitioning) {
@@ -573,7 +574,8 @@ impl Planner<'_> {
         }
     }
 
-    /// Broadcasts gateway rows, or distributes them by the given partitioning over the given shards.
+    /// Broadcasts gateway rows, or distributes them by the given partitioning over the given
+    /// shards.
     fn add_exchange(
         &mut self,
         input: Fragment,

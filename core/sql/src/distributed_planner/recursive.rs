@@ -1,8 +1,8 @@
 //! Recursive CTEs, planned as a loop over stages.
 //!
 //! A stage is a step of the distributed plan whose rows later stages can read. A `Local` stage runs
-//! at the gateway and a `Remote` one on shards. A `Fragment` is a physical subplan together with the
-//! location of its output.
+//! at the gateway and a `Remote` one on shards. A `Fragment` is a physical subplan together with
+//! the location of its output.
 
 use super::{Exchange, Fragment, Location, Planner, Stage, StageKind};
 use crate::SqlState;

@@ -36,8 +36,8 @@ enum Bounds {
     /// Each bound holds one expression, or none if that end is unbounded.
     Between { low: Vec<PlanExpr>, high: Vec<PlanExpr> },
 }
-/// Whether the index has all rows that satisfy `conditions`. Always true unless it is partial.
 
+/// Whether the index has all rows that satisfy `conditions`. Always true unless it is partial.
 pub(super) fn implies_index_predicate(
     index: &Index,
     columns: &[ColumnId],

@@ -1,7 +1,7 @@
 //! ORDER BY, LIMIT, DISTINCT and set operations, pushed down to shards where possible.
 //!
-//! A `Fragment` is a physical subplan with the location of its output; `gather` moves that output to
-//! the gateway, the node that coordinates the query. `needed` holds the columns that the parent
+//! A `Fragment` is a physical subplan with the location of its output; `gather` moves that output
+//! to the gateway, the node that coordinates the query. `needed` holds the columns that the parent
 //! operator reads.
 
 use super::recursive::push_limit_into_cte;
@@ -211,8 +211,8 @@ impl Planner<'_> {
     }
 }
 
-/// A single node that can produce all fragments, if any. An `Anywhere` fragment can run on any node,
-/// and a `Replicated` one on any shard.
+/// A single node that can produce all fragments, if any. An `Anywhere` fragment can run on any
+/// node, and a `Replicated` one on any shard.
 fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
     let mut location = Location::Anywhere;
     for fragment in fragments {

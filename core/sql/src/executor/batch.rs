@@ -118,8 +118,8 @@ impl<'b> Batch<'b> {
             ),
         }
     }
-    /// The column as a vector of primitive values; `None` if it has another representation.
 
+    /// The column as a vector of primitive values; `None` if it has another representation.
     pub(super) fn primitives(&self, batch_column: usize) -> Option<PrimitiveVector<'_>> {
         let (input, column) = self.locate_column(batch_column)?;
         if let Some(ColumnVector::Dictionary(..)) = input.chunk.column(column) {
@@ -137,7 +137,8 @@ impl<'b> Batch<'b> {
         let inputs = self.inputs.iter().map(|input| {
             let existing = input.selection.as_deref();
             // `gather(items, positions)` picks `items` at `positions`, or all of them for `None`.
-            // The result is thus `existing[selection[i]]`, or `selection` if there is no `existing`.
+            // The result is thus `existing[selection[i]]`, or `selection` if there is no
+            // `existing`.
             let selection = gather(existing.unwrap_or(selection), existing.and(Some(selection)));
             ChunkSelection { selection: Some(selection.into_owned()), ..*input }
         });

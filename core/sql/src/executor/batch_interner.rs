@@ -165,8 +165,8 @@ impl Level {
         id.map_or(-1, |it| it as i64)
     }
 }
-/// The column's type, if its raw values can serve as codes. Equal floats may differ in their bits.
 
+/// The column's type, if its raw values can serve as codes. Equal floats may differ in their bits.
 fn primitive_type(vector: &ColumnVector<'_>) -> Option<PrimitiveType> {
     match vector {
         ColumnVector::Primitive(primitives) if primitives.data_type != PrimitiveType::Real => {

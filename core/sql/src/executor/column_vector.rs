@@ -38,7 +38,8 @@ pub struct PrimitiveVector<'b> {
 #[derive(Clone, Debug)]
 pub enum ColumnVector<'b> {
     Primitive(PrimitiveVector<'b>),
-    /// Each row's index into the dictionary (its code), and the dictionary, which may repeat values.
+    /// Each row's index into the dictionary (its code), and the dictionary, which may repeat
+    /// values.
     Dictionary(Cow<'b, [u32]>, Cow<'b, [Value]>),
 }
 
@@ -127,8 +128,8 @@ impl ColumnVector<'static> {
         PrimitiveVector::from_values(&values)
             .map_or_else(|| Self::identity_dictionary(values), Self::Primitive)
     }
-    /// Gives each row its own dictionary entry, without deduplication.
 
+    /// Gives each row its own dictionary entry, without deduplication.
     fn identity_dictionary(values: Vec<Value>) -> Self {
         Self::Dictionary((0..values.len() as u32).collect(), values.into())
     }

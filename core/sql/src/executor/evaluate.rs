@@ -156,7 +156,8 @@ impl Executor<'_> {
                 let is_match = match (text, pattern) {
                     (Value::Null, _) | (_, Value::Null) => None,
                     (Value::Text(text), Value::Text(pattern)) => {
-                        // Charge long strings to the work budget, which also checks for cancellation.
+                        // Charge long strings to the work budget, which also checks for
+                        // cancellation.
                         if text.len() >= LONG_STRING_BYTES {
                             super::report_progress(
                                 self.meter.budget,

@@ -138,8 +138,8 @@ impl PrimitiveVector<'_> {
         Some(truths)
     }
 }
-/// Replaces each truth value by its minimum with `other`'s for AND, or the maximum for OR.
 
+/// Replaces each truth value by its minimum with `other`'s for AND, or the maximum for OR.
 fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
     for (truth, other) in truths.iter_mut().zip(other) {
         *truth = if is_and == (*other < *truth) { *other } else { *truth };

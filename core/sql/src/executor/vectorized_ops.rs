@@ -147,7 +147,8 @@ impl Executor<'_> {
             }
             return Ok(());
         }
-        // Rows to skip, in the format of a null mask (read with `is_null`): empty if there are none.
+        // Rows to skip, in the format of a null mask (read with `is_null`): empty if there are
+        // none.
         let mut skipped = match &call.filter {
             Some(filter) => self
                 .evaluate_predicate_batch(filter, batch)?

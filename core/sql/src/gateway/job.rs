@@ -117,7 +117,8 @@ impl StatementJob {
         }
         let open_txn_id = gateway.transactions.sessions.get(&session).copied();
         // If no session has an open transaction, there are no locks or snapshots to respect. The
-        // statement then runs without a transaction, unless a foreign key check may have to undo it.
+        // statement then runs without a transaction, unless a foreign key check may have to undo
+        // it.
         if open_txn_id.is_none()
             && gateway.transactions.is_idle()
             && !gateway.involves_foreign_keys(statement)

@@ -3,8 +3,8 @@
 //! As in PostgreSQL, an *arbiter* is a unique index on which conflicts are detected. A stored row
 //! carries its row ID as an extra last value.
 //!
-//! A `Probe` looks up the new rows' keys in one index on one shard. A `KeyInterner` is a set of keys
-//! that numbers them in insertion order. An update is recorded as a delete and an insert.
+//! A `Probe` looks up the new rows' keys in one index on one shard. A `KeyInterner` is a set of
+//! keys that numbers them in insertion order. An update is recorded as a delete and an insert.
 
 use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
@@ -257,7 +257,8 @@ impl WriteExecution {
                 ) => {
                     let evaluated: &[Value] =
                         evaluated.get::<usize>(conflict_index).map_or(&[], |it| it);
-                    // The WHERE result follows the SET values. The SQLite dialect yields 1 for true.
+                    // The WHERE result follows the SET values. The SQLite dialect yields 1 for
+                    // true.
                     let filter_result = evaluated.get(positions.len());
                     if filter_result
                         .is_some_and(|it| !matches!(it, Value::Boolean(true) | Value::Integer(1)))

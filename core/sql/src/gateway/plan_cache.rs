@@ -184,8 +184,8 @@ impl CachedPlan {
 
 impl Gateway {
     /// Starts `query` from a cached plan, if there is one. The cache is bypassed if `keep_plans`
-    /// asks for EXPLAIN trees, under SERIALIZABLE (planning derives the predicate locks), and if the
-    /// enclosing statement has CTEs, which could shadow the table.
+    /// asks for EXPLAIN trees, under SERIALIZABLE (planning derives the predicate locks), and if
+    /// the enclosing statement has CTEs, which could shadow the table.
     pub(super) fn start_from_cached_plan(&mut self, query: &Query) -> Option<JobState> {
         if self.settings.keep_plans
             || self.is_serializable()

@@ -264,8 +264,8 @@ impl SsiTracker {
         }
         self.collect_garbage();
     }
-    /// Forgets an uncommitted transaction. Does nothing for a committed one.
 
+    /// Forgets an uncommitted transaction. Does nothing for a committed one.
     pub(super) fn abort(&mut self, txn_id: TxnId) {
         if self.0.get(&txn_id).is_some_and(|it| it.commit_seq.is_none()) {
             self.0.remove(&txn_id);

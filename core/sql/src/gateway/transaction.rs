@@ -245,8 +245,8 @@ impl TransactionManager {
             txn.saved_snapshot = txn.saved_snapshot.take().or(saved_snapshot);
         }
     }
-    /// Tells shards which intents and row versions no transaction can need any more.
 
+    /// Tells shards which intents and row versions no transaction can need any more.
     fn gc_watermark(&self) -> GcWatermark {
         let open = self.open.keys().chain(self.committing.iter().map(|pending| &pending.txn_id));
         let min_active_txn = open.copied().min().unwrap_or(self.last_txn_id.next());
@@ -450,8 +450,8 @@ impl TransactionManager {
         }
         txn.deferred_effects
     }
-    /// The sessions whose transactions `transaction` waits for.
 
+    /// The sessions whose transactions `transaction` waits for.
     #[must_use]
     pub fn blocking_sessions(&self, transaction: Option<TxnId>) -> Vec<u32> {
         let Some(txn_id) = transaction else { return Vec::new() };

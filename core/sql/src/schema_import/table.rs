@@ -64,8 +64,9 @@ pub(super) fn is_other_dialect_keyword(word: &str) -> bool {
     keywords.contains(&word)
 }
 
-/// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a column
-/// named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a number.
+/// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a
+/// column named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a
+/// number.
 fn at_index_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     rest.next();

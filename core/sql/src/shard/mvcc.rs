@@ -5,9 +5,9 @@
 //! unlike PostgreSQL). Nothing blocks here, because the gateway owns all locks. Rollback needs no
 //! message: a shard discards the intents that the gateway no longer lists.
 //!
-//! The gateway is the coordinating node. Each of its requests lists in `write_ids` the transaction's
-//! *live* writes, those not rolled back. `RowOverrides` map one table's row IDs to the versions that
-//! a read sees in place of the stored ones; `Overlays` hold them for all tables.
+//! The gateway is the coordinating node. Each of its requests lists in `write_ids` the
+//! transaction's *live* writes, those not rolled back. `RowOverrides` map one table's row IDs to
+//! the versions that a read sees in place of the stored ones; `Overlays` hold them for all tables.
 
 use super::read_view::{Overlays, RowOverrides};
 use super::store::TablePartition;
@@ -66,8 +66,8 @@ pub(super) struct MvccState {
 }
 
 impl Snapshot {
-    /// Whether this commit is visible. `in_progress` lists the commits that some participant had not
-    /// yet acknowledged when the snapshot was taken.
+    /// Whether this commit is visible. `in_progress` lists the commits that some participant had
+    /// not yet acknowledged when the snapshot was taken.
     #[must_use]
     pub fn sees(&self, commit: CommitSeq) -> bool {
         commit <= self.last_commit && !self.in_progress.contains(&commit)
@@ -176,8 +176,8 @@ impl ShardStore {
         (result.unwrap_or_else(ShardResponse::Failed), rows_processed)
     }
 
-    /// Builds a transaction's view: undo records for its snapshot (skipped if `read_latest`), then its
-    /// own intents.
+    /// Builds a transaction's view: undo records for its snapshot (skipped if `read_latest`), then
+    /// its own intents.
     fn overlays(&self, context: &TxnContext, read_latest: bool) -> SqlResult<Overlays> {
         let mut overrides: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
         if !read_latest {
@@ -252,8 +252,9 @@ impl ShardStore {
         txn.intents.append(&mut new_intents);
         Ok(())
     }
-    /// Checks the unique indexes that a shard can enforce on its own rows, which excludes global ones.
 
+    /// Checks the unique indexes that a shard can enforce on its own rows, which excludes global
+    /// ones.
     fn check_unique(
         &self,
         context: &TxnContext,

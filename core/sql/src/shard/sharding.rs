@@ -80,7 +80,8 @@ impl Sharding {
         }
     }
 
-    /// Given the query planner's ID for each table column, returns the IDs of the shard key columns.
+    /// Given the query planner's ID for each table column, returns the IDs of the shard key
+    /// columns.
     #[must_use]
     pub fn key_column_ids(&self, ids: &[u32]) -> Vec<u32> {
         self.columns.iter().map(|position| ids[*position]).collect()

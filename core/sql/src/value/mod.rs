@@ -72,8 +72,8 @@ impl Value {
             Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) | Self::Interval(_)
         )
     }
-    /// Orders values of types that are not comparable with each other.
 
+    /// Orders values of types that are not comparable with each other.
     fn type_rank(&self) -> u8 {
         match self {
             Self::Null => 0,

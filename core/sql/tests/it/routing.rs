@@ -44,7 +44,8 @@ fn global_index_avoids_scatter_and_adds_a_write() {
         (request_count(&mut shop, no_match), rows(&mut shop, no_match)),
         (1, vec!["0".into()])
     );
-    // The ID and the email are checked for uniqueness, then the row and its index entry are written.
+    // The ID and the email are checked for uniqueness, then the row and its index entry are
+    // written.
     assert_eq!(request_count(&mut shop, "insert into users values (401, 'x', 1)"), 4);
     // These fail on a duplicate email, on duplicate ages, and on a name that the index has taken.
     assert!(shop.run("insert into users values (402, 'x', 1)").is_err());

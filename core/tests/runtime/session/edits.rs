@@ -4,9 +4,9 @@
 //! position and the *frontier*, the furthest state computed. `compute(n)` advances the frontier by
 //! about `n` events and returns true at the end. `lanes` holds what the UI's timeline shows.
 //!
-//! After an edit, the session resumes from a checkpoint taken before the *divergence time*, at which
-//! the old and new scenarios first differ. A *trigger* is a `when` statement, which reacts to an
-//! event, or an `after` statement that follows it with a delay. `trigger_state` returns the
+//! After an edit, the session resumes from a checkpoint taken before the *divergence time*, at
+//! which the old and new scenarios first differ. A *trigger* is a `when` statement, which reacts to
+//! an event, or an `after` statement that follows it with a delay. `trigger_state` returns the
 //! triggers that are waiting out a delay and those that have fired. `verdicts` are the results of
 //! the `expect` lines.
 

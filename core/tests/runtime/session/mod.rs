@@ -4,8 +4,8 @@
 //! *cursor* is the displayed time, which `seek` moves. Times are in microseconds.
 //!
 //! `hash()` is the hash of the trace, `lanes()` the contents of the timeline, and `verdicts()` the
-//! results of the `expect` lines. `insert_statement` schedules a command at the cursor. `fork` saves
-//! the scenario as a branch to which `switch_branch` returns.
+//! results of the `expect` lines. `insert_statement` schedules a command at the cursor. `fork`
+//! saves the scenario as a branch to which `switch_branch` returns.
 
 use shardlab::LABS;
 use shardlab::base::Role;

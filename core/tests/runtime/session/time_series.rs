@@ -17,9 +17,9 @@ load     100 keys \"user:{n}\"
 traffic  c: 200/s, 80% get 20% put
 at 1s    crash a.n2
 ";
+
 /// Runs a scenario to its end, reading the trace into the charts `events_per_update` events at a
 /// time. `compute` and `update_time_series` take an event limit and return true when done.
-
 fn run_with_series(text: &str, events_per_update: u32) -> Session {
     let mut session = Session::open(LABS, text);
     while !session.compute(1_000) {

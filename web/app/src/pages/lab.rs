@@ -4,9 +4,9 @@
 //! the result of an `expect` line. A *branch* is a saved version of the scenario to compare with.
 //! `Player::watch_text` and `Player::watch_run` memoize queries of the text and of the whole run.
 //!
-//! Within this page, a *lab* is one kind of simulated system, such as Raft, and its `LabUi` supplies
-//! views and panels. *Captions* are the scenario's narration. `SeedVariance` holds reruns with other
-//! seeds, and `Deferred` renders its children after yielding to the event loop.
+//! Within this page, a *lab* is one kind of simulated system, such as Raft, and its `LabUi`
+//! supplies views and panels. *Captions* are the scenario's narration. `SeedVariance` holds reruns
+//! with other seeds, and `Deferred` renders its children after yielding to the event loop.
 
 use leptos::ev;
 use leptos::prelude::*;

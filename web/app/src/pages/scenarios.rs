@@ -204,7 +204,6 @@ const PHRASE_SYNONYMS: [(&str, &str); 5] = [
 ];
 
 /// Each word has a space on both sides, so that a substring search matches only whole words.
-
 const STOP_WORDS: &str = " a an and are data do does from happens how i in is it many much my of on or should the there to what when which why \
      with ";
 

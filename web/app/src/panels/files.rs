@@ -109,8 +109,8 @@ impl KeyImport {
         let generation = self.cancel_read();
         spawn_local(async move {
             let name = file.name();
-            // Build a CSV file of only this column, in which `selector` still finds it: a name needs
-            // a header row, and a position needs empty columns in front.
+            // Build a CSV file of only this column, in which `selector` still finds it: a name
+            // needs a header row, and a position needs empty columns in front.
             let skipped_columns = selector.parse().unwrap_or(1_usize).saturating_sub(1);
             let mut column_csv = Vec::new();
             if selector.parse::<usize>().is_err() {

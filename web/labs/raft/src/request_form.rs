@@ -110,8 +110,8 @@ fn clients(session: &Session) -> Vec<String> {
     }
     names
 }
-/// The drop-down's options, starting with the empty one for the cluster's default.
 
+/// The drop-down's options, starting with the empty one for the cluster's default.
 fn read_modes() -> Vec<String> {
     let keywords = raft::keywords::READ_MODES.iter().map(|(keyword, _)| match *keyword {
         // A bounded-staleness read needs a bound.
@@ -120,8 +120,8 @@ fn read_modes() -> Vec<String> {
     });
     std::iter::once(String::new()).chain(keywords).collect()
 }
-/// A labelled text input. Key presses stop here, so that they do not trigger the page's shortcuts.
 
+/// A labelled text input. Key presses stop here, so that they do not trigger the page's shortcuts.
 fn field(label: &'static str, data_role: &'static str, value: RwSignal<String>) -> impl IntoView {
     view! {
         <label>

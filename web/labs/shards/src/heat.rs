@@ -3,8 +3,9 @@
 //! A region is a shard that holds a key range. Rows are shards or key ranges; columns are intervals
 //! of time, `bucket_width` microseconds each. A row's `counts` are its cells, one per column.
 //!
-//! `Player::watch` memoizes a query of the running simulation, and `watch_text` one that depends only
-//! on the scenario text. The type `HeatMap` is the data; `<HeatMap>` is the generic chart component.
+//! `Player::watch` memoizes a query of the running simulation, and `watch_text` one that depends
+//! only on the scenario text. The type `HeatMap` is the data; `<HeatMap>` is the generic chart
+//! component.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{HeatArea, HeatCell, HeatMap, HeatRow};

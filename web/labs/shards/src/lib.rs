@@ -69,8 +69,8 @@ pub const UI: LabUi = LabUi {
     starter_line: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
     ..LabUi::DEFAULT
 };
-/// The metrics shown when clusters are compared side by side.
 
+/// The metrics shown when clusters are compared side by side.
 const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
     primary: &[
         // Each entry is a metric name and its label.

@@ -161,8 +161,8 @@ fn plan_rows(
     };
     statement.plan.iter().map(line).collect_view()
 }
-/// One shard's share of a plan step. Shard 0 is on node `n1`, and so on.
 
+/// One shard's share of a plan step. Shard 0 is on node `n1`, and so on.
 fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
     let (scanned, returned, elapsed) = (
         unit::rows(cost.rows_scanned),

@@ -80,9 +80,9 @@ fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
     let rows = Signal::derive(move || change.get().map(|it| it.queries).unwrap_or_default());
     view! { <Show when=move || change.read().is_some()><CostTable title rows /></Show> }
 }
+
 /// The CSS class that colors a status; `waiting` is the warning color. A `Partial` result lacks the
 /// rows of unresponsive shards.
-
 fn status_class(status: CompletionStatus) -> &'static str {
     match status {
         CompletionStatus::Succeeded => "good",

@@ -84,8 +84,8 @@ fn status_class(txn_status: TransactionStatus) -> &'static str {
         TransactionStatus::Aborted => "removed",
     }
 }
-/// Draws a transaction as a rounded bar from its first step to its last.
 
+/// Draws a transaction as a rounded bar from its first step to its last.
 fn span_view(span: &TxnSpanView, step_count: u32) -> impl IntoView + use<> {
     let (from, until) =
         (step_x(span.start_step), step_x(span.end_step.unwrap_or(step_count.saturating_sub(1))));

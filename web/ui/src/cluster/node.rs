@@ -3,8 +3,8 @@
 //! `share` of the key space, which the snapshot gives in millionths.
 //!
 //! The *snapshot* is the simulation's state at the playback position. A `thumbnail` is a small,
-//! non-interactive preview. A node's `badges` are short texts such as `2 hints`, whereas the `Badge`
-//! component draws its status symbol.
+//! non-interactive preview. A node's `badges` are short texts such as `2 hints`, whereas the
+//! `Badge` component draws its status symbol.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};

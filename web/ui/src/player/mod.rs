@@ -345,7 +345,6 @@ impl Player {
     }
 
     /// Whether verdicts ahead of the playback position are hidden, in any kind of scenario.
-
     fn hides_future_verdicts(self) -> bool {
         !self.verdicts_revealed.get() && self.stage_mode.get() != StageMode::Results
     }

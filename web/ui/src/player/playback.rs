@@ -229,8 +229,8 @@ impl Player {
         }
         done
     }
-    /// Publishes the progress of startup or of a seek, and the time at which the run halts, if any.
 
+    /// Publishes the progress of startup or of a seek, and the time at which the run halts, if any.
     pub(super) fn sync_progress(self) {
         let progress =
             self.read(|session| session.startup_progress().or_else(|| session.seek_progress()));

@@ -6,7 +6,8 @@ use super::button::Button;
 use crate::player::Player;
 use crate::player::session::Edit;
 
-/// Writes a seed from the browser's entropy source into the scenario, as an edit that can be undone.
+/// Writes a seed from the browser's entropy source into the scenario, as an edit that can be
+/// undone.
 #[component]
 pub fn NewSeed(
     /// The run to reseed.

@@ -167,9 +167,9 @@ fn commit_wait_costs_twice_the_clock_error_and_oracle_two_round_trips() {
     assert_eq!(latency("percolator"), hybrid + 4);
 }
 
-/// n1 serves an audit at a timestamp from the auditor's clock, which is 1 s ahead, and then crashes.
-/// If n1 forgot that timestamp and voted by its own clock, the transfer would commit below it. The
-/// audit, which reaches n2 later, would then see the credit without the debit.
+/// n1 serves an audit at a timestamp from the auditor's clock, which is 1 s ahead, and then
+/// crashes. If n1 forgot that timestamp and voted by its own clock, the transfer would commit below
+/// it. The audit, which reaches n2 later, would then see the credit without the debit.
 #[test]
 fn vote_timestamp_exceeds_read_served_before_crash() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
@@ -210,7 +210,8 @@ fn in_doubt_shards_derive_same_parallel_commit_timestamp() {
         );
         let mut session = run(LABS, &scenario.replace("            ", ""));
         assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
-        // The fast clock puts the commit timestamp at about 3.1 s, so only the second audit sees it.
+        // The fast clock puts the commit timestamp at about 3.1 s, so only the second audit sees
+        // it.
         for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
             session.seek(Time(at));
             let bank = session
@@ -223,7 +224,8 @@ fn in_doubt_shards_derive_same_parallel_commit_timestamp() {
 }
 
 /// n1, n3 and n4 replicate one shard. n1 is partitioned and has a slow clock, so it still acts as
-/// leader while the others commit a transfer. The auditor hears only from n1, so no audit completes.
+/// leader while the others commit a transfer. The auditor hears only from n1, so no audit
+/// completes.
 #[test]
 fn deposed_leader_does_not_serve_audit_reads() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, 3 replicas

@@ -4,8 +4,9 @@
 //! background. Node `c` runs the clients. The metric `relocated` counts committed migrations, and
 //! `misrouted` counts transfer attempts sent to an account's former shard.
 //!
-//! `transfers` declares the bank, and its `until` ends the background workload. `transferred` counts
-//! committed transfers. Metrics are in millionths, so `2_000_000` is 2. Times are in microseconds.
+//! `transfers` declares the bank, and its `until` ends the background workload. `transferred`
+//! counts committed transfers. Metrics are in millionths, so `2_000_000` is 2. Times are in
+//! microseconds.
 
 use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
@@ -51,8 +52,8 @@ pub(crate) fn balances_from_trace(
     let events = events(session);
     let (mut requested, mut balances) =
         (std::collections::BTreeMap::new(), vec![initial_balance; account_count]);
-    // Matches each `requests <transfer>: <legs>` event with `<transfer> is committed`. The legs name
-    // the amount, the source account and the destination account.
+    // Matches each `requests <transfer>: <legs>` event with `<transfer> is committed`. The legs
+    // name the amount, the source account and the destination account.
     for event in &events {
         if let Some((name, legs)) =
             event.text.strip_prefix("requests ").and_then(|it| it.split_once(": "))

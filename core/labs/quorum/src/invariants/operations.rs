@@ -121,7 +121,8 @@ impl QuorumChecker {
         self.update_divergence(key, at);
     }
 
-    /// Checks the coordinator's claim that `copies` replicas and `hints` hint holders stored a write.
+    /// Checks the coordinator's claim that `copies` replicas and `hints` hint holders stored a
+    /// write.
     pub(super) fn on_write_acked(
         &mut self,
         op_id: OpId,
@@ -133,8 +134,8 @@ impl QuorumChecker {
         let Some(pending) = self.pending.remove(&op_id) else { return };
         let Some(version) = pending.write_version else { return };
         let required = pending.required_copies();
-        // `local_replicas` is set only for `LOCAL_QUORUM`. `lost_on` lists the nodes that stored the
-        // write but lost it before the acknowledgement.
+        // `local_replicas` is set only for `LOCAL_QUORUM`. `lost_on` lists the nodes that stored
+        // the write but lost it before the acknowledgement.
         let (local_replicas, lost_on, claimed_disks) =
             (pending.local_replicas, pending.lost_on, copies.saturating_add(hints));
         let claimed_replicas = copies;
@@ -206,8 +207,8 @@ impl QuorumChecker {
         let state = self.key_state(&pending.key);
         let Some(first) = pending.attempts.first() else { return };
         let (lww, is_delete) = (first.replaces.is_none(), first.is_delete);
-        // Attempts at different coordinators may have superseded different values. A value must stay
-        // deleted only if every attempt superseded it, but may disappear if any did.
+        // Attempts at different coordinators may have superseded different values. A value must
+        // stay deleted only if every attempt superseded it, but may disappear if any did.
         let supersedes = |attempt: &WriteAttempt, acked: &AckedWrite| {
             let earlier = acked.dot.actor == dot.actor && acked.dot.counter < dot.counter;
             match &attempt.replaces {

@@ -125,7 +125,8 @@ impl CheckerFixture {
         self.emit(node, &QuorumEvent::HintStored { hint_id: 0, replica: NodeId(2), record });
     }
 
-    /// Acknowledges the write, claiming that `copies` replicas and `hints` fallback nodes stored it.
+    /// Acknowledges the write, claiming that `copies` replicas and `hints` fallback nodes stored
+    /// it.
     fn acknowledge(&mut self, copies: u32, hints: u32) {
         let dot = self.dot;
         self.emit(WRITER, &QuorumEvent::WriteAcked { op: 1, dot, copies, hints });

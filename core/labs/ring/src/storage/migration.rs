@@ -5,8 +5,8 @@
 //! node confirms that it has adopted that map.
 //!
 //! Versions derive from wall-clock time. A member that was suspected of failure *catches up* by
-//! receiving only the versions from its `synced_until` time on. The cluster map's `version_floor` is
-//! a lower bound on the versions written under that map, so that none falls before that time.
+//! receiving only the versions from its `synced_until` time on. The cluster map's `version_floor`
+//! is a lower bound on the versions written under that map, so that none falls before that time.
 //!
 //! Two planted bugs apply here: `NoForward` keeps new writes from the next owners, and `DropEarly`
 //! deletes keys as soon as they are sent.
@@ -69,8 +69,8 @@ impl Storage {
             let mut awaits_local_write = write.awaiting_acks.contains(&me);
             if write.item.version < version_floor {
                 // A member that the new map suspects will miss this write, and its catch-up would
-                // skip a version below the floor. Assign a new version, and a new request ID so that
-                // acknowledgements of the old version do not count.
+                // skip a version below the floor. Assign a new version, and a new request ID so
+                // that acknowledgements of the old version do not count.
                 write.item = self.assign_version(me, &write.item, ctx.wall);
                 self.put_if_newer(&write.item);
                 reversioned.push((*write.item).clone());
@@ -145,8 +145,8 @@ impl Storage {
             self.streams.insert(to, Stream::new(items, ctx.now));
         }
     }
-    /// Sends batches to `to` until `MAX_IN_FLIGHT_BATCHES` are unacknowledged or no items remain.
 
+    /// Sends batches to `to` until `MAX_IN_FLIGHT_BATCHES` are unacknowledged or no items remain.
     pub(super) fn fill_window(&mut self, me: NodeId, to: NodeId, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
         let drop_early = self.config.bugs.contains(&Bug::DropEarly);
@@ -179,8 +179,8 @@ impl Storage {
     }
 
     /// Reports a completed phase to the controller, once per epoch. A node that restarted since the
-    /// map was published must not report `Streamed`: it may have lost its disk, and with it the keys
-    /// that the controller expects it to send.
+    /// map was published must not report `Streamed`: it may have lost its disk, and with it the
+    /// keys that the controller expects it to send.
     pub(super) fn report_phase_done(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         if self.reported_epoch == self.cluster_map.epoch {
             return;

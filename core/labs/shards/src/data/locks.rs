@@ -37,7 +37,8 @@ pub type TxnId = (ClientId, u32);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TxnStep {
-    /// Locks a key. `unresolved` lists the sequence numbers of the client's unresolved transactions.
+    /// Locks a key. `unresolved` lists the sequence numbers of the client's unresolved
+    /// transactions.
     Prewrite {
         primary: Key,
         unresolved: Rc<[u32]>,
@@ -174,8 +175,8 @@ impl ShardData {
     pub fn lock(&self, key: &Key) -> Option<&Rc<TxnLock>> {
         self.locks().iter().find(|it| it.key == *key)
     }
-    /// Drops all locks. This implements a deliberately planted bug in which a split loses them.
 
+    /// Drops all locks. This implements a deliberately planted bug in which a split loses them.
     #[must_use]
     pub fn without_locks(mut self) -> Self {
         if let Some(locks) = &mut self.locks {

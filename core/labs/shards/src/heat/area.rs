@@ -40,8 +40,8 @@ impl RowRange {
             }
         }
     }
-    /// Whether this range ends before `other` starts. Ranges of different kinds never overlap.
 
+    /// Whether this range ends before `other` starts. Ranges of different kinds never overlap.
     fn is_before(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Shards(range), Self::Shards(other)) => range.end <= other.start,

@@ -1,8 +1,8 @@
 //! Delivery of controller commands, and recovery from disk loss.
 //!
-//! The *controller* is the Raft group (`CONTROLLER`) that decides the cluster configuration. Commands
-//! are sent to all of its replicas. Each keeps a command until it is processed, and followers relay
-//! it, because the leader may have been down when it was sent.
+//! The *controller* is the Raft group (`CONTROLLER`) that decides the cluster configuration.
+//! Commands are sent to all of its replicas. Each keeps a command until it is processed, and
+//! followers relay it, because the leader may have been down when it was sent.
 //!
 //! A wiped node has forgotten its votes and even its groups. It picks a new disk ID, which the
 //! controller records in a new configuration (numbered by *epoch*). The node cannot have voted in

@@ -41,9 +41,9 @@ impl Server {
         Message::NotServed { op: request.op, epoch, hint }
     }
 
-    /// The shard's likely holder, and the earliest epoch whose adoption could make it give the shard
-    /// up. That is the migration's source if `group` awaits the shard, else the group to which
-    /// `group` recently sent it, else its owner.
+    /// The shard's likely holder, and the earliest epoch whose adoption could make it give the
+    /// shard up. That is the migration's source if `group` awaits the shard, else the group to
+    /// which `group` recently sent it, else its owner.
     fn likely_holder(
         &self,
         group: GroupId,
@@ -128,9 +128,9 @@ impl Server {
         // Update the client's routing.
         ctx.send(client, Message::Configurations([config].into()));
     }
+
     /// Sends a copy to the shard's likely holder, unless that is `visited`, a group that already
     /// gets the request. A copy's `via` names the group that holds the original.
-
     fn search_previous_owner(
         &self,
         forwarded: &ForwardedRequest,

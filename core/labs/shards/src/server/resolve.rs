@@ -21,7 +21,6 @@ use shardlab_runtime::client::{Op, OpKind, Outcome};
 use shardlab_storage::Key;
 
 /// Minimum time between checks of a lock that blocks requests. Otherwise `RETRY_INTERVAL` applies.
-
 const MIN_CHECK_INTERVAL: Duration = Duration::millis(50);
 
 #[derive(Clone, Debug)]
@@ -32,7 +31,6 @@ pub(super) struct WatchedLock {
 }
 
 /// A request on behalf of the lock's transaction. Its operation is a `Put` without a value.
-
 fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
     let operation = Op { kind: OpKind::Put, ..Op::get(key.clone()) };
     let (client, op) = lock.txn_id;

@@ -34,7 +34,8 @@ impl IncomingShard {
         self.cursor == chunk.start || self.has_dual_writes && self.cursor.is_within(chunk)
     }
 
-    /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the keys.
+    /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the
+    /// keys.
     pub(super) fn apply_dual_write(&mut self, chunk: &MigrationChunk, keep_versions: bool) {
         self.data.ingest(&chunk.items, &chunk.txn_commit_timestamps, keep_versions);
         self.has_dual_writes = true;

@@ -1,8 +1,8 @@
 //! Shard migration tests: the target group must end up with exactly the source's data.
 //!
 //! The source sends a shard in chunks. Besides keys, they carry *client state*: deduplication
-//! entries, locks and rollback records. That state travels in a chunk's `handoff`, the metadata that
-//! the target needs before it can serve, and overflows into `clients`.
+//! entries, locks and rollback records. That state travels in a chunk's `handoff`, the metadata
+//! that the target needs before it can serve, and overflows into `clients`.
 
 use super::*;
 use crate::configuration::ConfigChange;
@@ -50,8 +50,8 @@ fn preloaded_shard() -> ShardData {
     };
     ShardData::from_items((1..=30).map(item).collect::<Vec<_>>().iter())
 }
-/// The chunk that a source holding `data`, and no longer accepting writes, sends next to `store`.
 
+/// The chunk that a source holding `data`, and no longer accepting writes, sends next to `store`.
 fn next_chunk(
     store: &GroupStore,
     data: &ShardData,
@@ -108,8 +108,9 @@ fn client_state_is_chunked_idempotently() {
         let (mut store, mut sent, mut rng) =
             (target_awaiting_shard(), Vec::new(), Rng::derive(seed, 1));
         if *strategy == MigrationStrategy::DualWrite {
-            // Under this strategy, the source also forwards live writes (dual writes) to the target.
-            // Deliver one, then all keys, so that only client state remains for the loop below.
+            // Under this strategy, the source also forwards live writes (dual writes) to the
+            // target. Deliver one, then all keys, so that only client state remains for the loop
+            // below.
             store.install(&Rc::new(MigrationChunk {
                 is_dual_write: true,
                 ..next_chunk(&store, &data, *strategy, 1)

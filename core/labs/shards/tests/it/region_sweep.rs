@@ -179,8 +179,8 @@ fn returning_half_is_not_lost() {
     sweep(&scale::seeds(8, 1..=40), |seed| run_scenario(&format!("seed {seed}\n{RETURNING_HALF}")));
 }
 
-/// The merge removes a region whose migration is paused. No command can name that region afterwards,
-/// so the migration must finish without `resume-move`.
+/// The merge removes a region whose migration is paused. No command can name that region
+/// afterwards, so the migration must finish without `resume-move`.
 const PAUSED_MERGE: &str = "\
 network  latency 1ms..3ms
 shards   3 machines, 2 groups, 1 region, balance off
@@ -245,8 +245,8 @@ fn leader_and_replica_moves_lose_no_data() {
             replica_moves +=
                 if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
         }
-        // Every group in the final configuration (`is_member`) has one shard and no surplus replica.
-        // The view lists a group's shards as `tiles`.
+        // Every group in the final configuration (`is_member`) has one shard and no surplus
+        // replica. The view lists a group's shards as `tiles`.
         session.seek(session.end());
         let view = session
             .views::<Process>()

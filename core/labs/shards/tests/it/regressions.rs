@@ -1,8 +1,8 @@
 //! Regression scenarios for the placement driver and the circuit breaker.
 //!
 //! `balance group-per-shard` enables the placement driver, which gives each shard its own Raft
-//! group and balances leaders and replicas across nodes. A region is a shard that holds a key range.
-//! `breaker 2` opens a client's circuit breaker for a group after two consecutive timeouts.
+//! group and balances leaders and replicas across nodes. A region is a shard that holds a key
+//! range. `breaker 2` opens a client's circuit breaker for a group after two consecutive timeouts.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::run_to_end;

@@ -586,9 +586,9 @@ mod dslabs {
 
 mod pd_simulator {
     use super::*;
+
     /// In `options`, a region splits above `split-size` or `split-load`, and `balance` selects what
     /// to equalize across groups. `{n4}` pads key numbers to four digits, so they sort numerically.
-
     fn run_regions(options: &str, script: &str, seconds: u32) -> Session {
         run_checked(&format!(
             "{RELIABLE}shards 3 machines, 3 groups, {options}\nload 600 keys \"user:{{n4}}\", values 100B\n{script}\nend {seconds}s\n\

@@ -23,8 +23,8 @@ pub(crate) const LIVENESS_TIMEOUT: Duration = Duration::seconds(5);
 
 /// More events indicate a message storm; a normal run has a few thousand.
 const MAX_EVENTS: u32 = 300_000;
-/// The violations of a run, and counts of the situations that it exercised.
 
+/// The violations of a run, and counts of the situations that it exercised.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outcome {
     pub(crate) violations: Vec<String>,
@@ -351,9 +351,9 @@ impl SwarmRun {
         self.outcome.trace_hash = self.world.hash();
         self.outcome
     }
+
     /// Whether a fault may destroy this node's disk. The margin of one keeps a quorum even if a
     /// membership change adds a voter that is unavailable. A lying disk rules out any loss.
-
     fn may_lose_disk(&self, node: NodeId) -> bool {
         self.lying_disk.is_none()
             && (self.unlimited_disk_loss || !self.lacks_quorum_with_margin(&[node], 1))
@@ -388,8 +388,8 @@ impl SwarmRun {
         })
     }
 
-    /// Whether every node's membership is committed. Otherwise, nodes may disagree on who votes, and
-    /// a minority outage can legitimately block elections: a candidate may need nodes that are
+    /// Whether every node's membership is committed. Otherwise, nodes may disagree on who votes,
+    /// and a minority outage can legitimately block elections: a candidate may need nodes that are
     /// down, or nodes that refuse it for their newer log but, as learners, cannot campaign.
     fn is_membership_committed(&self) -> bool {
         let nodes = (0..self.node_count()).filter_map(|node| self.world.machine(NodeId(node)));

@@ -107,7 +107,8 @@ impl<L: Lab> DynMessage for Typed<L, L::Message> {
 /// A timer of any lab.
 #[derive(Clone, Debug)]
 pub struct Timer {
-    /// Arming a timer scans all pending ones; comparing hashes first avoids a virtual call for each.
+    /// Arming a timer scans all pending ones; comparing hashes first avoids a virtual call for
+    /// each.
     hash: u64,
     timer: Rc<dyn DynTimer>,
 }

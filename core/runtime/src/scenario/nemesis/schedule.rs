@@ -63,8 +63,8 @@ impl FaultSchedule {
         let is_lost = |node: &NodeFaults| {
             node.disk_lost_until > at || node.unsynced_until > at || is_lagging(node)
         };
-        // A partition or lost heartbeats can make any replica appear down and be skipped. The number
-        // of copies of a recent write is then unknown, so no disk may be lost.
+        // A partition or lost heartbeats can make any replica appear down and be skipped. The
+        // number of copies of a recent write is then unknown, so no disk may be lost.
         let is_recent = |until: Time| until > Time::ZERO && until + catch_up > at;
         if targets.skips_down_replicas
             && (is_recent(self.partitioned_until) || is_recent(self.lossy_until))

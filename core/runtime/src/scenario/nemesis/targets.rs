@@ -88,8 +88,9 @@ impl NemesisTargets {
     }
 }
 
-/// Whether the scenario deletes keys or moves data. Either can make a cluster depend on wall clocks:
-/// tombstones expire by them, and a moved key gets version timestamps from a second node's clock.
+/// Whether the scenario deletes keys or moves data. Either can make a cluster depend on wall
+/// clocks: tombstones expire by them, and a moved key gets version timestamps from a second node's
+/// clock.
 fn activity(scenario: &Scenario) -> ScenarioActivity {
     let mut activity = ScenarioActivity::default();
     for statement in &scenario.statements {

@@ -1,6 +1,7 @@
 //! Unsigned big integers: little-endian limbs in base 10^9, without leading zeros.
 //!
-//! `Digits` and variables named `digits` hold limbs, of nine decimal digits each. Zero has no limbs.
+//! `Digits` and variables named `digits` hold limbs, of nine decimal digits each. Zero has no
+//! limbs.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -49,8 +50,8 @@ pub(super) fn to_text(digits: &[u32]) -> String {
     groups.for_each(|it| text += &format!("{it:09}"));
     text
 }
-/// The number of decimal digits, not of limbs.
 
+/// The number of decimal digits, not of limbs.
 pub(super) fn digit_count(digits: &[u32]) -> usize {
     let top_limb_digits =
         digits.last().map_or(0, |it| it.checked_ilog10().unwrap_or(0) as usize + 1);

@@ -301,9 +301,9 @@ impl Btree {
         let response = StorageResponse::Written(entry);
         self.wal.respond(task.op_id, response, task.cost, Some(entry.seq), out);
     }
+
     /// Whether pages that cannot be evicted, being dirty or part of the running checkpoint, fill
     /// the pool. Without a running checkpoint, no stall would ever end, so the pool is never full.
-
     fn is_full(&self) -> bool {
         self.checkpoint.is_some()
             && self.pool.dirty_pages + self.pool.checkpoint_pages >= self.pool.capacity()

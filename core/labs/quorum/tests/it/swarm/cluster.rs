@@ -137,8 +137,8 @@ impl SwarmRun {
         }
         run
     }
-    /// Runs `action` on the simulator, and feeds its events to the checker and the coverage counts.
 
+    /// Runs `action` on the simulator, and feeds its events to the checker and the coverage counts.
     pub(super) fn with_world(
         &mut self,
         action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>),

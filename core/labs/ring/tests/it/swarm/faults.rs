@@ -22,9 +22,9 @@ pub(crate) enum DiskLossMode {
     Unconstrained,
 }
 
-/// `lose` drops messages, `tear` crashes a node with torn writes, `drift` changes a clock's rate and
-/// `weight` changes a node's share of the keys. `one-way` is an asymmetric partition, and `slow`
-/// multiplies the latency of a node's links. The last three kinds can lose data on disk.
+/// `lose` drops messages, `tear` crashes a node with torn writes, `drift` changes a clock's rate
+/// and `weight` changes a node's share of the keys. `one-way` is an asymmetric partition, and
+/// `slow` multiplies the latency of a node's links. The last three kinds can lose data on disk.
 pub(crate) const FAULT_KINDS: [&str; 21] = [
     "disk-full",
     "crash",

@@ -267,8 +267,8 @@ impl SwarmRun {
         }
         self.outcome.recovery_crash_faults += 1;
     }
-    /// Duplicates a snapshot's first chunk and delays one copy. Returns whether it was in flight.
 
+    /// Duplicates a snapshot's first chunk and delays one copy. Returns whether it was in flight.
     fn duplicate_first_chunk(&mut self, leader: NodeId, node: NodeId) -> bool {
         let is_on_link =
             |envelope: &InFlightMessage| envelope.from == leader && envelope.to == node;
