@@ -175,7 +175,7 @@ pub fn describe_knee(latencies: &[(String, f64)], parameter: &str) -> Option<Str
 /// Describes a safety violation that the scenario expects.
 #[must_use]
 pub fn summarize_violation(expectation: &str, reason: &str) -> String {
-    format!("Safety violation: this run is “{expectation}”. {reason}")
+    format!("This run violates “{expectation}”. {reason}")
 }
 
 /// Describes up to two metrics that appear in expectations and differ between clusters.
@@ -346,8 +346,8 @@ mod tests {
     #[test]
     fn violation_includes_reason() {
         assert_eq!(
-            summarize_violation("not linearizable", "A read was stale."),
-            "Safety violation: this run is “not linearizable”. A read was stale."
+            summarize_violation("linearizable", "A read was stale."),
+            "This run violates “linearizable”. A read was stale."
         );
     }
 

@@ -82,18 +82,18 @@ fn lane(
             String::from("applied in sequence order")
         }
         (None, Some(locked_for)) if applied_at.is_some() => {
-            format!("voted yes; locked for {locked_for}, then committed")
+            format!("voted yes; prepared for {locked_for}, then committed")
         }
         (None, Some(locked_for)) if aborted_at.is_some() => {
-            format!("voted yes; locked for {locked_for}, then aborted")
+            format!("voted yes; prepared for {locked_for}, then aborted")
         }
         (None, Some(_)) if failover_at.is_some() => {
             String::from("voted yes; resolved during failover")
         }
         (None, Some(locked_for)) if was_in_doubt => {
-            format!("voted yes; in doubt, locked for {locked_for} so far")
+            format!("voted yes; in doubt, prepared for {locked_for} so far")
         }
-        (None, Some(locked_for)) => format!("voted yes; locked for {locked_for} so far"),
+        (None, Some(locked_for)) => format!("voted yes; prepared for {locked_for} so far"),
         (None, None) if compensated_at.is_some() => String::from("applied, then compensated"),
         (None, None) if applied_at.is_some() => String::from("applied without locking"),
         (None, None) if is_sequenced => String::from("sequenced, not yet executed"),

@@ -69,7 +69,7 @@ pub fn badges(process: &Process) -> Vec<String> {
     let scanned = (node.records().len() <= MAX_SCANNED_RECORDS).then(|| node.records().iter());
     let records = scanned.into_iter().flatten();
     let keys_with_siblings = records.filter(|record| record.cells.values().len() > 1).count();
-    let siblings = (keys_with_siblings > 0).then(|| format!("{keys_with_siblings} × siblings"));
+    let siblings = (keys_with_siblings > 0).then(|| format!("{keys_with_siblings} with siblings"));
     let rebuilding = node.is_rebuilding().then(|| String::from("rebuilding"));
     [rebuilding, hints, siblings].into_iter().flatten().collect()
 }

@@ -58,7 +58,7 @@ pub const METRICS: &[KeywordDoc] = &[
     ("unknown-commits", "commit requests whose outcome the client never learned"),
     ("tracked-reads", "reads tracked by serializable snapshot isolation (SSI) during the workload"),
     ("wasted", "the fraction of client statements spent on aborted or timed-out attempts"),
-    ("value", "the committed value of a row: value(x)"),
+    ("value", "the committed value of the row named in parentheses"),
     ("last-read", "the value that a session last read from a row: last-read(t1.x)"),
 ];
 

@@ -81,7 +81,7 @@ fn describe_event(
             (TimelineLane::Network, "sent", format!("→ {} {text} ({bytes} B)", name(*to)))
         }
         SimEventKind::Delivered { from } => {
-            (TimelineLane::Network, "delivered", format!("← {}", name(*from)))
+            (TimelineLane::Network, "delivered", format!("received from {}", name(*from)))
         }
         SimEventKind::Lost { reason } => {
             let reason = match reason {

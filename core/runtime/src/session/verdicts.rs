@@ -19,6 +19,16 @@ use alloc::vec::Vec;
 const CHECK_WORK_PER_STEP: u64 = 200_000;
 
 impl Verdict {
+    /// The text to show beside the outcome. An expected violation drops its leading `not`, because
+    /// "not serializable violated" would say the opposite of what happened.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        match self.outcome() {
+            Outcome::ExpectedViolation => self.text.strip_prefix("not ").unwrap_or(&self.text),
+            _ => &self.text,
+        }
+    }
+
     #[must_use]
     pub fn outcome(&self) -> Outcome {
         match self.holds {

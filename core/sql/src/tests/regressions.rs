@@ -210,7 +210,7 @@ fn double_to_bigint_cast_has_exact_bounds() {
 }
 
 #[test]
-fn update_or_ignore_keeps_the_conflicting_row() {
+fn conflicting_update_or_ignore_is_rejected_and_loses_no_row() {
     let mut cluster = cluster(3, Dialect::Sqlite);
     cluster.run("create table t (id int primary key); insert into t values (5), (6)").unwrap();
     let result = cluster.run("update or ignore t set id = 6 where id = 5");

@@ -102,8 +102,8 @@ pub fn BeforeAfter(
 fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView + use<> {
     let change_row = |row: ChangeRow| {
         let (class, label) = match row.worse {
-            Some(true) => ("worse", " worse"),
-            Some(false) => ("better", " better"),
+            Some(true) => ("worse", " (worse)"),
+            Some(false) => ("better", " (better)"),
             None => ("", ""),
         };
         view! {

@@ -223,7 +223,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let expected_violation = player.watch_run(|session| {
         let mut verdicts = session.verdicts().into_iter();
         let found = verdicts.find(|verdict| verdict.outcome() == Outcome::ExpectedViolation)?;
-        Some((found.text, found.reason))
+        Some((found.label().to_owned(), found.reason))
     });
     let all_passed = player.watch_run(|session| {
         let verdicts = session.verdicts();
@@ -249,9 +249,9 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             return summary;
         }
         if has_expected && !has_overlay {
-            let expectation = expected_violation
-                .get()
-                .map(|(expectation, _)| format!("Expected violation found: {expectation}. "));
+            let expectation = expected_violation.get().map(|(expectation, _)| {
+                format!("As expected, this run violates “{expectation}”. ")
+            });
             return expectation.unwrap_or_default() + &expected;
         }
         // An expected violation is the point of its scenario.

@@ -381,7 +381,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                  browser and never uploaded."</p>
                 <div class="button-row">
                     <label class="button main">
-                        "Choose a table"
+                        "Open a CSV file"
                         <input class="visually-hidden" type="file" accept=".csv,.tsv,.txt,text/*" data-role="advisor-file"
                             on:change=move |event: Event| {
                                 let input = event_target::<HtmlInputElement>(&event);
@@ -478,7 +478,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     // Scales the sample's moved bytes to the whole table. A row that changes its shard goes to
     // every replica of the new one.
     let scale = f64::from(replicas) * rows_read as f64 / fraction_read / sampled.max(1) as f64;
-    let data_moved_header = format!("Data moved, × {replicas}");
+    let data_moved_header = format!("Data moved (replicas: {replicas})");
     let table_rows: Vec<Vec<String>> = advice
         .ranking
         .iter()

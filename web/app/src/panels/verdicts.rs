@@ -67,9 +67,9 @@ fn errors_notice(error_count: usize) -> Option<String> {
     match error_count {
         0 => None,
         1 => Some("The scenario has 1 error; the affected statement was not checked.".to_owned()),
-        count => Some(format!(
-            "The scenario has {count} errors; the affected statements were not checked."
-        )),
+        count => {
+            Some(format!("The scenario has {count} errors; the affected statements were skipped."))
+        }
     }
 }
 
@@ -147,6 +147,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
     } else {
         "visually-hidden"
     };
+    let label = verdict.label().to_owned();
     let evidence = verdict.evidence.first().copied();
     let at = verdict.at.map(|at| at.0);
     let jump_to = move |_| {
@@ -165,7 +166,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
         <li class=format!("verdict {class}{}", if is_long { " long" } else { "" }) data-verdict=class>
             <span class="verdict-symbol" aria-hidden="true">{symbol}</span>
             <div class="verdict-body">
-                <p class="verdict-text"><code>{verdict.text}</code><span class=label_class>{format!(" {outcome_label}")}</span></p>
+                <p class="verdict-text"><code>{label}</code><span class=label_class>{format!(" {outcome_label}")}</span></p>
                 {is_long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
                 <p class="muted">{reason}</p>
                 {passed.then_some(untested_note).flatten().map(|text| view! { <p class="muted">{text}</p> })}

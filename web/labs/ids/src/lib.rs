@@ -48,6 +48,7 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
             {(!is_thumbnail)
                 .then(|| view! {
                     <p class="muted">{text_of(index_summary)}</p>
+                    <p class="muted">"Latest ID per node:"</p>
                     {latest_id_list(latest_ids)}
                 })}
         </section>
@@ -93,7 +94,7 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "Index: {} leaf pages of {} entries, {} splits; 1,000 inserts touch {} leaves",
+        "Index (bars show page fill): {} leaf pages of {} entries, {} splits; 1,000 inserts touch {} leaves",
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),

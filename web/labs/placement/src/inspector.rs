@@ -90,7 +90,7 @@ pub fn PlacementNodePanel(
         };
         let mut list = vec![action("Remove", "leave", format!("leave {}", node.name))];
         if has_multiple_placements.get() && !placement_name.is_empty() {
-            let text = format!("Remove from {placement_name} only");
+            let text = format!("Remove from cluster “{placement_name}” only");
             list.push(action(&text, "leave", format!("leave {placement_name}.{}", node.name)));
         }
         list

@@ -330,8 +330,8 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
     let bytes = unit::bytes(placement.routing_bytes as f64);
     let cost_lines = [
         format!("{load} · {fan_out} nodes per range query · {bytes}"),
-        format!("{load} · {fan_out} nodes/query · {bytes}"),
-        format!("{load} · {fan_out} nodes/query"),
+        format!("{load} · {fan_out} nodes/scan · {bytes} memory"),
+        format!("{load} · {fan_out} nodes/scan"),
         load,
     ];
     let last_change = &placement.change;

@@ -53,7 +53,7 @@ fn term_bar(
         return None;
     }
     let name = short_name(&term.name).to_owned();
-    let text = format!("{name} · {}", term.term);
+    let text = format!("{name}, term {}", term.term);
     let label_fits = right - left > text.chars().count() as f64 * CHAR_WIDTH_PX + LABEL_PADDING_PX;
     let duration = unit::time(until.saturating_sub(term.from.0) as f64);
     let title = format!(

@@ -99,8 +99,8 @@ pub fn region(region: &RegionView) -> (String, String) {
     // The range is the first key and the next region's first key; empty means unbounded.
     let keys = match (region.keys.0.as_str(), region.keys.1.as_str()) {
         ("", "") => "all keys".to_owned(),
-        ("", next) => format!("before {next}"),
-        (first, "") => format!("from {first}"),
+        ("", next) => format!("keys < {next}"),
+        (first, "") => format!("keys ≥ {first}"),
         (first, next) => format!("{first} – {next}"),
     };
     let old_versions = match region.versions {
@@ -374,7 +374,7 @@ mod tests {
             let keys = (first.to_owned(), next.to_owned());
             region(&RegionView { keys, bytes: 2_000, load: 7, versions: 0 }).0
         };
-        assert_eq!([label("", ""), label("", "m")], ["all keys", "before m"]);
-        assert_eq!([label("m", ""), label("c", "m")], ["from m", "c – m"]);
+        assert_eq!([label("", ""), label("", "m")], ["all keys", "keys < m"]);
+        assert_eq!([label("m", ""), label("c", "m")], ["keys ≥ m", "c – m"]);
     }
 }

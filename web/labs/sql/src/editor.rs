@@ -224,7 +224,7 @@ pub(crate) fn QueryForm(
             <label>
                 <span class="visually-hidden">"SQL"</span>
                 <textarea class="field" rows="2" spellcheck="false" autocapitalize="off" data-role="sql-text" node_ref=textarea
-                    placeholder="select count(*) from orders" on:keydown=on_keydown on:input=suggest></textarea>
+                    placeholder="Enter SQL" on:keydown=on_keydown on:input=suggest></textarea>
             </label>
             <select class="field" aria-label="Session" data-role="sql-session" on:change=move |event| client.set(event_target_value(&event))>
                 {CLIENTS.iter().map(|it| view! { <option value=*it>{format!("Session: {it}")}</option> }).collect_view()}

@@ -136,7 +136,7 @@ fn plan_rows(
                     view_model::completes_query(session, event.seq, FORCED_PLAN_CLIENT)
                 });
             };
-            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {strategy}")}</button> }
+            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force strategy {strategy}")}</button> }
         });
         let (mut metrics, mut transfer_percent) = (<[String; 4]>::default(), 0);
         let text = match line.cost {

@@ -106,7 +106,7 @@ fn siblings_are_shown_until_resolved() {
         .expect("the cluster should have storage nodes");
     assert!(key_view.copies.iter().all(|copy| copy.values.len() == 2), "{key_view:?}");
     assert!(key_view.summary.contains("Concurrent writes left 2 siblings"), "{}", key_view.summary);
-    assert!(diverged.snapshot().nodes[0].badges.iter().any(|badge| badge == "1 × siblings"));
+    assert!(diverged.snapshot().nodes[0].badges.iter().any(|badge| badge == "1 with siblings"));
     let key_view = key_replicas(resolved.cluster_nodes(0), "cart")
         .expect("the cluster should have storage nodes");
     assert!(
