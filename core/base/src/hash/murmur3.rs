@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn matches_smhasher_verification_value() {
-        // SMHasher hashes keys 0, 01, 0102… with seeds 256, 255… and then hashes the hashes.
+        // SMHasher hashes keys [], [0], [0, 1]… with seeds 256, 255… and then hashes the hashes.
         let mut hashes = Vec::new();
         for len in 0..256_u64 {
             let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();

@@ -34,29 +34,29 @@ pub fn audit_name(audit: AttemptId) -> String {
 
 /// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
-pub fn format_legs(format_legs: &[Leg]) -> String {
-    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *format_legs
+pub fn format_legs(legs: &[Leg]) -> String {
+    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *legs
     {
         return format!("account {} to n{}", account + 1, u32::from(to) + 1);
     }
     let names = |predicate: fn(&&Leg) -> bool| -> Vec<String> {
-        format_legs.iter().filter(predicate).map(|leg| (leg.account + 1).to_string()).collect()
+        legs.iter().filter(predicate).map(|leg| (leg.account + 1).to_string()).collect()
     };
-    let amount: i64 = format_legs.iter().filter(|leg| leg.delta > 0).map(|leg| leg.delta).sum();
+    let amount: i64 = legs.iter().filter(|leg| leg.delta > 0).map(|leg| leg.delta).sum();
     let (from, to) = (names(|leg| leg.delta < 0), names(|leg| leg.delta > 0));
     match (from.is_empty(), to.is_empty()) {
         (false, false) => format!("{amount} from {} to {}", from.join(" and "), to.join(" and ")),
         (true, _) => format!("{amount} to {}", to.join(" and ")),
         (false, true) => {
-            let debited: i64 = format_legs.iter().map(|leg| -leg.delta).sum();
+            let debited: i64 = legs.iter().map(|leg| -leg.delta).sum();
             format!("{debited} from {}", from.join(" and "))
         }
     }
 }
 
 #[must_use]
-pub fn format_outcome(format_outcome: TransferOutcome) -> &'static str {
-    match format_outcome {
+pub fn format_outcome(outcome: TransferOutcome) -> &'static str {
+    match outcome {
         TransferOutcome::Committed => "committed",
         TransferOutcome::Conflict => "aborted (lock or write conflict)",
         TransferOutcome::InsufficientFunds => "aborted (insufficient funds)",

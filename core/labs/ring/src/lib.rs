@@ -60,7 +60,7 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
-    // `trigger` maps an event to the condition of a scenario's `on` statement, and `marker` to its
+    // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_rows,

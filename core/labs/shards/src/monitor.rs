@@ -45,7 +45,8 @@ fn bytes(count: i64) -> Number {
 ///
 /// - Size variance is the coefficient of variation of the groups' sizes, relative to capacity.
 /// - Scatter ratio is the fraction of operations sent to all groups.
-/// - Migration rate is bytes copied per second. It alerts only if unthrottled under high load.
+/// - Migration rate is bytes copied per second. It alerts only if migrations are unthrottled while
+///   client throughput exceeds 1.5 times its mean so far.
 /// - Hottest group is the busiest group's operation count divided by the mean.
 pub const GAUGES: [Gauge; 6] = [
     Gauge {

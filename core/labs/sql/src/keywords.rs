@@ -37,7 +37,7 @@ pub const METRICS: &[KeywordDoc] = &[
     ("bytes-moved", "bytes transferred by the last statement, overall or per client"),
     ("rows-read", "rows scanned by the last statement, overall or per client"),
     ("query-time", "latency of the last statement, overall or per client"),
-    ("result", "first value of the last result, if numeric, of the named session"),
+    ("result", "first value of the named client's last result, if numeric"),
     ("shard-reads", "read requests sent to shards, overall or per client"),
     ("scatters", "statements that read from all shards, overall or per client"),
     ("hedges", "reads also sent to a second replica, overall or per client"),

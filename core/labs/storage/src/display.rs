@@ -36,8 +36,8 @@ fn format_bytes(count: u64) -> String {
 }
 
 /// Returns the event's kind (a short tag) and its text.
-fn describe_operation(describe_operation: &CompletedStorageOp) -> (&'static str, String) {
-    let CompletedStorageOp { worker, key, latency, response, .. } = describe_operation;
+fn describe_operation(operation: &CompletedStorageOp) -> (&'static str, String) {
+    let CompletedStorageOp { worker, key, latency, response, .. } = operation;
     let (kind, action) = match response {
         StorageResponse::Written(entry) if entry.value_len.is_none() => {
             ("deleted", format!("deletes key {key}"))
@@ -49,7 +49,7 @@ fn describe_operation(describe_operation: &CompletedStorageOp) -> (&'static str,
             ("scanned", format!("scans {} starting at key {key}", pluralize(found.len(), "key")))
         }
     };
-    let is_snapshot_scan = describe_operation.mvcc.snapshot_scan_limit.is_some();
+    let is_snapshot_scan = operation.mvcc.snapshot_scan_limit.is_some();
     if is_snapshot_scan {
         return (kind, format!("the snapshot reader {action} in {latency}"));
     }
@@ -57,8 +57,8 @@ fn describe_operation(describe_operation: &CompletedStorageOp) -> (&'static str,
 }
 
 /// Returns the event's kind (a short tag) and its text.
-fn describe_background_event(describe_background_event: BackgroundEvent) -> (&'static str, String) {
-    match describe_background_event {
+fn describe_background_event(event: BackgroundEvent) -> (&'static str, String) {
+    match event {
         BackgroundEvent::Stalled => ("stalled", String::from("stalls writes")),
         BackgroundEvent::Resumed => ("resumed", String::from("resumes writes")),
         BackgroundEvent::Flushed { bytes: size } => {

@@ -33,7 +33,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
 pub const EVENTS: &[KeywordDoc] = &[
     ("stalled", "a write stall began"),
     ("flushed", "a memtable was flushed"),
-    ("merged", "a compaction completed"),
+    ("merged", "a compaction finished merging LSM tables"),
     ("checkpointed", "a B-tree checkpoint completed"),
 ];
 

@@ -121,8 +121,8 @@ impl<A: App> Outbox<A> {
         batches.batch_for(to).items.push((group, item));
     }
 
-    pub(super) fn send_liveness(&mut self, to: NodeId, send_liveness: LivenessHeartbeat) {
-        self.immediate.batch_for(to).liveness = Some(send_liveness);
+    pub(super) fn send_liveness(&mut self, to: NodeId, heartbeat: LivenessHeartbeat) {
+        self.immediate.batch_for(to).liveness = Some(heartbeat);
     }
 
     pub(super) fn write(&mut self, group: GroupId, change: GroupWrite<A>) {

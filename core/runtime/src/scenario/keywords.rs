@@ -161,8 +161,8 @@ pub const DISK_OPTIONS: &[KeywordDoc] = &[
     ("write", "write latency, excluding transfer time: write 50us, or none"),
     ("sync", "fsync latency: sync 1ms..3ms, or none"),
     ("depth", "maximum number of concurrent fsyncs (default 1): depth 4"),
-    ("group-commit", "group commit: one fsync covers all writes issued before it started"),
-    ("single", "one fsync per write"),
+    ("group-commit", "one fsync covers all writes issued before it started"),
+    ("single", "one fsync per write, without group commit"),
     ("bandwidth", "transfer rate: bandwidth 100MB/s, or none for no limit"),
     ("size", "capacity, beyond which writes fail: size 10kB, or none for no limit"),
     ("full", "leave no free space until `size` is set again"),
@@ -195,7 +195,7 @@ pub fn events(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
 
 /// Metrics available for any cluster or node.
 const NODE_METRICS: &[KeywordDoc] = &[
-    ("touched", "partitions read by the last query"),
+    ("touched", "partitions read by the query of the last `explain` statement"),
     ("keys", "acknowledged keys in a cluster, or keys stored on a node"),
     ("share", "fraction of all keys stored on a node"),
     ("queue", "peak length of a node's message processing queue"),

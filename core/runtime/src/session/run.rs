@@ -1,7 +1,7 @@
 //! One run of a scenario: the simulated world, its position in the script, and its observers.
 //!
-//! The script is the scenario's statements, arranged into a schedule and triggers. A trigger is an
-//! `on` statement, which runs when a matching event occurs.
+//! The script is the scenario's statements, arranged into a schedule and triggers. A trigger is a
+//! `when` statement, which runs when a matching event occurs.
 //!
 //! A placement analysis computes the owners of many keys without simulating messages. That can take
 //! longer than a browser frame, so its node *prepares* each join or leave in slices before the
@@ -596,7 +596,7 @@ impl Run {
         (&self.delayed_triggers, &self.fired_triggers)
     }
 
-    /// Whether the `on` statement with this index has fired.
+    /// Whether the `when` statement with this index has fired.
     #[must_use]
     pub fn has_fired(&self, script: &Script, statement: u32) -> bool {
         let trigger =

@@ -425,13 +425,13 @@ impl Gateway {
         Ok(command_complete("REINDEX"))
     }
 
-    pub(super) fn drop_object(&mut self, drop_object: &DropStatement) -> SqlResult<JobState> {
-        let name = &drop_object.name.text;
+    pub(super) fn drop_object(&mut self, statement: &DropStatement) -> SqlResult<JobState> {
+        let name = &statement.name.text;
         // A successful drop returns early. Otherwise, `actual_kind` is the kind of another object
         // that has this name, if any.
-        let (requested_kind, actual_kind) = match drop_object.object_type {
+        let (requested_kind, actual_kind) = match statement.object_type {
             ObjectType::Table => {
-                self.check_not_referenced(&drop_object.name)?;
+                self.check_not_referenced(&statement.name)?;
                 if let Some(table) = self.catalog.tables.remove(name) {
                     self.row_counts.remove(name);
                     self.statistics.remove(name);
@@ -455,7 +455,7 @@ impl Gateway {
                     if new_table.indexes.iter().any(|it| it.name == *name && it.primary) {
                         return Err(SqlError::at(
                             SqlState::DependentObjectsStillExist,
-                            drop_object.name.span,
+                            statement.name.span,
                             "cannot drop the index of a primary key",
                         ));
                     }
@@ -473,22 +473,22 @@ impl Gateway {
         };
         if let Some(actual_kind) = actual_kind {
             let message = format!("\"{name}\" is not a {requested_kind}");
-            return Err(SqlError::at(SqlState::WrongObjectType, drop_object.name.span, message)
+            return Err(SqlError::at(SqlState::WrongObjectType, statement.name.span, message)
                 .hint(format!(
                     "use DROP {} to remove a {actual_kind}",
                     actual_kind.to_uppercase()
                 )));
         }
-        if drop_object.if_exists {
+        if statement.if_exists {
             return Ok(command_complete(&format!("DROP {}", requested_kind.to_uppercase())));
         }
-        let state = match drop_object.object_type {
+        let state = match statement.object_type {
             ObjectType::Table | ObjectType::View => SqlState::UndefinedTable,
             ObjectType::Index => SqlState::UndefinedObject,
         };
         Err(SqlError::at(
             state,
-            drop_object.name.span,
+            statement.name.span,
             format!("{requested_kind} \"{name}\" does not exist"),
         ))
     }

@@ -1,6 +1,6 @@
 //! The warning about clock drift that lets a Raft leader's read lease outlast an election.
 //!
-//! `drift n1 -50%` runs that node's clock at half speed; `nemesis drift` injects random drift.
+//! `drift n1 -50%` runs that node's clock at half speed.
 
 use shardlab::LABS;
 use shardlab::scenario::parse;

@@ -110,7 +110,7 @@ fn incremental_check_matches_eager_check() {
         "{calls_after_run} {checker_steps:?}"
     );
     assert_eq!(incremental.verdicts(), eager.verdicts());
-    // An edit cancels the check in progress.
+    // An edit that only adds a title must lead to the same verdicts.
     incremental.edit(&[text, "title Another\n"].concat());
     while !incremental.compute(10_000) {}
     assert_eq!(incremental.verdicts(), eager.verdicts());

@@ -16,13 +16,13 @@ pub(super) fn log_entry_panel(player: Player, selected: &SelectedItem) -> Option
     Some(view! { <EntryPanel player=player name=name index=index /> }.into_any())
 }
 
-pub(super) fn node_details(player: Player, node_details: &NodeSnapshot) -> Option<NodeDetails> {
+pub(super) fn node_details(player: Player, node: &NodeSnapshot) -> Option<NodeDetails> {
     replicas(player).with(|replicas| {
-        let replica = replicas.iter().find(|replica| replica.id == node_details.id)?;
-        let state = ReplicaState::of(node_details, replica);
+        let replica = replicas.iter().find(|replica| replica.id == node.id)?;
+        let state = ReplicaState::of(node, replica);
         Some(NodeDetails {
             state: (state.css_class(), state.label()),
-            actions: actions(node_details, replica, replicas),
+            actions: actions(node, replica, replicas),
         })
     })
 }
