@@ -232,7 +232,7 @@ pub fn alerts(readings: &[GaugeSample]) -> Vec<Alert> {
                 let text = match (is_resolved, index) {
                     (true, _) => format!("alert resolved: {name} {value}"),
                     (false, MIGRATION_RATE) => {
-                        format!("alert: {name} {value}/s, unthrottled under high load")
+                        format!("alert: {name} {value}/s, unthrottled under heavy client traffic")
                     }
                     (false, _) => {
                         format!("alert: {name} {value}, above {}", format_value(gauge.threshold))

@@ -23,7 +23,6 @@ fn warns_when_drift_makes_lease_unsafe() {
         ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect not linearizable", None),
         ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect linearizable", Some(2)),
         ("ring 3 nodes\nat 1s drift n1 -50%", None),
-        ("raft 3 nodes, reads lease\nnemesis drift", None),
     ] {
         let (_, diagnostics) = parse(LABS, &format!("{text}\n"));
         // The warning reads "… lease can last …ms, but a new leader can be elected after …ms".

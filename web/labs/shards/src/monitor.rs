@@ -45,7 +45,7 @@ fn gauge_rows(samples: &[GaugeSample]) -> impl IntoView + use<> {
     let last = samples.last().copied().unwrap_or_default();
     let rows = GAUGES.iter().enumerate().map(|(gauge_index, gauge)| {
         let alert_condition = match gauge_index {
-            MIGRATION_RATE => "alerts if unthrottled under high load".to_owned(),
+            MIGRATION_RATE => "alerts if unthrottled under heavy client traffic".to_owned(),
             _ => format!("alerts above {}", (gauge.to_number)(gauge.threshold).format()),
         };
         let value = (gauge.to_number)(last.values[gauge_index]).format();
