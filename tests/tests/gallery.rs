@@ -39,7 +39,7 @@ fn gallery() -> Vec<(String, String)> {
 }
 
 fn trace_hash(text: &str) -> u64 {
-    run_headless(LABS, text).hash()
+    run_headless(LABS, text).trace_hash()
 }
 
 /// Runs each scenario of a lab once, and checks its verdicts, descriptions and trace hash.
@@ -49,7 +49,7 @@ fn check_lab(lab: &str) {
         let session = run_headless(LABS, text);
         assert_holds(&session);
         assert_described(name, &session);
-        format!("{name:<32} {:016x} {:>8} events\n", session.hash(), session.event_count())
+        format!("{name:<32} {:016x} {:>8} events\n", session.trace_hash(), session.event_count())
     });
     insta::assert_snapshot!(format!("{lab}_traces"), rows.concat());
 }
@@ -156,7 +156,7 @@ fn hash_with_seeks(text: &str) -> u64 {
     }
     session.seek(end);
     while !session.compute(EVENTS_PER_SLICE) {}
-    session.hash()
+    session.trace_hash()
 }
 
 fn parse_and_print(text: &str) -> String {
@@ -223,7 +223,7 @@ fn links_round_trip_and_stay_short() {
 }
 
 #[test]
-fn another_seed_gives_another_trace() {
+fn another_seed_changes_the_trace_of_some_scenario() {
     let differs = |text: &String| {
         trace_hash(text) != trace_hash(&Session::open(LABS, text).text_with_seed(987_654))
     };

@@ -49,7 +49,7 @@ fn golden_link_traces_match_snapshot() {
         .iter()
         .map(|GoldenLink { text, .. }| {
             let session = run_headless(LABS, text);
-            format!("{:016x}  {}", session.hash(), session.title())
+            format!("{:016x}  {}", session.trace_hash(), session.title())
         })
         .collect();
     insta::assert_snapshot!("traces", traces.join("\n"));

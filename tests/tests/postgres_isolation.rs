@@ -125,7 +125,7 @@ type TxnHistory = Vec<(SessionOp, Option<StatementOutput>)>;
 /// Whether some serial order reproduces the transactions' results and the final rows.
 fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], rows: &[(i64, i64)]) -> bool {
     if remaining.is_empty() {
-        return engine.rows() == rows;
+        return engine.committed_rows() == rows;
     }
     (0..remaining.len()).any(|first| {
         let (mut engine, mut remaining) = (engine.clone(), remaining.to_vec());
@@ -322,8 +322,11 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         }
     }
     if level == IsolationLevel::Serializable {
-        let is_serial =
-            has_serial_order(&Engine::new(INITIAL_ROWS), &trial.committed, &trial.engine.rows());
+        let is_serial = has_serial_order(
+            &Engine::new(INITIAL_ROWS),
+            &trial.committed,
+            &trial.engine.committed_rows(),
+        );
         assert!(
             is_serial,
             "no serial order explains {:?}\n{}",
@@ -332,7 +335,8 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         );
     }
     let (outcome, had_conflict_abort) = (trial.outcome, trial.had_conflict_abort);
-    let (waiting, transcript, ours) = (trial.waiting, trial.transcript, trial.engine.rows());
+    let (waiting, transcript, ours) =
+        (trial.waiting, trial.transcript, trial.engine.committed_rows());
     if outcome == TrialOutcome::Same {
         assert!(waiting.iter().all(|it| !it), "{}", transcript.join("\n"));
         let rows = normalize_response(&control.query(&sql(Statement::Read(Filter::All))));

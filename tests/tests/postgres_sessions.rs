@@ -83,7 +83,7 @@ impl Trial<'_> {
         if let Some(outcome) = self.compare_response(index, &ours) {
             return Some(outcome);
         }
-        let unblocked: Vec<_> = std::iter::from_fn(|| self.cluster.resume_next()).collect();
+        let unblocked: Vec<_> = std::iter::from_fn(|| self.cluster.resume_next_blocked()).collect();
         if unblocked.len() > 1 {
             return Some(TrialOutcome::Race);
         }

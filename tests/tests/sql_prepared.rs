@@ -57,7 +57,9 @@ fn execute(cluster: &mut Cluster, session: usize, sql: &str) -> String {
         })
     };
     if sql == "?" {
-        return cluster.resume_next().map_or("waits".into(), |(_, reply)| format_reply(reply));
+        return cluster
+            .resume_next_blocked()
+            .map_or("waits".into(), |(_, reply)| format_reply(reply));
     }
     let statements = parse(sql, Dialect::Postgres).expect(sql);
     let (statement, ..) = &statements[0];
@@ -131,7 +133,7 @@ fn scripts_match_postgres() {
 /// Three transactions each read the row that the next writes. If all read 0 and commit, there is no
 /// serial order.
 #[test]
-fn prepared_transactions_always_commit_without_cycles() {
+fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
     let (template, mut attempted_cycles) = (cluster(3, TABLE), 0);
     let runs = scale::count(300, 1_500);
     for seed in 0..runs {

@@ -67,10 +67,11 @@ fn tpcc_cross_shard_rates_are_as_specified() {
             "payment" => 11..20,
             _ => 0..1,
         };
-        // `distributed` counts transactions that committed on several shards, and `scatters` counts
+        // `multi_shard_commits` counts transactions that committed on several shards, and `scatters` counts
         // statements that read from all shards.
         assert!(
-            expected_percent.contains(&(100 * cost.distributed / cost.count)) && cost.scatters == 0,
+            expected_percent.contains(&(100 * cost.multi_shard_commits / cost.count))
+                && cost.scatters == 0,
             "{kind}: {cost:?}"
         );
     }

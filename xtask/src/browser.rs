@@ -59,7 +59,7 @@ impl Engine {
     }
 
     /// Finds or installs the browser. System packages are the last resort.
-    pub fn install(self) -> Result<Browser> {
+    pub fn find_or_install(self) -> Result<Browser> {
         if let Some(browser) = self.find() {
             return Ok(browser);
         }
@@ -69,7 +69,7 @@ impl Engine {
                 "chromium chromium-driver"
             }
             Self::Firefox => {
-                Tool::Geckodriver.install()?;
+                Tool::Geckodriver.ensure_installed()?;
                 "firefox-esr"
             }
             Self::WebKit => "webkit2gtk-driver xvfb",

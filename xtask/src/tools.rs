@@ -31,7 +31,7 @@ impl Tool {
     /// Installs the tool unless a suitable version is in the cache or on `PATH`.
     ///
     /// Tries conda-forge, then the project's GitHub release, then a language package manager.
-    pub fn install(self) -> Result<()> {
+    pub fn ensure_installed(self) -> Result<()> {
         let (package, version) = (self.package(), self.version()?);
         let _lock = lock_cache()?;
         if self.is_installed(&version) {
@@ -200,7 +200,7 @@ impl NpmPackage {
     pub const VITE: Self = Self("vite@8.4.5");
 
     /// Installs the package if necessary and returns its `node_modules` directory.
-    pub fn install(self) -> Result<PathBuf> {
+    pub fn ensure_installed(self) -> Result<PathBuf> {
         let _lock = lock_cache()?;
         let prefix = tool_dir().join(self.0);
         // npm writes the lockfile last.

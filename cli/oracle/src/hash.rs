@@ -94,13 +94,13 @@ pub(crate) fn fnv(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError
 }
 
 pub(crate) fn siphash(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
-    let key = vector.bytes("key_hex")?;
+    let key = vector.hex_field("key_hex")?;
     let Ok(key) = <[u8; 16]>::try_from(key) else {
         return Err(VectorError::field("key_hex", "16 bytes"));
     };
     let key_bits = u128::from_le_bytes(key);
     let key = (key_bits as u64, (key_bits >> 64) as u64);
-    let input = vector.bytes("input_hex")?;
+    let input = vector.hex_field("input_hex")?;
     Ok(vec![
         computed_field("sip24", format!("{:016x}", sip24(key, &input))),
         computed_field("sip13", format!("{:016x}", sip13(key, &input))),

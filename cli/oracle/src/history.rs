@@ -65,7 +65,7 @@ pub(crate) fn check_history(
     if verdict == Verdict::Unknown {
         // Partitions are groups of keys checked independently. Count those with no linearization.
         report["undecided"] =
-            json!(checker.partitions().iter().filter(|it| it.order.is_empty()).count());
+            json!(checker.partitions().iter().filter(|it| it.linearization.is_empty()).count());
     }
     if let Some(violation) = checker.violation() {
         let multi_key = violation.keys.len() > 1;

@@ -138,7 +138,9 @@ fn decoded_fields(
             (None, None) => parts.time,
         },
         random: match (kind, vector.0.get("random_bytes_hex")) {
-            (IdScheme::Uuid4, Some(_)) => uuid4_random_bits(&vector.bytes("random_bytes_hex")?)?,
+            (IdScheme::Uuid4, Some(_)) => {
+                uuid4_random_bits(&vector.hex_field("random_bytes_hex")?)?
+            }
             _ => parts.random,
         },
         ..parts

@@ -46,7 +46,7 @@ impl TestVector<'_> {
     }
 
     /// Decodes a hex field.
-    pub(crate) fn bytes(&self, field: &str) -> Result<Vec<u8>, VectorError> {
+    pub(crate) fn hex_field(&self, field: &str) -> Result<Vec<u8>, VectorError> {
         decode_hex(self.text(field)?).ok_or_else(|| VectorError::field(field, "hexadecimal digits"))
     }
 
@@ -55,7 +55,7 @@ impl TestVector<'_> {
         for field in ["input_hex", "key_hex", "bytes_hex"] {
             // Order matters: SipHash vectors have both an input and a key.
             if self.0.get(field).is_some() {
-                return self.bytes(field);
+                return self.hex_field(field);
             }
         }
         let field = if self.0.get("input").is_some() { "input" } else { "key" };

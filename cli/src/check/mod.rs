@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn help_example_is_valid() {
+    fn help_example_is_linearizable_and_a_partial_batch_is_not() {
         let batch = include_str!("batch.jsonl");
         let linearizable = |text: &str| {
             let budget = shardlab::check::Budget::default().work;

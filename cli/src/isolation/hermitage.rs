@@ -34,7 +34,7 @@ pub fn run_scenario(text: &str) -> Option<DatabaseView> {
     let mut session = Session::open(LABS, text);
     while !session.compute(100_000) {}
     session.seek(session.end());
-    let view = session.views::<Process>().find_map(database);
+    let view = session.lab_views::<Process>().find_map(database);
     view.filter(|_| session.diagnostics().is_empty())
 }
 
@@ -118,7 +118,7 @@ pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
         for listing in &listings {
             if let Some(mismatch) = listing.first_mismatch().map_err(with_path)? {
                 let description = format!("{keyword}.md:{}: {mismatch}", mismatch.line);
-                differences.push((description, listing.explain(&mismatch)));
+                differences.push((description, listing.explain_known_mismatch(&mismatch)));
             }
         }
         println!(

@@ -283,7 +283,7 @@ impl Listing {
     }
 
     /// Explains a mismatch that is a known difference between our model and the listing.
-    pub(super) fn explain(&self, mismatch: &Mismatch) -> Option<&'static str> {
+    pub(super) fn explain_known_mismatch(&self, mismatch: &Mismatch) -> Option<&'static str> {
         use MismatchKind::{MissingFailure, Rows, UnexpectedFailure};
         match (self.level, mismatch.step.as_str(), &mismatch.kind) {
             (IsolationLevel::OracleSerializable, "t2: insert k4 = 42", MissingFailure) => {

@@ -321,7 +321,7 @@ impl PermutationRunner {
             self.pending[index] =
                 PendingStep { name: name.clone(), remaining_statements: statements(&sql)? };
             self.resume(index, None)?;
-            while let Some((session, reply)) = self.cluster.resume_next() {
+            while let Some((session, reply)) = self.cluster.resume_next_blocked() {
                 self.resume(session as usize - 1, Some(reply))?;
             }
         }

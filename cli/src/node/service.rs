@@ -82,7 +82,7 @@ impl Service for Replicated {
     ) -> Vec<(NodeId, replicated::Config)> {
         let voters = (0..node_count).map(NodeId);
         let raft_config = raft::Config {
-            members: Rc::new(Membership::from_voters(voters.clone())),
+            initial_members: Rc::new(Membership::from_voters(voters.clone())),
             lease: (self.read_mode == ReadMode::Lease).then_some(Duration::millis(100)),
             ..raft::Config::default()
         };

@@ -133,7 +133,7 @@ mod tests {
                     }
                 }
             }
-            next_unchecked_seq = world.seq();
+            next_unchecked_seq = world.next_event_seq();
         }
         kinds
     }

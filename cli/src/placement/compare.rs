@@ -148,7 +148,7 @@ fn analyze(
     files: &Rc<Files>,
 ) -> Result<StrategyReport, PlaceError> {
     let text = scenario_source(args, strategy);
-    let mut session = Session::open_with(LABS, &text, files.clone());
+    let mut session = Session::open_with_files(LABS, &text, files.clone());
     let diagnostics: String = session
         .diagnostics()
         .iter()

@@ -107,7 +107,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
                 "mean_fan_out": candidate.mean_fan_out,
                 "single_node_share": candidate.single_node_share,
                 // The share of all queries that the fullest node serves.
-                "peak_query_share": candidate.peak_query_share,
+                "peak_query_share": candidate.busiest_node_query_share,
                 "moved": candidate.moved_share,
                 "monotonic": candidate.is_monotonic,
                 "flaw": shard_key::describe_flaw(candidate, &requirements),
@@ -135,7 +135,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
     for sentence in advice.reasons.iter().chain(&advice.steps).chain(&advice.caveats) {
         println!("  {sentence}");
     }
-    let sampling_note = match sample.is_complete() {
+    let sampling_note = match sample.has_all_rows() {
         true => format!("Analyzed all {} rows.", sample.total_rows),
         false => format!(
             "Analyzed a random sample of {} of {} rows (margin of error: 0.3 percentage points).",
@@ -168,7 +168,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
             format!("{:.1} %", *top_share * 100.0),
             format!("{:.2}", candidate.imbalance),
             format!("{:.1}", candidate.mean_fan_out),
-            format!("{:.0} %", candidate.peak_query_share * 100.0),
+            format!("{:.0} %", candidate.busiest_node_query_share * 100.0),
             format!("{:.0} %", candidate.moved_share * 100.0),
         ];
         line.extend(shard_key::describe_flaw(candidate, &requirements));

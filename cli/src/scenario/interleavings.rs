@@ -55,7 +55,7 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
         let mut session = Session::open(LABS, &interleavings.text(run_index, is_sampled));
         while !session.compute(10_000) {}
         session.seek(session.end());
-        for (index, view) in session.views::<Process>().filter_map(database).enumerate() {
+        for (index, view) in session.lab_views::<Process>().filter_map(database).enumerate() {
             if databases.len() == index {
                 let (dbms, level) = view.isolation;
                 let name = [view.name.as_str(), dbms, level].join(" ").trim().to_owned();

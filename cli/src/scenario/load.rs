@@ -25,7 +25,7 @@ pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
             .map_err(|source| ScenarioError::KeyFile { file: scenario_path.into(), source })?;
         files.insert(name, bytes.into());
     }
-    let session = Session::open_with(LABS, text, Rc::new(files));
+    let session = Session::open_with_files(LABS, text, Rc::new(files));
     match session.missing_columns().first() {
         Some((name, column)) => Err(ScenarioError::EmptyColumn {
             file: scenario_path.into(),

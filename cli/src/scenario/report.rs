@@ -26,13 +26,13 @@ pub struct RunReport {
     /// Simulated end time.
     pub end_us: u64,
     /// Why the run stopped early, if it did.
-    pub truncated: Option<String>,
+    pub early_stop_reason: Option<String>,
     /// Whether the run completed and all expectations hold.
     pub holds: bool,
     pub verdicts: Vec<Verdict>,
     /// Per verdict: the parts of a composite invariant, such as Raft's `agreement`, that the run
     /// never exercised, as (name, reason).
-    pub untested: Vec<Vec<(&'static str, &'static str)>>,
+    pub unexercised_invariants: Vec<Vec<(&'static str, &'static str)>>,
     pub metrics: Vec<MetricView>,
     /// Faults and captions (the scenario's narration), sorted by time in microseconds.
     pub timeline: Vec<(u64, String)>,
@@ -54,9 +54,9 @@ pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> 
     if !errors.is_empty() {
         return Err(ScenarioError::Invalid { diagnostics: errors });
     }
-    // An empty scenario would pass vacuously. One that declares `tables` is not empty: their
+    // An empty scenario would pass vacuously. One that declares `column_layouts` is not empty: their
     // vertical partitioning is analyzed without a cluster.
-    if session.scenario().cluster_names().next().is_none() && session.tables().is_empty() {
+    if session.scenario().cluster_names().next().is_none() && session.column_layouts().is_empty() {
         return Err(ScenarioError::NoCluster { file: file.into() });
     }
     Ok(session)
@@ -73,12 +73,12 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
     Ok(RunReport {
         title: session.title(),
         seed: session.scenario().seed,
-        hash: session.hash(),
+        hash: session.trace_hash(),
         events: session.event_count(),
         end_us: session.end().0,
-        truncated: session.truncated().map(|it| it.message()),
-        holds: session.holds(),
-        untested: (0..session.verdicts().len())
+        early_stop_reason: session.truncation().map(|it| it.message()),
+        holds: session.all_expectations_hold(),
+        unexercised_invariants: (0..session.verdicts().len())
             .map(|index| session.untested_conjuncts(index))
             .collect(),
         verdicts: session.verdicts(),
@@ -179,10 +179,10 @@ impl RunReport {
     #[must_use]
     pub fn render(&self, include_zeros: bool) -> String {
         let mut text = format!("{}\n", self.title);
-        if let Some(message) = &self.truncated {
+        if let Some(message) = &self.early_stop_reason {
             let _ = writeln!(text, "  TRUNCATED  {message}");
         }
-        for (verdict, untested) in self.verdicts.iter().zip(&self.untested) {
+        for (verdict, untested) in self.verdicts.iter().zip(&self.unexercised_invariants) {
             let status = match outcome(verdict) {
                 // The scenario expected a violation, and the checker found one.
                 HOLDS if verdict.outcome() == shardlab::session::Outcome::ExpectedViolation => {
@@ -247,11 +247,11 @@ impl RunReport {
             "title": self.title,
             "seed": self.seed,
             "holds": self.holds,
-            "truncated": self.truncated,
+            "truncated": self.early_stop_reason,
             "hash": format!("{:016x}", self.hash),
             "events": self.events,
             "end_us": self.end_us,
-            "verdicts": self.verdicts.iter().zip(&self.untested).map(verdict).collect::<Vec<_>>(),
+            "verdicts": self.verdicts.iter().zip(&self.unexercised_invariants).map(verdict).collect::<Vec<_>>(),
             "warnings": self.warnings.iter().map(warning).collect::<Vec<_>>(),
             "metrics": self.metrics.iter().map(metric).collect::<serde_json::Map<_, _>>(),
             "formatted": self.metrics.iter().map(formatted).collect::<serde_json::Map<_, _>>(),

@@ -248,7 +248,7 @@ fn convert_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
         let warning = ImportWarning { line: warning.line - line_offset, ..warning.clone() };
         eprintln!("{}, {}", file.display(), warning.render());
     }
-    eprintln!("imported {} tables", imported.tables);
+    eprintln!("imported {} tables", imported.table_count);
     if imported.max_partitions > 1 {
         eprintln!("with {} shards each partition gets its own shard", imported.max_partitions);
     }

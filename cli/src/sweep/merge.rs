@@ -111,7 +111,7 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
     } else {
         print!("{}", summary.render());
     }
-    Ok(summary.all_passed() && summary.missing().is_empty())
+    Ok(summary.all_recorded_passed() && summary.first_missing_seeds().is_empty())
 }
 
 #[cfg(test)]
@@ -148,7 +148,7 @@ mod tests {
         assert_eq!((retried.render_counts(), torn), (baseline.render_counts(), 0));
         assert!(retried.render().contains("1 duplicate records ignored"));
         // Without the retry, the killed part's remaining seed is missing.
-        assert_eq!(merge_contents(&[&killed, &other]).unwrap().0.missing(), [3]);
+        assert_eq!(merge_contents(&[&killed, &other]).unwrap().0.first_missing_seeds(), [3]);
     }
 
     #[test]
@@ -163,7 +163,11 @@ mod tests {
         for end in seed_1_line.len() + 2..without_final_newline.len() {
             let killed = &without_final_newline[..end];
             let (partial, torn) = merge_contents(&[killed]).unwrap();
-            assert_eq!((partial.missing(), torn), (vec![2, 3, 4], 1), "killed at {end}");
+            assert_eq!(
+                (partial.first_missing_seeds(), torn),
+                (vec![2, 3, 4], 1),
+                "killed at {end}"
+            );
             // The retry may write a new file or append.
             let appended = [killed, &complete].concat();
             for (retried, torn_lines) in [
@@ -191,7 +195,7 @@ mod tests {
         let (accumulated, _) =
             merge_contents(&[&halves[0], &halves[1], &file(&[overlapping])]).unwrap();
         assert_eq!(
-            (accumulated.records_by_seed.len(), accumulated.missing()),
+            (accumulated.records_by_seed.len(), accumulated.first_missing_seeds()),
             (4, vec![5, 6, 7, 8])
         );
     }

@@ -117,7 +117,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
             println!("\n# {heading}:\n{}", session.text_with_seed(seeds[0]));
         }
     }
-    Ok(summary.all_passed())
+    Ok(summary.all_recorded_passed())
 }
 
 fn empty_part_message(part: SweepPart, seeds: SeedRange) -> String {

@@ -126,7 +126,7 @@ impl SweepSummary {
 
     /// The first `MAX_LISTED_SEEDS` missing seeds.
     #[must_use]
-    pub fn missing(&self) -> Vec<u64> {
+    pub fn first_missing_seeds(&self) -> Vec<u64> {
         let range = self.range.start..self.range.end;
         range
             .filter(|seed| !self.records_by_seed.contains_key(seed))
@@ -159,13 +159,13 @@ impl SweepSummary {
 
     /// Seeds whose run stopped early, regardless of outcome.
     #[must_use]
-    pub fn truncated(&self) -> Vec<u64> {
+    pub fn seeds_stopped_early(&self) -> Vec<u64> {
         self.seeds_where(is_truncated)
     }
 
     /// Ignores missing seeds.
     #[must_use]
-    pub fn all_passed(&self) -> bool {
+    pub fn all_recorded_passed(&self) -> bool {
         self.records_by_seed.values().all(|value| SeedOutcome::of(value) == SeedOutcome::Passed)
     }
 
@@ -277,7 +277,7 @@ pub(super) mod tests {
     fn merges_parts_and_reports_missing_seeds() {
         let lines = [seed_record(1, true), seed_record(4, false), seed_record(2, true)];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
-        assert_eq!((summary.failing(), summary.missing()), (vec![4], vec![3]));
+        assert_eq!((summary.failing(), summary.first_missing_seeds()), (vec![4], vec![3]));
         assert!(summary.render().contains("2 of 3  expect lost = 0"), "{}", summary.render());
         assert!(summary.render().contains("lost: min 1, median 2, max 4"), "{}", summary.render());
     }
@@ -318,8 +318,8 @@ pub(super) mod tests {
         let truncated = truncated.replacen('{', r#"{"truncated":"event limit reached","#, 1);
         let lines = [seed_record(1, true), truncated];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
-        assert_eq!((summary.undecided(), summary.truncated()), (vec![3], vec![3]));
-        assert!(summary.failing().is_empty() && !summary.all_passed());
+        assert_eq!((summary.undecided(), summary.seeds_stopped_early()), (vec![3], vec![3]));
+        assert!(summary.failing().is_empty() && !summary.all_recorded_passed());
         let formatted = summary.render();
         assert!(formatted.contains("2 seeds, 1 passed, 0 failed, 1 undecided\n"), "{formatted}");
         assert!(formatted.contains("1 truncated: 3"), "{formatted}");
@@ -349,7 +349,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn failure_before_truncation_counts() {
+    fn truncated_run_can_fail_but_undecided_verdict_is_not_a_failure() {
         let truncated =
             seed_record(3, false).replacen('{', r#"{"truncated":"event limit reached","#, 1);
         let undecided = serde_json::json!({
@@ -358,7 +358,7 @@ pub(super) mod tests {
         });
         let summary =
             SweepSummary::from_lines([truncated.as_str(), &undecided.to_string()]).unwrap();
-        assert_eq!((summary.failing(), summary.truncated()), (vec![3], vec![3]));
+        assert_eq!((summary.failing(), summary.seeds_stopped_early()), (vec![3], vec![3]));
         // Seed 2 has `holds: false`, but only because its checker gave up, which is not a failure.
         assert_eq!(summary.undecided(), [2]);
     }

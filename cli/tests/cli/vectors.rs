@@ -94,7 +94,7 @@ fn rejects_malformed_files() {
 }
 
 #[test]
-fn ketama_handles_extreme_weights() {
+fn extreme_ketama_weights_do_not_panic() {
     let failure_count = |weight: &str| {
         let text = format!(
             r#"{{"vectors": [{{"servers": {{"a": {weight}, "b": {weight}}}, "points": 1}}]}}"#

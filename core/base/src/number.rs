@@ -188,7 +188,7 @@ pub fn pluralize(count: impl TryInto<u64>, noun: &str) -> String {
 
 /// Peak-to-mean ratio and coefficient of variation, in millionths.
 #[must_use]
-pub fn imbalance(counts: &[u64]) -> (i64, i64) {
+pub fn peak_to_mean_and_cv(counts: &[u64]) -> (i64, i64) {
     let sum: u64 = counts.iter().sum();
     let Some(max) = counts.iter().max() else { return (0, 0) };
     let len = counts.len() as u64;

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn streams_are_independent() {
+    fn distinct_streams_yield_different_values() {
         let mut first = Rng::derive(7, 1);
         let mut second = Rng::derive(7, 2);
         let collisions = (0..1_000).filter(|_| first.next_u64() == second.next_u64()).count();

@@ -111,7 +111,7 @@ impl History {
 
     /// Whether the operation may modify a key.
     #[must_use]
-    pub fn writes(&self, operation: &Operation) -> bool {
+    pub fn may_write(&self, operation: &Operation) -> bool {
         self.accesses_of(operation).any(|access| access.input != Input::Get)
     }
 }

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn recognizes_every_scheme() {
+    fn format_and_value_determine_candidate_schemes() {
         let schemes = |text: &str| -> Vec<_> {
             decode(text).unwrap().iter().filter_map(|decoded| decoded.scheme).collect()
         };

@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn instagram_sequence_wraps_at_1024_per_millisecond() {
+    fn instagram_waits_after_1024_distinct_ids_per_millisecond() {
         let mut generator =
             IdGenerator::new(IdScheme::Instagram, 1_341, ClockRegressionPolicy::Refuse);
         let mut rng = rng();

@@ -141,7 +141,7 @@ impl LeafPages {
     /// Mean distinct leaves touched per window, in millionths. Uses the partial window until one is
     /// complete.
     #[must_use]
-    pub fn touched_per_window(&self) -> u64 {
+    pub fn leaves_per_window_millionths(&self) -> u64 {
         let windows = self.inserts / WINDOW_INSERTS;
         let full_window_touches = if self.inserts.is_multiple_of(WINDOW_INSERTS) {
             self.touches
@@ -171,7 +171,11 @@ mod tests {
         }
         assert_eq!((leaves.leaf_count(), leaves.splits()), (100, 99));
         assert_eq!((leaves.fill_ppm(), leaves.rightmost_insert_ppm()), (1_000_000, 1_000_000));
-        assert!(leaves.touched_per_window() <= 11_000_000, "{}", leaves.touched_per_window());
+        assert!(
+            leaves.leaves_per_window_millionths() <= 11_000_000,
+            "{}",
+            leaves.leaves_per_window_millionths()
+        );
     }
 
     #[test]
@@ -184,7 +188,11 @@ mod tests {
         // ln 2, as Yao found for B-trees.
         assert!((670_000..720_000).contains(&leaves.fill_ppm()), "{}", leaves.fill_ppm());
         assert!(leaves.rightmost_insert_ppm() < 20_000, "{}", leaves.rightmost_insert_ppm());
-        assert!(leaves.touched_per_window() > 300_000_000, "{}", leaves.touched_per_window());
+        assert!(
+            leaves.leaves_per_window_millionths() > 300_000_000,
+            "{}",
+            leaves.leaves_per_window_millionths()
+        );
         assert_eq!(leaves.leaf_sizes().sum::<usize>() as u64, leaves.len());
     }
 
@@ -207,7 +215,11 @@ mod tests {
             }));
         }
         let mut leaves = LeafPages::new(2);
-        assert!(leaves.is_empty() && leaves.fill_ppm() == 0 && leaves.touched_per_window() == 0);
+        assert!(
+            leaves.is_empty()
+                && leaves.fill_ppm() == 0
+                && leaves.leaves_per_window_millionths() == 0
+        );
         leaves.insert(u128::MAX);
         assert_eq!(leaves.insert(u128::MAX), LeafInsert::Duplicate);
     }

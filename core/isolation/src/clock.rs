@@ -1,6 +1,6 @@
 //! Commit timestamps.
 //!
-//! By default a timestamp oracle counts commits. Calling `observe` makes it a hybrid logical
+//! By default a timestamp oracle counts commits. Calling `advance_clock_to` makes it a hybrid logical
 //! clock (Kulkarni et al., 2014): the high bits hold the largest wall time seen, the low bits count
 //! commits since. Timestamps stay monotonic when the wall clock steps back.
 
@@ -35,7 +35,7 @@ impl Engine {
     }
 
     /// Advances the clock to a reading of the wall clock. An older reading changes nothing.
-    pub fn observe(&mut self, wall_time: Timestamp) {
+    pub fn advance_clock_to(&mut self, wall_time: Timestamp) {
         self.last_commit_ts = self.last_commit_ts.max(wall_time.0);
     }
 }

@@ -1,7 +1,7 @@
 //! Commit, optimistic validation and rollback.
 //!
-//! A transaction is `ended` once its client has requested commit or abort. The engine may have
-//! aborted it before that, which makes it inactive. `has_failed` means that a statement failed and
+//! A transaction is `ended_by_client` once its client has requested commit or abort. The engine may have
+//! aborted it before that, which makes it inactive. `has_failed_statement` means that a statement failed and
 //! the transaction has stayed active only so that it can roll back to a savepoint.
 
 use super::bug::Bug;
@@ -17,10 +17,12 @@ impl Engine {
     /// Commits and releases locks. A failed transaction is rolled back instead.
     pub fn commit(&mut self, id: TransactionId) -> StatementStatus {
         match self.transactions.get_mut(id.index()) {
-            Some(txn) if !txn.ended && txn.active_statement.is_none() => txn.ended = true,
+            Some(txn) if !txn.ended_by_client && txn.active_statement.is_none() => {
+                txn.ended_by_client = true
+            }
             Some(_) | None => return StatementStatus::Failed(TxnError::InvalidState),
         }
-        if self.transactions[id.index()].has_failed {
+        if self.transactions[id.index()].has_failed_statement {
             self.roll_back(id);
         }
         if !self.is_active(id) {
@@ -120,7 +122,7 @@ impl Engine {
 
     pub fn abort(&mut self, id: TransactionId) {
         if let Some(transaction) = self.transactions.get_mut(id.index()) {
-            transaction.ended = true;
+            transaction.ended_by_client = true;
             self.roll_back(id);
         }
     }

@@ -29,7 +29,7 @@ impl Engine {
     }
 
     /// The first of `blockers` that the policy forbids `id` to wait for.
-    pub(super) fn forbidden_wait(
+    pub(super) fn first_forbidden_blocker(
         &self,
         id: TransactionId,
         blockers: &[TransactionId],

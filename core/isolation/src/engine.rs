@@ -119,10 +119,10 @@ impl Engine {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
             return StatementStatus::Failed(TxnError::InvalidState);
         };
-        if transaction.ended || transaction.active_statement.is_some() {
+        if transaction.ended_by_client || transaction.active_statement.is_some() {
             return StatementStatus::Failed(TxnError::InvalidState);
         }
-        if transaction.state != TxnState::Active || transaction.has_failed {
+        if transaction.state != TxnState::Active || transaction.has_failed_statement {
             return StatementStatus::Failed(
                 transaction.pending_failure.take().unwrap_or(TxnError::Aborted),
             );
@@ -162,7 +162,7 @@ impl Engine {
             journal.record_statement(id, statement);
         }
         if transaction.read_only.is_some()
-            && let Some(status) = self.admit_read_only(id, statement)
+            && let Some(status) = self.reject_or_defer_read_only(id, statement)
         {
             return status;
         }
@@ -197,7 +197,7 @@ impl Engine {
             if logs_reads { self.visible_versions(id, statement) } else { Vec::new() };
         let active_statement =
             ActiveStatement { rows, read_versions, ..ActiveStatement::new(statement) };
-        match self.track_statement(id, statement) {
+        match self.track_ssi_read(id, statement) {
             true => self.run_statement(id, active_statement),
             false => self.fail(id, TxnError::SerializationFailure),
         }
@@ -219,7 +219,7 @@ impl Engine {
 
     /// Registers the statement's read with SSI, if tracked. Returns false if the transaction must
     /// abort.
-    pub(super) fn track_statement(&mut self, id: TransactionId, statement: Statement) -> bool {
+    pub(super) fn track_ssi_read(&mut self, id: TransactionId, statement: Statement) -> bool {
         match read_filter(statement).filter(|_| self.is_ssi_tracked(id)) {
             Some(filter)
                 if filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedPredicateReads) =>
@@ -244,7 +244,8 @@ impl Engine {
             if self.uses_lock_table(*id, active_statement.statement) {
                 // A lock granted meanwhile can create a wait that wound-wait or wait-die forbids.
                 let blockers = self.locks.waits_for(*id);
-                return blockers.is_empty() || self.forbidden_wait(*id, &blockers).is_some();
+                return blockers.is_empty()
+                    || self.first_forbidden_blocker(*id, &blockers).is_some();
             }
             active_statement.lock_released
                 || active_statement.waits_for.is_some_and(|other| !self.is_active(other))
@@ -265,7 +266,7 @@ impl Engine {
     pub fn is_open(&self, id: TransactionId) -> bool {
         self.transactions
             .get(id.index())
-            .is_some_and(|it| it.state == TxnState::Active && !it.ended)
+            .is_some_and(|it| it.state == TxnState::Active && !it.ended_by_client)
     }
 
     pub(super) fn state(&self, id: TransactionId) -> TxnState {
@@ -300,7 +301,7 @@ impl Engine {
         let transaction = &mut self.transactions[id.index()];
         match transaction.savepoints.last().copied() {
             Some(savepoint) if !transaction.level.survives_statement_error() => {
-                transaction.has_failed = true;
+                transaction.has_failed_statement = true;
                 self.roll_back_to(id, savepoint);
             }
             _ => self.roll_back(id),
@@ -317,7 +318,7 @@ impl Engine {
         mut active_statement: ActiveStatement,
         (other, held_since): (TransactionId, VersionId),
     ) -> StatementStatus {
-        if self.forbidden_wait(id, &[other]).is_some() {
+        if self.first_forbidden_blocker(id, &[other]).is_some() {
             return self.abort_younger(id, active_statement, other);
         }
         let mut next = Some(other);
@@ -329,7 +330,8 @@ impl Engine {
             let active_statement = self.transactions[waited_for.index()].active_statement.as_ref();
             next = active_statement.and_then(|active_statement| active_statement.waits_for);
         }
-        (active_statement.waits_for, active_statement.held_since) = (Some(other), held_since);
+        (active_statement.waits_for, active_statement.blocker_lock_version) =
+            (Some(other), held_since);
         self.enqueue_waiter(id, active_statement);
         StatementStatus::Blocked(other)
     }

@@ -36,8 +36,9 @@ impl Engine {
             return None;
         }
         let txn = self.transactions.get_mut(id.index())?;
-        let is_ready =
-            txn.state == TxnState::Active && txn.active_statement.is_none() && !txn.has_failed;
+        let is_ready = txn.state == TxnState::Active
+            && txn.active_statement.is_none()
+            && !txn.has_failed_statement;
         if !is_ready || txn.read_only.is_some() {
             return None;
         }

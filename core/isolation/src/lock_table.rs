@@ -183,7 +183,7 @@ impl LockTable {
 
     /// Number of distinct lock modes held or requested. The InnoDB model adds this to the versions
     /// written, and aborts the deadlocked transaction with the smaller sum.
-    pub(super) fn weight(&self, txn: TransactionId) -> usize {
+    pub(super) fn lock_mode_count(&self, txn: TransactionId) -> usize {
         let modes = [LockMode::Shared, LockMode::Update, LockMode::Exclusive];
         let has_mode = |mode: &LockMode| {
             self.0.iter().any(|request| request.txn == txn && request.mode == *mode)

@@ -356,7 +356,7 @@ impl Engine {
         blockers: &[TransactionId],
     ) -> StatementStatus {
         // Wait-die and wound-wait prevent deadlocks by forbidding some waits, by transaction age.
-        if let Some(other) = self.forbidden_wait(id, blockers) {
+        if let Some(other) = self.first_forbidden_blocker(id, blockers) {
             return self.abort_younger(id, active_statement, other);
         }
         let cycle = if self.deadlock_policy == DeadlockPolicy::Detect {
@@ -370,12 +370,12 @@ impl Engine {
             self.enqueue_waiter(id, active_statement);
             return StatementStatus::Blocked(other);
         };
-        // InnoDB aborts the transaction that is cheaper to roll back. `weight` is the number of
+        // InnoDB aborts the transaction that is cheaper to roll back. `lock_mode_count` is the number of
         // distinct lock modes that it holds or requests.
         let rollback_cost = |txn: TransactionId| {
             let is_written_by_txn = |version: &&Version| version.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);
-            versions.filter(is_written_by_txn).count() + self.locks.weight(txn)
+            versions.filter(is_written_by_txn).count() + self.locks.lock_mode_count(txn)
         };
         if !self.rules(id).innodb_locking || rollback_cost(waiter) >= rollback_cost(id) {
             self.report_deadlock(id, blockers);

@@ -64,7 +64,7 @@ impl Engine {
     }
 
     /// Rejects or defers a statement. Returns `None` if it may run.
-    pub(super) fn admit_read_only(
+    pub(super) fn reject_or_defer_read_only(
         &mut self,
         id: TransactionId,
         statement: Statement,

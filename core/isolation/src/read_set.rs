@@ -37,7 +37,7 @@ fn bucket_of(value: i64) -> usize {
 
 impl ReadSet {
     /// Total number of reads added, including pruned ones.
-    pub(super) fn count(&self) -> u64 {
+    pub(super) fn total_added(&self) -> u64 {
         self.pruned_count + self.reads.len() as u64
     }
 
@@ -56,7 +56,7 @@ impl ReadSet {
         if self.heads.is_empty() {
             self.heads.resize(PREDICATE_BUCKET + 1, 0);
         }
-        let sequence = self.count() + 1;
+        let sequence = self.total_added() + 1;
         let (bucket, last_predicate_read) = match filter {
             Filter::Key(key) => (bucket_of(key), self.last_predicate_read),
             Filter::Value(value) => (bucket_of(!value), sequence),

@@ -36,9 +36,9 @@ impl Engine {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
             return StatementStatus::Failed(TxnError::InvalidState);
         };
-        // `ended` means that the client has committed or aborted. The database may abort the
+        // `ended_by_client` means that the client has committed or aborted. The database may abort the
         // transaction earlier, which shows only in `state`.
-        if transaction.ended || transaction.active_statement.is_some() {
+        if transaction.ended_by_client || transaction.active_statement.is_some() {
             return StatementStatus::Failed(TxnError::InvalidState);
         }
         if let Some(failure) = transaction.pending_failure.take() {
@@ -48,7 +48,7 @@ impl Engine {
         let find = |name| transaction.savepoints.iter().rposition(|it| it.name == name);
         match op {
             SavepointOp::Set(_) | SavepointOp::Release(_)
-                if is_finished || transaction.has_failed =>
+                if is_finished || transaction.has_failed_statement =>
             {
                 return StatementStatus::Failed(TxnError::Aborted);
             }
@@ -66,10 +66,10 @@ impl Engine {
                 Some(index) => {
                     let savepoint = transaction.savepoints[index];
                     transaction.savepoints.truncate(index + 1);
-                    transaction.has_failed = false;
+                    transaction.has_failed_statement = false;
                     self.roll_back_to(id, savepoint);
                 }
-                None if is_finished || transaction.has_failed => {
+                None if is_finished || transaction.has_failed_statement => {
                     return StatementStatus::Failed(TxnError::NoSavepoint);
                 }
                 None => return self.fail(id, TxnError::NoSavepoint),
@@ -107,10 +107,10 @@ impl Engine {
             self.access_log.record(id, AccessKind::Undo(key, version_id));
         }
         for waiter in self.wait_queue.clone() {
-            // `held_since` is the latest version ID at the time that the blocker took the row.
+            // `blocker_lock_version` is the latest version ID at the time that the blocker took the row.
             if let Some(active_statement) = &mut self.transactions[waiter.index()].active_statement
                 && active_statement.waits_for == Some(id)
-                && active_statement.held_since >= start_version
+                && active_statement.blocker_lock_version >= start_version
             {
                 active_statement.lock_released = true;
             }

@@ -227,8 +227,8 @@ impl SsiTracker {
 impl Engine {
     /// Total number of reads that SSI has tracked.
     #[must_use]
-    pub fn tracked_reads(&self) -> u64 {
-        self.ssi.read_set.count()
+    pub fn ssi_read_count(&self) -> u64 {
+        self.ssi.read_set.total_added()
     }
 
     /// Records a read and its rw-antidependencies. Returns false if the reader must abort.

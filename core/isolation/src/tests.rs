@@ -287,7 +287,7 @@ fn hermitage_matches_postgresql() {
 }
 
 #[test]
-fn write_conflict_fails_without_waiting() {
+fn stale_snapshot_update_fails_without_waiting_but_read_committed_waits() {
     // As in PostgreSQL, T1 need not wait for T2's lock: T3's commit already dooms its update.
     let steps = "T1 read 1; T3 update 2=40; T3 commit; T2 update 2=41; T1 update 2=30; T2 commit";
     assert_eq!(
@@ -345,7 +345,7 @@ fn gc_keeps_visible_versions() {
     engine.commit(old_reader);
     // Row 1 has five superseded versions, and row 2 has one deleted version.
     assert_eq!(engine.collect_garbage(), 6);
-    assert_eq!(engine.rows(), [(1, 4)]);
+    assert_eq!(engine.committed_rows(), [(1, 4)]);
 }
 
 /// A committed transaction's statements and results.
@@ -393,7 +393,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
     let mut engine = Engine::new(INITIAL_ROWS);
     engine.set_bugs(bugs);
     engine.enable_access_log();
-    let initial_versions = engine.versions();
+    let initial_versions = engine.latest_committed_versions();
     let txns: Vec<TransactionId> = (0..rng.between(2, 4)).map(|_| engine.begin(level)).collect();
     let mut histories: Vec<TxnHistory> = txns.iter().map(|_| Vec::new()).collect();
     let mut remaining_steps: Vec<u64> = txns.iter().map(|_| rng.between(2, 5)).collect();
@@ -445,7 +445,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
     );
     let histories = committed.iter().map(|index| core::mem::take(&mut histories[*index])).collect();
     let committed = committed.into_iter().map(|index| txns[index]).collect();
-    let (txn_count, rows, accesses) = (txns.len(), engine.rows(), engine.take_accesses());
+    let (txn_count, rows, accesses) = (txns.len(), engine.committed_rows(), engine.take_accesses());
     RandomRun {
         committed,
         histories,
@@ -488,7 +488,7 @@ fn has_serial_order(
         engine.commit(id);
     }
     if prefix.len() == histories.len() {
-        return engine.rows() == rows;
+        return engine.committed_rows() == rows;
     }
     for index in 0..histories.len() {
         if !prefix.contains(&index) {

@@ -86,7 +86,7 @@ impl Engine {
         active_statement.affected_rows = changes.len() as u32;
         for (row_id, old, new) in changes {
             if self.write(id, row_id, (old, new)).is_ok() && self.is_read_later(id, row_id.0) {
-                self.transactions[id.index()].is_pushed = true;
+                self.transactions[id.index()].is_commit_ts_pushed = true;
             }
         }
         active_statement.result_rows.sort();
@@ -110,7 +110,7 @@ impl Engine {
             let other = &self.transactions[writer.index()];
             writer != id
                 && other.state == TxnState::Active
-                && !other.is_pushed
+                && !other.is_commit_ts_pushed
                 && other.snapshot <= read_ts
         };
         self.covered_rows(filter).find_map(|((key, _), row)| {
@@ -138,7 +138,7 @@ impl Engine {
         let active_writers: Vec<TransactionId> =
             writers.filter(|writer| self.is_active(*writer)).collect();
         for writer in active_writers {
-            self.transactions[writer.index()].is_pushed = true;
+            self.transactions[writer.index()].is_commit_ts_pushed = true;
         }
     }
 
@@ -232,7 +232,7 @@ impl Engine {
     /// Commits at the snapshot timestamp or, if pushed, at a new one after a read refresh.
     pub(super) fn commit_timestamp_ordered(&mut self, id: TransactionId) -> StatementStatus {
         let txn = &self.transactions[id.index()];
-        if !txn.is_pushed || !txn.has_writes {
+        if !txn.is_commit_ts_pushed || !txn.has_writes {
             let commit_ts = txn.snapshot.unwrap_or(self.last_commit_ts);
             self.transactions[id.index()].state = TxnState::Committed(commit_ts);
             self.release_locks(id);

@@ -38,7 +38,7 @@ pub(super) struct ActiveStatement {
     pub(super) waits_for: Option<TransactionId>,
     /// The latest version ID when the blocker (`waits_for`) took the row. It tells whether the
     /// blocker's rollback to a savepoint releases the row.
-    pub(super) held_since: VersionId,
+    pub(super) blocker_lock_version: VersionId,
     /// The blocker released the row by rolling back to a savepoint.
     pub(super) lock_released: bool,
     /// Versions read so far, which are logged for the isolation checker.
@@ -55,7 +55,7 @@ impl ActiveStatement {
             result_rows: Vec::new(),
             affected_rows: 0,
             waits_for: None,
-            held_since: 0,
+            blocker_lock_version: 0,
             lock_released: false,
             read_versions: Vec::new(),
             cursor: None,
@@ -78,10 +78,10 @@ pub(super) struct Transaction {
     pub(super) state: TxnState,
     pub(super) has_writes: bool,
     /// The client has called commit or abort.
-    pub(super) ended: bool,
+    pub(super) ended_by_client: bool,
     pub(super) active_statement: Option<Box<ActiveStatement>>,
     /// Must commit at a new timestamp because a written key was read at a later one.
-    pub(super) is_pushed: bool,
+    pub(super) is_commit_ts_pushed: bool,
     /// Holds locks on rows it has not written.
     pub(super) has_row_locks: bool,
     /// Rows written or locked.
@@ -91,7 +91,7 @@ pub(super) struct Transaction {
     /// Oldest first.
     pub(super) savepoints: Vec<Savepoint>,
     /// A statement failed, but work before the last savepoint is intact.
-    pub(super) has_failed: bool,
+    pub(super) has_failed_statement: bool,
     /// For a retry, the original transaction. Wound-wait and wait-die use its age.
     pub(super) first_attempt: Option<TransactionId>,
     /// An abort between statements, reported to the next one.
@@ -110,14 +110,14 @@ impl Transaction {
             read_ts: None,
             state: TxnState::Active,
             has_writes: false,
-            ended: false,
+            ended_by_client: false,
             active_statement: None,
-            is_pushed: false,
+            is_commit_ts_pushed: false,
             has_row_locks: false,
             touched_rows: Vec::new(),
             reads: Vec::new(),
             savepoints: Vec::new(),
-            has_failed: false,
+            has_failed_statement: false,
             first_attempt: None,
             pending_failure: None,
             read_only: None,

@@ -26,7 +26,7 @@ impl Default for TxnTable {
 impl TxnTable {
     fn frozen() -> Transaction {
         let mut frozen = Transaction::new(IsolationLevel::ReadCommitted);
-        (frozen.state, frozen.ended) = (TxnState::Committed(INITIAL_LOAD_TS), true);
+        (frozen.state, frozen.ended_by_client) = (TxnState::Committed(INITIAL_LOAD_TS), true);
         frozen
     }
 
@@ -84,7 +84,7 @@ impl TxnTable {
                 commit_ts < horizon || commit_ts == horizon && !is_timestamp_ordered(txn)
             }
             // An aborted transaction is kept until its client has called commit or abort.
-            TxnState::Aborted => txn.ended,
+            TxnState::Aborted => txn.ended_by_client,
         };
         while self.retained.front().is_some_and(can_prune) {
             self.retained.pop_front();

@@ -45,7 +45,7 @@ struct ScanState {
 impl Engine {
     /// The key, version ID and value of each row's latest committed version, unless it is a delete.
     #[must_use]
-    pub fn versions(&self) -> Vec<(Key, VersionId, Value)> {
+    pub fn latest_committed_versions(&self) -> Vec<(Key, VersionId, Value)> {
         let newest = |row: &Row| {
             let version = self.latest_committed(row)?;
             Some((version.id, version.value?))
@@ -73,7 +73,7 @@ impl Engine {
 
     /// The committed rows.
     #[must_use]
-    pub fn rows(&self) -> Vec<(Key, Value)> {
+    pub fn committed_rows(&self) -> Vec<(Key, Value)> {
         let newest = |row: &Row| self.latest_committed(row).and_then(|version| version.value);
         self.rows.iter().filter_map(|((key, _), row)| Some((*key, newest(row)?))).collect()
     }

@@ -275,8 +275,8 @@ enum Occurrence {
 impl<'a> KeyGroups<'a> {
     /// Resumes a pass; `group_owners` is empty at its start.
     pub fn new(keys: &'a KeySet, group_owners: &'a mut Vec<Option<NodeId>>) -> Self {
-        group_owners.resize(keys.repeated().len(), None);
-        Self { repeated: keys.repeated(), group_owners }
+        group_owners.resize(keys.duplicate_counts().len(), None);
+        Self { repeated: keys.duplicate_counts(), group_owners }
     }
 
     fn find(&self, position: u64) -> Option<usize> {
@@ -311,7 +311,7 @@ pub struct RebalanceProgress {
 impl RebalanceProgress {
     /// Number of rows visited by the forward pass.
     #[must_use]
-    pub fn processed(&self) -> usize {
+    pub fn rows_visited(&self) -> usize {
         self.reassign_cursor
     }
 }
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn no_node_is_ever_above_the_bound() {
+    fn loads_are_within_bound_after_assignment_and_rebalancing() {
         for slack_percent in [10, 25, 50, 100] {
             let mut ring = Bounded::new(1, slack_percent);
             for number in 0..50 {

@@ -78,7 +78,7 @@ impl PlacementJob {
     pub fn progress(&self) -> (usize, usize) {
         let done = match &self.stage {
             Stage::JoinNodes { .. } | Stage::BuildTable { .. } => 0,
-            Stage::Rebalance(progress) => progress.processed(),
+            Stage::Rebalance(progress) => progress.rows_visited(),
             Stage::LookUpKeys | Stage::AssignBounded(_) | Stage::Done => self.assignments.len(),
         };
         (done, self.keys.len())
@@ -96,7 +96,7 @@ impl PlacementJob {
                     }
                 }
                 Stage::BuildTable { initial } => {
-                    if !self.map.advance(budget) {
+                    if !self.map.advance_rebuild(budget) {
                         return false;
                     }
                     if *initial && self.map.needs_key_sample() {
@@ -214,5 +214,5 @@ fn join_next(map: &mut PlacementMap, nodes: &[(Rc<str>, u32)], next: &mut usize)
     let specs: Vec<NodeSpec<'_>> = (from..to).map(spec).collect();
     map.join_deferred(&specs);
     *next = to;
-    map.change_cost()
+    map.membership_change_cost()
 }

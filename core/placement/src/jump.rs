@@ -32,7 +32,7 @@ pub struct Jump {
 impl Jump {
     /// The only node that can leave without renumbering another.
     #[must_use]
-    pub fn last(&self) -> Option<NodeId> {
+    pub fn last_node(&self) -> Option<NodeId> {
         self.nodes.last().copied()
     }
 }

@@ -88,7 +88,7 @@ impl KeySetBuilder {
 impl KeySet {
     /// Histogram of hashes over `DENSITY_BUCKETS` equal buckets; empty without keys.
     #[must_use]
-    pub fn density(&self) -> &[u32] {
+    pub fn hash_histogram(&self) -> &[u32] {
         &self.density
     }
 
@@ -104,7 +104,7 @@ impl KeySet {
 
     /// Sorted (hash, count) pairs of duplicated keys.
     #[must_use]
-    pub fn repeated(&self) -> &[(u64, u32)] {
+    pub fn duplicate_counts(&self) -> &[(u64, u32)] {
         &self.repeated
     }
 
@@ -144,7 +144,7 @@ impl KeySet {
 
     /// Indexes of a sample of keys, in key order.
     #[must_use]
-    pub fn sorted_sample(&self) -> &[u32] {
+    pub fn sorted_sample_indexes(&self) -> &[u32] {
         &self.sorted_sample
     }
 }

@@ -33,7 +33,7 @@ tagged!(PartitionMethod {
 pub struct PartitionLevel {
     pub column: Rc<str>,
     /// Zero-based index of the column among the key's parts; `None` uses the whole key.
-    pub part: Option<u32>,
+    pub key_part_index: Option<u32>,
     pub method: PartitionMethod,
 }
 
@@ -56,7 +56,7 @@ impl PartitionLevel {
 
     /// Index of the partition that contains `value`.
     #[must_use]
-    pub fn find(&self, value: &[u8]) -> u32 {
+    pub fn partition_of(&self, value: &[u8]) -> u32 {
         match &self.method {
             PartitionMethod::List(values) => {
                 let index = values.iter().position(|listed| listed.as_bytes() == value);
@@ -72,7 +72,7 @@ impl PartitionLevel {
     }
 
     fn column_value<'k>(&self, key: &'k [u8]) -> &'k [u8] {
-        self.part.map_or(key, |number| part(key, number as usize))
+        self.key_part_index.map_or(key, |number| part(key, number as usize))
     }
 }
 
@@ -99,7 +99,7 @@ impl Layered {
 
     #[must_use]
     pub fn partition_owners(&self) -> &[NodeId] {
-        self.table.partitions()
+        self.table.partition_owners()
     }
 
     /// The key's partition index: a mixed-radix number with one digit per level, wrapped around if
@@ -108,9 +108,10 @@ impl Layered {
     pub fn partition(&self, key: &[u8]) -> usize {
         let mut number = 0_usize;
         for level in &*self.levels {
-            number = number * level.len() as usize + level.find(level.column_value(key)) as usize;
+            number = number * level.len() as usize
+                + level.partition_of(level.column_value(key)) as usize;
         }
-        number % self.table.partitions().len()
+        number % self.table.partition_owners().len()
     }
 
     /// Counts the nodes that a key range can touch. A level is pruned if its column is in the
@@ -120,8 +121,8 @@ impl Layered {
         let common_prefix = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));
         let common_prefix = common_prefix.take_while(|(from, to)| from == to).count();
         let fixed_partition = |level: &PartitionLevel| {
-            let part = level.part.filter(|part| (*part as usize) < common_prefix)?;
-            Some(level.find(super::list::part(from, part as usize)) as usize)
+            let part = level.key_part_index.filter(|part| (*part as usize) < common_prefix)?;
+            Some(level.partition_of(super::list::part(from, part as usize)) as usize)
         };
         let fixed_partitions: Vec<Option<usize>> =
             self.levels.iter().map(fixed_partition).collect();
@@ -133,7 +134,7 @@ impl Layered {
                 fixed.is_none_or(|fixed| fixed == index)
             })
         };
-        let partition_owners = self.table.partitions();
+        let partition_owners = self.table.partition_owners();
         let nodes =
             (0..partition_owners.len()).filter(may_match).map(|index| partition_owners[index]);
         nodes.collect::<BTreeSet<NodeId>>().len()

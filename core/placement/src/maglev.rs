@@ -151,7 +151,7 @@ impl Maglev {
         self.finish();
     }
 
-    /// The old table stays in use until `advance` finishes.
+    /// The old table stays in use until `advance_rebuild` finishes.
     pub fn join_deferred(&mut self, specs: &[NodeSpec<'_>]) {
         for spec in specs {
             self.nodes.retain(|(node, ..)| *node != spec.node);
@@ -160,14 +160,14 @@ impl Maglev {
         self.begin_rebuild();
     }
 
-    /// The old table stays in use until `advance` finishes.
+    /// The old table stays in use until `advance_rebuild` finishes.
     pub fn leave_deferred(&mut self, node: NodeId) {
         self.nodes.retain(|(other, ..)| *other != node);
         self.begin_rebuild();
     }
 
     /// Continues the rebuild until `work_budget` is spent. Returns true when finished.
-    pub fn advance(&mut self, work_budget: &mut u64) -> bool {
+    pub fn advance_rebuild(&mut self, work_budget: &mut u64) -> bool {
         let Some(builder) = &mut self.builder else { return true };
         if !builder.step(work_budget) {
             return false;
@@ -180,7 +180,7 @@ impl Maglev {
 
     fn finish(&mut self) {
         let mut work_budget = u64::MAX;
-        while !self.advance(&mut work_budget) {}
+        while !self.advance_rebuild(&mut work_budget) {}
     }
 
     fn begin_rebuild(&mut self) {
@@ -267,14 +267,14 @@ mod tests {
         full.join_all(&specs);
         incremental.join_deferred(&specs);
         let mut steps = 0;
-        while !incremental.advance(&mut 1_000) {
+        while !incremental.advance_rebuild(&mut 1_000) {
             assert!(incremental.table().is_empty());
             steps += 1;
         }
         assert!(steps > 5 && incremental == full);
         full.leave(NodeId(3));
         incremental.leave_deferred(NodeId(3));
-        while !incremental.advance(&mut 1_000) {}
+        while !incremental.advance_rebuild(&mut 1_000) {}
         assert_eq!(incremental, full);
     }
 

@@ -101,7 +101,7 @@ impl PlacementMap {
         }
     }
 
-    /// Leaves a Maglev table rebuild to `advance`; lookups are invalid until that returns true.
+    /// Leaves a Maglev table rebuild to `advance_rebuild`; lookups are invalid until that returns true.
     pub fn join_deferred(&mut self, specs: &[NodeSpec<'_>]) {
         match self {
             Self::Maglev(maglev) => maglev.join_deferred(specs),
@@ -112,7 +112,7 @@ impl PlacementMap {
         }
     }
 
-    /// Lookups are invalid until `advance` returns true.
+    /// Lookups are invalid until `advance_rebuild` returns true.
     pub fn leave_deferred(&mut self, node: NodeId) {
         match self {
             Self::Maglev(maglev) => maglev.leave_deferred(node),
@@ -121,9 +121,9 @@ impl PlacementMap {
     }
 
     /// Continues a deferred rebuild until `budget` is spent. Returns true when the map is usable.
-    pub fn advance(&mut self, budget: &mut u64) -> bool {
+    pub fn advance_rebuild(&mut self, budget: &mut u64) -> bool {
         match self {
-            Self::Maglev(maglev) => maglev.advance(budget),
+            Self::Maglev(maglev) => maglev.advance_rebuild(budget),
             _ => true,
         }
     }
@@ -142,7 +142,7 @@ impl PlacementMap {
 
     /// Approximate cost of a join or leave, excluding deferred rebuilds.
     #[must_use]
-    pub fn change_cost(&self) -> u64 {
+    pub fn membership_change_cost(&self) -> u64 {
         CHANGE_OVERHEAD
             + match self {
                 Self::Maglev(_) => 0,
@@ -224,7 +224,7 @@ impl PlacementMap {
         };
         match self {
             // Multi-probe shares are not arc lengths, so estimate them from sample lookups.
-            Self::MultiProbe(probe) => shares_by_count(&mut probe.sample()),
+            Self::MultiProbe(probe) => shares_by_count(&mut probe.sample_owners()),
             _ if !self.points().is_empty() => shares_ppm(self.points(), nodes),
             _ if !self.partition_owners().is_empty() => {
                 shares_by_count(&mut self.partition_owners().iter().copied())

@@ -39,7 +39,7 @@ impl MultiProbe {
     }
 
     /// Owners of uniformly sampled hashes, for estimating shares.
-    pub fn sample(&self) -> impl Iterator<Item = NodeId> {
+    pub fn sample_owners(&self) -> impl Iterator<Item = NodeId> {
         (0..SHARE_SAMPLES).filter_map(|number| self.ring.owner_at(self.best_probe(mix(number))))
     }
 
@@ -49,7 +49,7 @@ impl MultiProbe {
         let (mut best_distance, mut best_position) = (u64::MAX, position);
         for probe in 0..u64::from(self.probes) {
             let candidate = mix(position.wrapping_add(probe.wrapping_mul(PROBE_STRIDE)));
-            let distance = self.ring.distance(candidate);
+            let distance = self.ring.distance_to_successor(candidate);
             // Break ties by position, independent of probe order.
             if (distance, candidate) < (best_distance, best_position) {
                 (best_distance, best_position) = (distance, candidate);
@@ -70,7 +70,7 @@ impl Placement for MultiProbe {
 
     /// Estimated by sampling.
     fn share_ppm(&self, node: NodeId) -> u32 {
-        let hits = self.sample().filter(|owner| *owner == node).count() as u64;
+        let hits = self.sample_owners().filter(|owner| *owner == node).count() as u64;
         (hits * 1_000_000 / SHARE_SAMPLES) as u32
     }
 

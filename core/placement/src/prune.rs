@@ -89,7 +89,7 @@ fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel 
 fn may_match(level: &PartitionLevel, partition: u32, predicate: &ColumnPredicate) -> bool {
     match (&level.method, predicate) {
         (_, ColumnPredicate::In(values)) => {
-            values.iter().any(|value| level.find(value.as_bytes()) == partition)
+            values.iter().any(|value| level.partition_of(value.as_bytes()) == partition)
         }
         (PartitionMethod::Hash(_), _) => true,
         (PartitionMethod::List(values), predicate) => match values.get(partition as usize) {
@@ -263,22 +263,22 @@ mod tests {
     }
 
     /// 128 partitions: 4 by region (with the default), times 4 by year, times 8 by user.
-    /// `part` is the column's index within a composite key.
+    /// `key_part_index` is the column's index within a composite key.
     fn levels() -> Vec<PartitionLevel> {
         alloc::vec![
             PartitionLevel {
                 column: "region".into(),
-                part: Some(0),
+                key_part_index: Some(0),
                 method: PartitionMethod::List(texts(&["eu", "us", "ap"])),
             },
             PartitionLevel {
                 column: "year".into(),
-                part: Some(1),
+                key_part_index: Some(1),
                 method: PartitionMethod::Range(texts(&["2024", "2025", "2026"])),
             },
             PartitionLevel {
                 column: "user".into(),
-                part: Some(2),
+                key_part_index: Some(2),
                 method: PartitionMethod::Hash(8)
             },
         ]

@@ -80,7 +80,7 @@ impl Range {
 
     /// How many keys lie in each range.
     #[must_use]
-    pub fn counts(&self, keys: &KeySet) -> Vec<u32> {
+    pub fn keys_per_range(&self, keys: &KeySet) -> Vec<u32> {
         let mut counts = alloc::vec![0; self.partitions.len()];
         for index in self.find_all(keys, 0..keys.len()) {
             counts[index] += 1;
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_without_nodes_or_keys_have_no_owner() {
+    fn ranges_have_owners_only_while_nodes_exist() {
         let mut ranges = Range::new(&["m".into()], 1);
         assert_eq!(ranges.owner(HashedKey::new(b"a")), None);
         ranges.fit_to_keys(core::iter::empty());

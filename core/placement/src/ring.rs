@@ -193,7 +193,7 @@ impl Ring {
     /// Clockwise distance from `position` to the next point.
     #[must_use]
     #[inline(always)]
-    pub fn distance(&self, position: u64) -> u64 {
+    pub fn distance_to_successor(&self, position: u64) -> u64 {
         let entry_index = self.successor_index(position);
         let entries = self.entries.as_slice();
         entries[if entry_index + 1 == entries.len() { 0 } else { entry_index }]

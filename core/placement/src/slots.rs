@@ -48,7 +48,7 @@ impl Slots {
 
     #[must_use]
     pub fn slot(&self, key: HashedKey<'_>) -> usize {
-        let count = self.table.partitions().len();
+        let count = self.table.partition_owners().len();
         match self.slot_hash {
             SlotHash::Redis => usize::from(crc16(hash_tag(key.key))) % count,
             // Scales the key's 64-bit hash (`position`) to `0..count`.
@@ -58,7 +58,7 @@ impl Slots {
 
     #[must_use]
     pub fn slot_owners(&self) -> &[NodeId] {
-        self.table.partitions()
+        self.table.partition_owners()
     }
 
     pub fn assign(&mut self, slot: usize, node: NodeId) {

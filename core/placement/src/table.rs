@@ -22,7 +22,7 @@ impl PartitionTable {
 
     /// The owner of each partition.
     #[must_use]
-    pub fn partitions(&self) -> &[NodeId] {
+    pub fn partition_owners(&self) -> &[NodeId] {
         &self.partition_owners
     }
 
@@ -142,7 +142,7 @@ mod tests {
         let before = table.clone();
         table.join(NodeId(3), 100);
         let mut donated = [0; 3];
-        for (old, new) in before.partitions().iter().zip(table.partitions()) {
+        for (old, new) in before.partition_owners().iter().zip(table.partition_owners()) {
             if old != new {
                 assert_eq!(*new, NodeId(3));
                 donated[old.0 as usize] += 1;
@@ -161,8 +161,11 @@ mod tests {
         assert_eq!([0, 1, 2].map(|n| table.share_ppm(NodeId(n))), [250_000, 250_000, 500_000]);
         let before = table.clone();
         table.leave(NodeId(0));
-        let moved =
-            before.partitions().iter().zip(table.partitions()).filter(|(old, new)| old != new);
+        let moved = before
+            .partition_owners()
+            .iter()
+            .zip(table.partition_owners())
+            .filter(|(old, new)| old != new);
         // Quotas become 33 and 67: node 1 gains 8, node 2 gains 17, and nothing else moves.
         assert_eq!(moved.count(), 25);
         table.leave(NodeId(1));

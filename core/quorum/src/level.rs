@@ -61,7 +61,7 @@ impl ConsistencyLevel {
 /// Whether R + W > N, so that read and write quorums intersect. Does not apply to sloppy quorums:
 /// reads do not see hints.
 #[must_use]
-pub fn overlaps(read: usize, write: usize, replicas: usize) -> bool {
+pub fn quorums_intersect(read: usize, write: usize, replicas: usize) -> bool {
     read.saturating_add(write) > replicas
 }
 
@@ -76,12 +76,16 @@ mod tests {
             for (read, write) in (1..=replicas).flat_map(|r| (1..=replicas).map(move |w| (r, w))) {
                 let disjoint = sets(read as u32)
                     .any(|read_set| sets(write as u32).any(|write_set| read_set & write_set == 0));
-                assert_eq!(overlaps(read, write, replicas), !disjoint, "{read} {write} {replicas}");
+                assert_eq!(
+                    quorums_intersect(read, write, replicas),
+                    !disjoint,
+                    "{read} {write} {replicas}"
+                );
             }
             let quorum = ConsistencyLevel::Quorum.required_responses(replicas, replicas);
-            assert!(quorum <= replicas && overlaps(quorum, quorum, replicas));
+            assert!(quorum <= replicas && quorums_intersect(quorum, quorum, replicas));
             assert!(
-                !overlaps(quorum - 1, quorum - 1, replicas),
+                !quorums_intersect(quorum - 1, quorum - 1, replicas),
                 "a majority should be the smallest self-intersecting quorum"
             );
         }

@@ -21,7 +21,7 @@ pub struct MerkleDiff {
     /// Indexes of the differing leaves.
     pub leaves: Vec<u32>,
     /// Number of hashes compared.
-    pub compared: u32,
+    pub hashes_compared: u32,
 }
 
 impl MerkleTree {
@@ -71,10 +71,10 @@ impl MerkleTree {
         if self.depth != other.depth {
             return None;
         }
-        let (mut leaves, mut compared, first_leaf) = (Vec::new(), 0, 1 << self.depth);
+        let (mut leaves, mut hashes_compared, first_leaf) = (Vec::new(), 0, 1 << self.depth);
         let mut stack = alloc::vec![1_usize];
         while let Some(index) = stack.pop() {
-            compared += 1;
+            hashes_compared += 1;
             if self.nodes[index] == other.nodes[index] {
                 continue;
             }
@@ -84,7 +84,7 @@ impl MerkleTree {
                 stack.extend([2 * index + 1, 2 * index]);
             }
         }
-        Some(MerkleDiff { leaves, compared })
+        Some(MerkleDiff { leaves, hashes_compared })
     }
 
     fn update(&mut self, position: u64, update: impl FnOnce(u64) -> u64) {
@@ -153,7 +153,10 @@ mod tests {
             let difference = left.difference(&right).expect("the trees should have equal depths");
             assert!(expected.iter().eq(&difference.leaves), "seed {seed}");
             let bound = 2 * expected.len() as u32 * depth + 1;
-            assert!(difference.compared <= bound, "seed {seed}: {difference:?} above {bound}");
+            assert!(
+                difference.hashes_compared <= bound,
+                "seed {seed}: {difference:?} above {bound}"
+            );
             assert_eq!(left.root() == right.root(), expected.is_empty(), "seed {seed}");
             differing_leaves += expected.len();
         }

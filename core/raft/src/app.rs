@@ -68,7 +68,7 @@ impl<A: App> Replica<A> {
 
     /// Last applied index.
     #[must_use]
-    pub fn applied(&self) -> Index {
+    pub fn applied_index(&self) -> Index {
         self.applied
     }
 
@@ -82,8 +82,8 @@ impl<A: App> Replica<A> {
     }
 
     /// Applies the next committed entry. Returns its id and, for a command, its output.
-    pub fn apply(&mut self) -> Option<(EntryId, Option<A::Output>)> {
-        let (index, entry) = self.node.next_committed()?;
+    pub fn apply_next(&mut self) -> Option<(EntryId, Option<A::Output>)> {
+        let (index, entry) = self.node.take_next_committed()?;
         self.applied = index;
         let output = match &entry.data {
             EntryData::Command(command) => {
@@ -101,7 +101,7 @@ impl<A: App> Replica<A> {
         let applied_since_snapshot = self.applied.0.saturating_sub(self.snapshot_index.0);
         if self.node.log().bytes() > max_log_bytes
             && applied_since_snapshot > self.node.config().retained_entries
-            && !self.node.is_log_needed(ctx.now)
+            && !self.node.is_log_needed_for_catch_up(ctx.now)
         {
             self.compact(ctx);
         }

@@ -8,7 +8,7 @@ use shardlab_base::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Initial membership; empty for a node that joins later.
-    pub members: Rc<Membership>,
+    pub initial_members: Rc<Membership>,
     /// Minimum and maximum of the range from which each election timeout is drawn.
     pub election_timeout: (Duration, Duration),
     pub heartbeat_interval: Duration,
@@ -38,7 +38,7 @@ pub struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            members: Rc::default(),
+            initial_members: Rc::default(),
             election_timeout: (Duration::millis(150), Duration::millis(300)),
             heartbeat_interval: Duration::millis(30),
             pre_vote: true,

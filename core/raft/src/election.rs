@@ -96,8 +96,8 @@ impl<P: Payload> Node<P> {
             // identifies the node's persistent state, and changes after data loss.
             let (to, term, replica) = (self.id, self.term, self.replica);
             self.write_state.deferred_events.push(RaftEvent::Voted { to, term, replica });
-            // `issued` numbers disk writes. `count_own_vote` runs when the next one completes.
-            self.write_state.self_vote_seq = Some(self.write_state.issued.wrapping_add(1));
+            // `issued_seq` numbers disk writes. `count_own_vote` runs when the next one completes.
+            self.write_state.self_vote_seq = Some(self.write_state.issued_seq.wrapping_add(1));
         }
         let term = if pre_vote { Term(self.term.0.saturating_add(1)) } else { self.term };
         let members = self.members().clone();

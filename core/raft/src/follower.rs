@@ -64,7 +64,8 @@ impl<P: Payload> Node<P> {
             self.commit_to(commit.min(upto), None, ctx);
             let hard_state = self.take_dirty_hard_state();
             let prev = EntryId::new(after, self.log.term(after).unwrap_or(prev.term));
-            let write_seq = self.save(Write::Append { hard_state, prev, entries: new_entries });
+            let write_seq =
+                self.queue_write(Write::Append { hard_state, prev, entries: new_entries });
             self.write_state.appends.push_back((write_seq, self.log.last()));
             if self.has_bug(Bug::AckUnsynced) {
                 ctx.send(from, self.message(from, Body::Appended { upto }));

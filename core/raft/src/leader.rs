@@ -54,7 +54,7 @@ impl<P: Payload> Node<P> {
             {
                 let mut progress = Progress::new(members.replica_of(node), next);
                 // A new peer has had no chance to reply, so it passes the next quorum check.
-                progress.active = true;
+                progress.recently_active = true;
                 self.leader_state.progress.insert(position, (node, progress));
             }
         }
@@ -114,7 +114,7 @@ impl<P: Payload> Node<P> {
         // Replicate in parallel with the local write (dissertation §10.2.1).
         self.broadcast_appends(ctx);
         let hard_state = self.take_dirty_hard_state();
-        let write_seq = self.save(Write::Append { hard_state, prev, entries });
+        let write_seq = self.queue_write(Write::Append { hard_state, prev, entries });
         let last = self.log.last();
         if self.has_bug(Bug::AckUnsynced) {
             // The planted bug counts the leader's own copy before it is durable.
@@ -226,8 +226,10 @@ impl<P: Payload> Node<P> {
             .progress
             .get(peer_index)
             .is_some_and(|(_, progress)| progress.matched >= self.commit);
-        let confirmed_at =
-            self.leader_state.confirmed_at.filter(|_| caught_up && self.has_committed_in_term());
+        let confirmed_at = self
+            .leader_state
+            .confirmed_round_sent_at
+            .filter(|_| caught_up && self.has_committed_in_term());
         confirmed_at.unwrap_or(Time::ZERO)
     }
 
@@ -435,7 +437,7 @@ impl<P: Payload> Node<P> {
         let is_active = |node: NodeId| {
             let peer = progress.iter().find(|(id, _)| *id == node);
             let is_active = peer.is_some_and(|(node, progress)| {
-                progress.active && self.counts_toward_quorum(*node, progress)
+                progress.recently_active && self.counts_toward_quorum(*node, progress)
             });
             Some(node == self.id || is_active)
         };
@@ -445,7 +447,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         for (_, progress) in &mut self.leader_state.progress {
-            progress.active = false;
+            progress.recently_active = false;
         }
         ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());
     }

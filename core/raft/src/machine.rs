@@ -60,7 +60,7 @@ tagged!(Reply {
 });
 
 impl<P: Payload> Node<P> {
-    /// Read results arrive later through `next_read`, keyed by `id`.
+    /// Read results arrive later through `take_completed_read`, keyed by `id`.
     pub(super) fn handle_request(
         &mut self,
         id: RequestId,
@@ -75,13 +75,13 @@ impl<P: Payload> Node<P> {
             Request::Propose(commands) => self.propose(commands, ctx).map(Reply::Proposed),
             Request::Read { lease } => {
                 let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
-                self.read(read_id, client_token, lease, ctx);
+                self.request_read_index(read_id, client_token, lease, ctx);
                 Ok(Reply::Accepted)
             }
             Request::Members { voters, learners } => {
                 self.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
             }
-            Request::Transfer(to) => self.transfer(to, ctx).map(|()| Reply::Accepted),
+            Request::Transfer(to) => self.transfer_leadership(to, ctx).map(|()| Reply::Accepted),
         };
         result.unwrap_or_else(Reply::Refused)
     }
@@ -114,7 +114,7 @@ impl<P: Payload> Machine for Node<P> {
             Input::Request { id, request } => {
                 let reply = self.handle_request(id, request, ctx);
                 // `Accepted` is sent only if a read result is ready too. A read that is still
-                // waiting gets its reply from the `next_read` loop of a later step.
+                // waiting gets its reply from the `take_completed_read` loop of a later step.
                 if reply != Reply::Accepted || !self.reads.completed.is_empty() {
                     ctx.reply(id, reply);
                 }
@@ -122,8 +122,8 @@ impl<P: Payload> Machine for Node<P> {
         }
         // There is no application, so discard snapshots and committed entries.
         let _ = self.take_unapplied_snapshot();
-        while self.next_committed().is_some() {}
-        while let Some((read_id, index)) = self.next_read() {
+        while self.take_next_committed().is_some() {}
+        while let Some((read_id, index)) = self.take_completed_read() {
             let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
             ctx.reply(RequestId(read_id as u32), reply);
         }

@@ -1,6 +1,6 @@
 //! Raft node state and message dispatch.
 //!
-//! Handlers queue disk writes with `save`, and `flush` issues them at the end of a step. Each `Bug`
+//! Handlers queue disk writes with `queue_write`, and `flush` issues them at the end of a step. Each `Bug`
 //! is a planted bug that a scenario can enable to test the invariant checkers.
 
 mod accessors;
@@ -112,7 +112,7 @@ pub(super) struct LeaderState<P: Payload> {
     pub round: u64,
     pub lease_until: Option<Time>,
     /// Send time of the latest round acknowledged by a quorum.
-    pub confirmed_at: Option<Time>,
+    pub confirmed_round_sent_at: Option<Time>,
     /// Set once `TimeoutNow` is sent. Its recipient can be elected without waiting for the lease to
     /// expire, and the message may arrive late, so leases are unsafe for the rest of the term.
     pub lease_revoked: bool,
@@ -131,7 +131,7 @@ impl<P: Payload> Default for LeaderState<P> {
             pending_rounds: VecDeque::new(),
             round: 0,
             lease_until: None,
-            confirmed_at: None,
+            confirmed_round_sent_at: None,
             lease_revoked: false,
             transfer: None,
             cached_batch: None,
@@ -155,7 +155,7 @@ impl<P: Payload> Node<P> {
         let id_changed = durable.replica.replace(replica) != Some(replica);
         let base_membership = match &durable.snapshot {
             Some(snapshot) => (snapshot.last_included.index, snapshot.members.clone()),
-            None => (Index(0), config.members.clone()),
+            None => (Index(0), config.initial_members.clone()),
         };
         let (snapshot_index, _) = base_membership;
         let log = durable.log.clone();
@@ -200,7 +200,7 @@ impl<P: Payload> Node<P> {
         }
         if needs_rewrite || id_changed {
             // Persist the recovered state before any other write.
-            node.save_with_barrier(Write::Reset(Rc::new(durable)));
+            node.queue_barrier_write(Write::Reset(Rc::new(durable)));
             node.flush(ctx);
         }
         node
@@ -213,7 +213,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Returns the next committed entry and marks it applied.
-    pub fn next_committed(&mut self) -> Option<(Index, &Entry<P>)> {
+    pub fn take_next_committed(&mut self) -> Option<(Index, &Entry<P>)> {
         if self.applied >= self.commit || self.unapplied_snapshot.is_some() {
             return None;
         }
@@ -229,7 +229,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Pops a completed read: its id and read index.
-    pub fn next_read(&mut self) -> Option<(u64, Result<Index, RaftError>)> {
+    pub fn take_completed_read(&mut self) -> Option<(u64, Result<Index, RaftError>)> {
         self.reads.completed.pop_front()
     }
 
@@ -242,7 +242,7 @@ impl<P: Payload> Node<P> {
         let entry_id = EntryId::new(upto, term);
         let members = match self.has_bug(Bug::ForgetMembers) {
             // Planted bug: the snapshot records the initial membership.
-            true => self.config.members.clone(),
+            true => self.config.initial_members.clone(),
             false => self.members_at(upto),
         };
         let snapshot = Rc::new(Snapshot::new(entry_id, members, state));
@@ -256,7 +256,7 @@ impl<P: Payload> Node<P> {
         }
         self.compact_memberships(new_base);
         self.snapshot = Some(snapshot.clone());
-        self.save(Write::Compact(snapshot, new_base));
+        self.queue_write(Write::Compact(snapshot, new_base));
         self.flush(ctx);
     }
 

@@ -34,7 +34,7 @@ pub struct Progress<P: Payload> {
     pub next: Index,
     pub state: ProgressState<P>,
     /// Responded since the last quorum check.
-    pub active: bool,
+    pub recently_active: bool,
     /// When the follower last responded, on the leader's clock.
     pub last_contact: Option<Time>,
     /// The index that the follower must reach to end the current catch-up round, and its start
@@ -69,7 +69,7 @@ impl<P: Payload> Progress<P> {
             matched: Index(0),
             next,
             state: ProgressState::Probe { paused: false },
-            active: false,
+            recently_active: false,
             last_contact: None,
             catch_up_round: None,
             last_catch_up_was_timely: false,
@@ -85,12 +85,15 @@ impl<P: Payload> Progress<P> {
     }
 
     pub fn reset_for_replica(&mut self, replica: ReplicaId, next: Index, round: u64) {
-        *self =
-            Self { first_seen_heartbeat_round: round, active: true, ..Self::new(replica, next) };
+        *self = Self {
+            first_seen_heartbeat_round: round,
+            recently_active: true,
+            ..Self::new(replica, next)
+        };
     }
 
     pub fn record_contact(&mut self, now: Time) {
-        self.active = true;
+        self.recently_active = true;
         self.last_contact = Some(now);
     }
 

@@ -85,7 +85,7 @@ impl PendingReads {
 impl<P: Payload> Node<P> {
     /// Requests a read index, which `next_read` returns under `read_id`. With `lease`, a leader
     /// whose lease is valid skips the heartbeat round. Only `Bug::ReusedRead` uses `client_token`.
-    pub fn read(
+    pub fn request_read_index(
         &mut self,
         read_id: u64,
         client_token: u64,
@@ -209,7 +209,8 @@ impl<P: Payload> Node<P> {
         {
             let until = self.config.lease.map(|lease| *sent_at + lease);
             self.leader_state.lease_until = self.leader_state.lease_until.max(until);
-            self.leader_state.confirmed_at = self.leader_state.confirmed_at.max(Some(*sent_at));
+            self.leader_state.confirmed_round_sent_at =
+                self.leader_state.confirmed_round_sent_at.max(Some(*sent_at));
             self.leader_state.pending_rounds.pop_front();
         }
         let is_confirmed =

@@ -128,7 +128,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         self.replica = new_replica_id(self.replica, ctx.rng);
-        self.save_with_barrier(Write::SetReplicaId(self.replica));
+        self.queue_barrier_write(Write::SetReplicaId(self.replica));
         self.write_state
             .deferred_events
             .push(RaftEvent::DiskLost { replica: self.replica, last: self.log.last() });
@@ -150,7 +150,8 @@ impl<P: Payload> Node<P> {
         }
         let members = self.members();
         let updated_members = self.leader_state.progress.iter().find_map(|(node, progress)| {
-            let replaced = progress.replica != members.replica_of(*node) && progress.active;
+            let replaced =
+                progress.replica != members.replica_of(*node) && progress.recently_active;
             replaced.then(|| members.with_incoming_replica(*node, progress.replica)).flatten()
         });
         if let Some(next) = updated_members {

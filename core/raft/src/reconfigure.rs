@@ -187,7 +187,11 @@ impl<P: Payload> Node<P> {
     /// # Errors
     ///
     /// Fails if the node is not the leader or `to` is not an eligible voter.
-    pub fn transfer(&mut self, to: NodeId, ctx: &mut NodeContext<'_, P>) -> Result<(), RaftError> {
+    pub fn transfer_leadership(
+        &mut self,
+        to: NodeId,
+        ctx: &mut NodeContext<'_, P>,
+    ) -> Result<(), RaftError> {
         self.ensure_leader()?;
         if to == self.id {
             return Ok(());

@@ -33,7 +33,7 @@ impl<P: Payload> Node<P> {
         let Some(snapshot) = self.snapshot.clone() else { return };
         let Some((node, progress)) = self.leader_state.progress.get_mut(peer_index) else { return };
         // The follower has not responded since the last quorum check, so chunks would pile up.
-        if !progress.active {
+        if !progress.recently_active {
             return;
         }
         let node = *node;
@@ -54,7 +54,7 @@ impl<P: Payload> Node<P> {
     /// To bound the log, returns false once the follower has been silent for too long, or the log
     /// is larger than the snapshot plus `max_inflight_bytes`.
     #[cold]
-    pub(super) fn is_log_needed(&self, now: Time) -> bool {
+    pub(super) fn is_log_needed_for_catch_up(&self, now: Time) -> bool {
         let max_bytes =
             self.config.max_inflight_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
         // Tolerate several election timeouts of silence: on a slow link, heartbeats can queue
@@ -199,7 +199,7 @@ impl<P: Payload> Node<P> {
         self.snapshot = Some(snapshot.clone());
         self.unapplied_snapshot = Some(snapshot.clone());
         let hard_state = self.take_dirty_hard_state();
-        self.save(Write::Install(hard_state, snapshot.clone()));
+        self.queue_write(Write::Install(hard_state, snapshot.clone()));
         self.acknowledge(from, last_included.index, ctx);
     }
 }

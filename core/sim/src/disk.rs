@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn group_commit_and_sync_depth() {
+    fn group_commit_shares_syncs_and_sync_depth_overlaps_them() {
         let write_times = [0, 0, 50_000, 100_005, 300_000];
         // Writes 2 and 3 arrive during the first sync and share the second; write 4 just misses it.
         let grouped = [100_010, 200_010, 200_010, 300_010, 400_010];

@@ -259,14 +259,14 @@ impl Network {
     }
 
     /// Records the side names of the latest rule.
-    pub fn name_rule(&mut self, from: &[String], to: &[String]) {
+    pub fn name_last_rule_sides(&mut self, from: &[String], to: &[String]) {
         if let Some(index) = self.rules.len().checked_sub(1) {
             self.record_names(FaultIndex::Rule(index), from, to);
         }
     }
 
     /// Records the side names of the latest partition.
-    pub fn name_partition(&mut self, left: &[String], right: &[String]) {
+    pub fn name_last_partition_sides(&mut self, left: &[String], right: &[String]) {
         if let Some(index) = self.partitions.len().checked_sub(1) {
             self.record_names(FaultIndex::Partition(index), left, right);
         }
@@ -322,7 +322,7 @@ impl Network {
     }
 
     /// Removes all partitions; link rules stay in effect.
-    pub fn heal(&mut self) {
+    pub fn heal_partitions(&mut self) {
         self.partitions.clear();
         if self.side_names.iter().any(|named| matches!(named.target, FaultIndex::Partition(_))) {
             Rc::make_mut(&mut self.side_names)
@@ -345,12 +345,17 @@ impl Network {
 
     #[must_use]
     pub fn profile(&self, from: NodeId, to: NodeId) -> LinkProfile {
-        self.profile_as_of(u32::MAX, from, to)
+        self.profile_under_first_rules(u32::MAX, from, to)
     }
 
     /// The link's profile under only the first `rules` rules.
     #[must_use]
-    pub fn profile_as_of(&self, rule_count: u32, from: NodeId, to: NodeId) -> LinkProfile {
+    pub fn profile_under_first_rules(
+        &self,
+        rule_count: u32,
+        from: NodeId,
+        to: NodeId,
+    ) -> LinkProfile {
         let mut profile = self.base;
         for rule in self.rules.iter().take(rule_count as usize) {
             if rule.from.contains(from) && rule.to.contains(to) {
@@ -364,7 +369,7 @@ impl Network {
     /// outgoing links. 100 if there is no such rule, or if that rule slows the network in general
     /// (`AllExcept`) rather than chosen senders (`Only`).
     #[must_use]
-    pub fn slowdown(&self, node: NodeId) -> u32 {
+    pub fn slowdown_percent(&self, node: NodeId) -> u32 {
         let covers_all_outgoing = |rule: &&LinkRule| {
             rule.from.contains(node) && matches!(rule.to, NodeSelector::AllExcept(_))
         };
@@ -517,7 +522,7 @@ mod tests {
         assert_eq!(network.transmit(Time(0), a, b, 10), LinkOutcome::Partitioned);
         assert!(matches!(network.transmit(Time(0), b, a, 10), LinkOutcome::Arrives(_)));
         assert!(matches!(network.transmit(Time(0), b, c, 10), LinkOutcome::Arrives(_)));
-        network.heal();
+        network.heal_partitions();
         assert!(matches!(network.transmit(Time(0), a, b, 10), LinkOutcome::Arrives(_)));
     }
 

@@ -99,7 +99,7 @@ impl<M: Machine> World<M> {
 
     /// Adds a stopped node. Its RNG is seeded from `stream_id` rather than its index, so adding
     /// other nodes does not change its random numbers.
-    pub fn add(&mut self, stream_id: u64, config: M::Config, disk: DiskProfile) -> NodeId {
+    pub fn add_node(&mut self, stream_id: u64, config: M::Config, disk: DiskProfile) -> NodeId {
         let id = NodeId(self.nodes.len() as u32);
         self.network.add_node(stream_id);
         self.nodes.push(NodeSlot {
@@ -118,7 +118,7 @@ impl<M: Machine> World<M> {
             tear_on_crash: false,
             timers: Vec::new(),
             timer_seq: 0,
-            backlog: Vec::new(),
+            pause_backlog: Vec::new(),
             cpu: None,
             slowdown_percent: 100,
             last_write_error: None,
@@ -133,13 +133,13 @@ impl<M: Machine> World<M> {
 
     /// Sequence number of the next event.
     #[must_use]
-    pub fn seq(&self) -> u32 {
+    pub fn next_event_seq(&self) -> u32 {
         self.trace.seq
     }
 
     /// Running hash of all events so far.
     #[must_use]
-    pub fn hash(&self) -> u64 {
+    pub fn trace_hash(&self) -> u64 {
         self.trace.hash
     }
 
@@ -200,7 +200,7 @@ impl<M: Machine> World<M> {
 
     /// The durable state plus acknowledged but unsynced writes; `None` if there are no such writes.
     #[must_use]
-    pub fn acknowledged_state(&self, node: NodeId) -> Option<M::Durable> {
+    pub fn state_with_unsynced_writes(&self, node: NodeId) -> Option<M::Durable> {
         let slot = self.nodes.get(node.index()).filter(|slot| !slot.unsynced.is_empty())?;
         let mut durable = slot.durable.clone();
         for (_, write) in &slot.unsynced {
@@ -243,7 +243,7 @@ impl<M: Machine> World<M> {
         self.now = self.now.max(due);
         let slot = &mut self.nodes.as_mut_slice()[pending.node().index()];
         if slot.power == PowerState::Paused {
-            slot.backlog.push(pending);
+            slot.pause_backlog.push(pending);
             return true;
         }
         match pending {
@@ -356,7 +356,7 @@ impl<M: Machine> World<M> {
             PowerState::Paused => {
                 let pending =
                     ScheduledEvent::Request { node, id, request: Box::new(request), cause };
-                self.nodes[node.index()].backlog.push(pending);
+                self.nodes[node.index()].pause_backlog.push(pending);
             }
             PowerState::Down => {}
         }
@@ -373,7 +373,7 @@ impl<M: Machine> World<M> {
     }
 
     /// Records a trace event that no machine emitted.
-    pub fn record(&mut self, node: NodeId, event: M::TraceEvent, out: &mut Vec<Event<M>>) {
+    pub fn record_event(&mut self, node: NodeId, event: M::TraceEvent, out: &mut Vec<Event<M>>) {
         self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Traced(event));
     }
 
@@ -409,10 +409,10 @@ impl<M: Machine> World<M> {
     fn complete_write(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes[node.index()];
         let Some(pending) = slot.pending_writes.pop_front() else { return };
-        let PendingWrite { write, deferred, cause, bytes, delayed_sync, error } = pending;
+        let PendingWrite { write, deferred_effects, cause, bytes, delayed_sync, error } = pending;
         let Some(write) = write else {
             // An entry without a write is a fence.
-            return self.run_deferred_effects(node, cause, deferred, out);
+            return self.run_deferred_effects(node, cause, deferred_effects, out);
         };
         if let Some(reason) = error {
             slot.last_write_error = Some(reason);
@@ -440,7 +440,7 @@ impl<M: Machine> World<M> {
         }
         let cause =
             self.trace.write(out, self.now, node, cause, SimEventKind::WriteCompleted { bytes });
-        self.run_deferred_effects(node, cause, deferred, out);
+        self.run_deferred_effects(node, cause, deferred_effects, out);
     }
 
     /// Executes the effects deferred behind a write or fence.
@@ -525,7 +525,7 @@ impl<M: Machine> World<M> {
                     self.nodes[node.index()].timers.retain(|(existing, _)| *existing != timer);
                 }
                 Effect::Persist(write) => {
-                    let deferred = self.take_remaining_effects();
+                    let deferred_effects = self.take_remaining_effects();
                     let slot = &mut self.nodes[node.index()];
                     let bytes = M::write_bytes(&write);
                     let bytes_and_seeks = (bytes, M::write_seeks(&write));
@@ -542,12 +542,12 @@ impl<M: Machine> World<M> {
                         .profile
                         .durability_lag
                         .map(|_| (slot.write_seq, timing.durable_at));
-                    let error = slot.check_write(bytes);
+                    let error = slot.decide_write_error(bytes);
                     let bytes = bytes.min(u64::from(u32::MAX)) as u32;
                     let write = Some(write);
                     slot.pending_writes.push_back(PendingWrite {
                         write,
-                        deferred,
+                        deferred_effects,
                         cause,
                         bytes,
                         delayed_sync,
@@ -560,13 +560,13 @@ impl<M: Machine> World<M> {
                 }
                 Effect::Fence => {
                     if !self.nodes[node.index()].pending_writes.is_empty() {
-                        let deferred = self.take_remaining_effects();
+                        let deferred_effects = self.take_remaining_effects();
                         let slot = &mut self.nodes[node.index()];
                         let (due, incarnation) = (slot.disk.acked_at(), slot.incarnation);
                         let (write, delayed_sync, error) = (None, None, None);
                         slot.pending_writes.push_back(PendingWrite {
                             write,
-                            deferred,
+                            deferred_effects,
                             cause,
                             bytes: 0,
                             delayed_sync,

@@ -42,7 +42,7 @@ pub struct ForeignKeyConstraint {
     pub name: String,
     pub columns: Vec<usize>,
     /// The referenced table.
-    pub table: String,
+    pub referenced_table: String,
     pub referenced_columns: Vec<usize>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
@@ -73,7 +73,7 @@ pub struct Index {
     /// table.
     pub backing_table: Option<Rc<Table>>,
     /// The WHERE clause of a partial index.
-    pub partial: Option<IndexPredicate>,
+    pub predicate: Option<IndexPredicate>,
 }
 
 impl Index {
@@ -81,7 +81,7 @@ impl Index {
     /// false because a write or CREATE INDEX that would cause one fails beforehand.
     #[must_use]
     pub fn includes_row(&self, row: &[Value]) -> bool {
-        self.partial.as_ref().is_none_or(|it| it.matches_row(row).unwrap_or(false))
+        self.predicate.as_ref().is_none_or(|it| it.matches_row(row).unwrap_or(false))
     }
 
     /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict.
@@ -99,18 +99,18 @@ impl Index {
     pub fn references_column(&self, column: usize) -> bool {
         self.columns.contains(&column)
             || self.included.contains(&column)
-            || self.partial.as_ref().is_some_and(|it| it.columns.contains(&column))
+            || self.predicate.as_ref().is_some_and(|it| it.columns.contains(&column))
     }
 
     /// Whether the index enforces uniqueness over the whole table.
     #[must_use]
     pub fn is_unique_key(&self) -> bool {
-        self.unique && self.partial.is_none()
+        self.unique && self.predicate.is_none()
     }
 
     /// Whether each shard enforces uniqueness on its own rows, without a backing table.
     #[must_use]
-    pub fn is_checked_locally(&self) -> bool {
+    pub fn enforces_uniqueness_locally(&self) -> bool {
         self.unique && self.backing_table.is_none()
     }
 }
@@ -118,7 +118,7 @@ impl Index {
 #[derive(Clone, Debug, PartialEq)]
 pub struct View {
     /// Column aliases; may be empty.
-    pub columns: Vec<Ident>,
+    pub column_aliases: Vec<Ident>,
     pub query: Query,
 }
 
@@ -204,7 +204,7 @@ impl Table {
 
     /// Whether `column` alone is a unique key.
     #[must_use]
-    pub fn is_unique(&self, column: usize) -> bool {
+    pub fn is_unique_column(&self, column: usize) -> bool {
         self.rowid_alias == Some(column)
             || self.indexes.iter().any(|it| it.is_unique_key() && it.columns == [column])
     }

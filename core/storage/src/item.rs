@@ -84,7 +84,7 @@ impl Version {
 
     /// The smallest version for a clock reading.
     #[must_use]
-    pub fn at(now: u64) -> Self {
+    pub fn min_at(now: u64) -> Self {
         Self(now << 8)
     }
 }

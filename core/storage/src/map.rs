@@ -157,7 +157,7 @@ impl<T: Keyed> CowMap<T> {
 
     /// Bulk insert that copies each bucket once. `should_replace(old, new)` resolves duplicate
     /// keys.
-    pub fn load(
+    pub fn bulk_insert(
         &mut self,
         entries: impl Iterator<Item = T>,
         should_replace: impl Fn(&T, &T) -> bool,
@@ -322,8 +322,8 @@ mod tests {
             assert!(map.put(item(number)).is_none());
         }
         let mut bulk = CowMap::default();
-        bulk.load((0..1_000).map(item), |_, _| true);
-        bulk.load((500..2_000).map(item), |old, new| old.value != new.value);
+        bulk.bulk_insert((0..1_000).map(item), |_, _| true);
+        bulk.bulk_insert((500..2_000).map(item), |old, new| old.value != new.value);
         assert!(bulk.iter().eq(map.iter()) && bulk.len() == 2_000);
         let copy = map.clone();
         let removed = item(7);

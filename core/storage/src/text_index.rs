@@ -63,7 +63,7 @@ mod tests {
             let item = Item::preloaded(&text, Value::Tombstone);
             model.insert(text.clone());
             match rng.below(4) {
-                _ if step == 3_000 => map.load([item].into_iter(), |_, _| true),
+                _ if step == 3_000 => map.bulk_insert([item].into_iter(), |_, _| true),
                 0 => drop((map.remove(&item.key), model.remove(&text))),
                 1 => _ = map.get_or_insert_with(&item.key, || item.clone()),
                 _ => drop(map.put(item)),

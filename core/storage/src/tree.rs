@@ -415,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn update_copies_only_its_path() {
+    fn update_copies_only_one_child_of_the_root() {
         let mut tree = CowTree::default();
         for key in 0..30_000_u64 {
             tree.put((key, 0));

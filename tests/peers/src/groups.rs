@@ -71,7 +71,7 @@ fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
         let seed = Rng::derive(1, u64::from(host)).next_u64();
         let config =
             Config { groups: groups.clone(), seed, quiesce_after, linger, ..Config::default() };
-        world.add(u64::from(host), Rc::new(config), DiskProfile::default());
+        world.add_node(u64::from(host), Rc::new(config), DiskProfile::default());
     }
     for host in 0..HOSTS {
         world.start(NodeId(host), &mut out);

@@ -186,9 +186,9 @@ struct ShardlabCluster {
 
 impl ShardlabCluster {
     fn new() -> Self {
-        let members = ours::Membership::from_voters((0..3).map(NodeId)).into();
+        let initial_members = ours::Membership::from_voters((0..3).map(NodeId)).into();
         let config = ours::Config {
-            members,
+            initial_members,
             max_inflight_appends: 256,
             max_append_bytes: 1 << 20,
             ..ours::Config::default()
@@ -233,7 +233,7 @@ impl ShardlabCluster {
                 node.on_timer(timer, &mut Context::new(id, Time(0), rng, &mut effects));
             }
         }
-        while let Some((_, entry)) = node.next_committed() {
+        while let Some((_, entry)) = node.take_next_committed() {
             self.committed_per_node[index] +=
                 usize::from(matches!(entry.data, ours::EntryData::Command(_)));
         }
@@ -287,11 +287,11 @@ fn nanos_per_proposal(costs: &mut [Cost]) -> (f64, f64) {
 /// number of events.
 fn simulate_cluster(proposals: u64) -> u64 {
     let mut world: World<Node> = World::new(7, LinkProfile::default());
-    let members = ours::Membership::from_voters((0..5).map(NodeId)).into();
-    let config: Rc<_> = ours::Config { members, ..ours::Config::default() }.into();
+    let initial_members = ours::Membership::from_voters((0..5).map(NodeId)).into();
+    let config: Rc<_> = ours::Config { initial_members, ..ours::Config::default() }.into();
     let mut discarded_events = Vec::new();
     for node in 0..5 {
-        world.add(node, config.clone(), DiskProfile::default());
+        world.add_node(node, config.clone(), DiskProfile::default());
     }
     for node in 0..5 {
         world.start(NodeId(node), &mut discarded_events);
@@ -321,11 +321,11 @@ fn simulate_cluster(proposals: u64) -> u64 {
     run(&mut world, Duration::seconds(1));
     let all = (0..5).map(NodeId).filter_map(|node| world.machine(node));
     assert!(
-        all.into_iter().all(|node| node.applied().0 > proposals),
+        all.into_iter().all(|node| node.applied_index().0 > proposals),
         "every node should have applied all entries"
     );
     // Events are numbered consecutively, so the sequence number is their count.
-    u64::from(world.seq())
+    u64::from(world.next_event_seq())
 }
 
 /// Runs the Raft benchmarks and returns whether all met their targets.

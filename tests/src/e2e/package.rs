@@ -26,7 +26,7 @@ pub fn run(dist: &Path) -> Result<bool, String> {
         None => report.skip("node", "Node is not installed"),
     }
     let with_tool = |package: NpmPackage, name, test: fn(&Path, &Path) -> Result<(), String>| {
-        let program = package.install().and_then(|modules| {
+        let program = package.ensure_installed().and_then(|modules| {
             let program = modules.join(".bin").join(name);
             shell::stdout(shell::command(&program).arg("--version")).map(|_| program)
         });

@@ -98,7 +98,11 @@ pub fn violations(session: &Session) -> Vec<String> {
 #[track_caller]
 pub fn assert_holds(session: &Session) {
     let verdicts = session.verdicts();
-    assert!(session.holds() && !verdicts.is_empty(), "{}\n{verdicts:#?}", session.text());
+    assert!(
+        session.all_expectations_hold() && !verdicts.is_empty(),
+        "{}\n{verdicts:#?}",
+        session.text()
+    );
 }
 
 /// Runs `check` for each seed on all cores, and fails if it returns any violations.

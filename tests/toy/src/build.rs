@@ -21,7 +21,7 @@ use shardlab_runtime::lab::{Capabilities, LabInfo};
 pub struct ToyCluster(NodeId);
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
     events: keywords::EVENTS,

@@ -69,7 +69,10 @@ fn printing_round_trips() {
     let first = run("toy   a: 3   nodes,every 100 ms\nend 1s");
     assert_eq!(first.canonical_text().trim_end(), "toy      a: 3 nodes, every 100 ms\nend      1s");
     let second = run(&first.canonical_text());
-    assert_eq!((first.canonical_text(), first.hash()), (second.canonical_text(), second.hash()));
+    assert_eq!(
+        (first.canonical_text(), first.trace_hash()),
+        (second.canonical_text(), second.trace_hash())
+    );
 }
 
 #[test]
@@ -96,7 +99,7 @@ fn invalid_statements_are_reported() {
 #[test]
 fn events_metrics_and_node_state_are_reported() {
     let session = run(THREE_NODES);
-    assert_eq!(session.hash(), run(THREE_NODES).hash());
+    assert_eq!(session.trace_hash(), run(THREE_NODES).trace_hash());
     let passes = events(&session, "passed");
     assert_eq!((&*passes[0].node_name, &*passes[0].text), ("n1", "passes the token to n2"));
     assert_eq!((&*passes[1].node_name, &*passes[1].text), ("n2", "passes the token to n3"));
@@ -166,6 +169,6 @@ fn trace_hashes_do_not_depend_on_the_registry() {
     ] {
         let mut session = Session::open(shardlab::LABS, text);
         session.run_to_end();
-        assert_eq!(run(text).hash(), session.hash(), "{text}");
+        assert_eq!(run(text).trace_hash(), session.trace_hash(), "{text}");
     }
 }

@@ -108,11 +108,11 @@ fn convert_diagnostics(diagnostics: Vec<session::Diagnostic>) -> Vec<Diagnostic>
 }
 
 fn truncation_reason(session: &Session) -> Option<String> {
-    session.truncated().map(|truncated| truncated.message())
+    session.truncation().map(|truncated| truncated.message())
 }
 
 fn hash(session: &Session) -> String {
-    format!("{:016x}", session.hash())
+    format!("{:016x}", session.trace_hash())
 }
 
 impl Report {
@@ -122,7 +122,7 @@ impl Report {
         let verdicts = session.verdicts();
         Self {
             title: session.title(),
-            ok: session.holds(),
+            ok: session.all_expectations_hold(),
             truncated: truncation_reason(session),
             end_us: session.end().0,
             events: session.event_count(),
@@ -162,7 +162,7 @@ impl Parsed {
             summary: session.summary(),
             canonical_text: session.canonical_text(),
             diagnostics: diagnostics(session),
-            link: session.link(),
+            link: session.share_link(),
         }
     }
 }
@@ -172,7 +172,7 @@ impl SeedReport {
     pub fn of(seed: u64, session: &Session) -> Self {
         let mut report = Self {
             seed,
-            holds: session.holds(),
+            holds: session.all_expectations_hold(),
             failure_details: Vec::new(),
             failed_expectations: Vec::new(),
             undecided: 0,

@@ -126,7 +126,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     let is_embedded = initial.embed;
     let (text, notice) = resolve_link(&initial.encoded_scenario);
     let started = wall_clock_ms();
-    let player = lab::open(use_labs(), &text, &initial);
+    let player = lab::open_player(use_labs(), &text, &initial);
     let ready = RwSignal::new(wall_clock_ms() - started < SLOW_OPEN_MS);
     set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
     scroll_to(0.0, 0);
@@ -172,7 +172,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
 /// Applies a browser history entry of the open scenario: its text, time, selection and main view.
 fn restore(player: Player, text: &str, url_state: &UrlState) {
     if player.text.get_untracked() != text {
-        player.edit(text);
+        player.replace_scenario(text);
     }
     player.pause();
     player.seek(url_state.time_micros.unwrap_or(0));

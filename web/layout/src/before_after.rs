@@ -9,9 +9,9 @@ pub struct PeriodSummary {
     pub succeeded: f64,
     pub failed: f64,
     /// Mean latency.
-    pub mean: f64,
+    pub mean_latency: f64,
     /// Latency p50, p99 and p99.9; `None` without responses.
-    pub quantiles: Option<[f64; 3]>,
+    pub latency_quantiles: Option<[f64; 3]>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -58,28 +58,28 @@ const METRICS: [MetricSpec; 6] = [
     MetricSpec {
         name: "mean latency",
         unit_name: "us",
-        extract: |period| period.quantiles.map(|_| period.mean),
+        extract: |period| period.latency_quantiles.map(|_| period.mean_latency),
         worse_when: Some(WorseWhen::Higher),
         min_samples: 20.0,
     },
     MetricSpec {
         name: "p50",
         unit_name: "us",
-        extract: |period| period.quantiles.map(|[p50, _, _]| p50),
+        extract: |period| period.latency_quantiles.map(|[p50, _, _]| p50),
         worse_when: Some(WorseWhen::Higher),
         min_samples: 20.0,
     },
     MetricSpec {
         name: "p99",
         unit_name: "us",
-        extract: |period| period.quantiles.map(|[_, p99, _]| p99),
+        extract: |period| period.latency_quantiles.map(|[_, p99, _]| p99),
         worse_when: Some(WorseWhen::Higher),
         min_samples: 100.0,
     },
     MetricSpec {
         name: "p99.9",
         unit_name: "us",
-        extract: |period| period.quantiles.map(|[_, _, p999]| p999),
+        extract: |period| period.latency_quantiles.map(|[_, _, p999]| p999),
         worse_when: Some(WorseWhen::Higher),
         min_samples: 1_000.0,
     },
@@ -139,8 +139,8 @@ mod tests {
         duration: 2e6,
         succeeded: 400.0,
         failed: 0.0,
-        mean: 1_500.0,
-        quantiles: Some([1_000.0, 4_000.0, 5_000.0]),
+        mean_latency: 1_500.0,
+        latency_quantiles: Some([1_000.0, 4_000.0, 5_000.0]),
     };
 
     #[test]
@@ -148,7 +148,7 @@ mod tests {
         let after = PeriodSummary {
             succeeded: 300.0,
             failed: 100.0,
-            quantiles: Some([1_020.0, 3_000.0, 50_000.0]),
+            latency_quantiles: Some([1_020.0, 3_000.0, 50_000.0]),
             ..BASELINE
         };
         let rows = compare(&BASELINE, &after);

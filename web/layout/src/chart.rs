@@ -151,7 +151,7 @@ impl AxisSpec {
 pub struct PlotSeries {
     pub name: String,
     /// Palette index.
-    pub color: usize,
+    pub palette_index: usize,
     /// Sorted by x; `None` marks a gap in the data.
     pub points: Vec<(f64, Option<f64>)>,
 }
@@ -229,7 +229,7 @@ impl Plot {
 
     /// The last point of each series, in pixels.
     #[must_use]
-    pub fn endpoints(&self, x_axis: Axis, y_axis: Axis) -> Vec<(f64, f64)> {
+    pub fn last_points(&self, x_axis: Axis, y_axis: Axis) -> Vec<(f64, f64)> {
         let end = |line: &PlotSeries| {
             let valid = line.points.iter().rev().find_map(|(x, y)| Some((*x, (*y)?)));
             valid.map_or((x_axis.end_px, y_axis.start_px), |(x, y)| {
@@ -282,7 +282,7 @@ impl Plot {
 
     /// CSV rows: one per x value with a column per series, or one per scatter point.
     #[must_use]
-    pub fn table(&self) -> Vec<Vec<String>> {
+    pub fn csv_rows(&self) -> Vec<Vec<String>> {
         let (x_axis, y_axis) = (self.x_axis, self.y_axis);
         let cell = |y: Option<f64>| y.map_or_else(String::new, |y| y_axis.csv_cell(y));
         if self.is_scatter() {
@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn rounds_up_and_down() {
+    fn rounds_to_one_two_or_five_times_a_power_of_ten() {
         for (value, below, above) in [
             (1.0, 1.0, 1.0),
             (17.0, 10.0, 20.0),
@@ -511,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn scatter_labels_do_not_overlap() {
+    fn scatter_labels_stay_in_bounds_or_are_omitted() {
         let points = [(50.0, 50.0), (52.0, 52.0), (90.0, 50.0)];
         let positions = place_scatter_labels(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
         assert_eq!(positions[0], Some((58.0, 50.0)));
@@ -546,7 +546,7 @@ mod tests {
     fn counts_overlapping_series() {
         let line = |values: [f64; 4]| PlotSeries {
             name: String::new(),
-            color: 0,
+            palette_index: 0,
             points: (0..4).map(|index| (f64::from(index), Some(values[index as usize]))).collect(),
         };
         let lines = vec![
@@ -563,8 +563,8 @@ mod tests {
     }
 
     #[test]
-    fn table_has_one_row_per_x() {
-        let line = |name: &str, points| PlotSeries { name: name.into(), color: 0, points };
+    fn table_has_one_row_per_x_or_per_scatter_point() {
+        let line = |name: &str, points| PlotSeries { name: name.into(), palette_index: 0, points };
         let plot = Plot {
             title: String::new(),
             x_axis: AxisSpec { title: "time", unit: "us", log: false },
@@ -578,7 +578,7 @@ mod tests {
         };
         assert_eq!(plot.readout(1.0), "1 µs: a 1.5 µs, b 7 µs");
         assert_eq!(plot.readout(2.0), "2 µs: a –, b 7 µs");
-        let table = plot.table();
+        let table = plot.csv_rows();
         assert_eq!(table[0], ["time (us)", "a: p99 (us)", "b: p99 (us)"]);
         assert_eq!(
             table[1..],
@@ -595,7 +595,7 @@ mod tests {
             ..plot
         };
         assert_eq!(
-            scatter.table(),
+            scatter.csv_rows(),
             [["name", "keys moved (%)", "load"], ["ring", "10.558", "1.1"], ["modulo", "89", "1"]]
         );
     }

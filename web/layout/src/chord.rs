@@ -77,7 +77,7 @@ impl Chord {
 
 /// The fraction of a message's transit time that has elapsed.
 #[must_use]
-pub fn progress(sent_at: u64, arrives_at: u64, now: u64) -> f64 {
+pub fn transit_fraction(sent_at: u64, arrives_at: u64, now: u64) -> f64 {
     if now <= sent_at {
         return 0.0;
     }
@@ -126,10 +126,10 @@ mod tests {
 
     #[test]
     fn progress_is_a_clamped_fraction() {
-        assert_eq!(progress(10, 20, 5), 0.0);
-        assert_eq!(progress(10, 20, 15), 0.5);
-        assert_eq!(progress(10, 20, 25), 1.0);
-        assert_eq!(progress(10, 10, 10), 0.0);
+        assert_eq!(transit_fraction(10, 20, 5), 0.0);
+        assert_eq!(transit_fraction(10, 20, 15), 0.5);
+        assert_eq!(transit_fraction(10, 20, 25), 1.0);
+        assert_eq!(transit_fraction(10, 10, 10), 0.0);
     }
 
     #[test]

@@ -13,7 +13,7 @@ pub struct MetricCell {
     pub rank: Option<Rank>,
     pub permille_of_max: u32,
     /// In millionths of the base unit.
-    pub value: i64,
+    pub millionths: i64,
     pub is_present: bool,
 }
 
@@ -40,7 +40,7 @@ pub struct Measurement<'m> {
     pub cluster: usize,
     pub formatted: &'m str,
     /// In millionths of the base unit.
-    pub value: i64,
+    pub millionths: i64,
     pub description: &'static str,
 }
 
@@ -55,13 +55,17 @@ pub fn compare_clusters<'m>(
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
     let is_expected = |name: &str| asserted_metrics.iter().any(|metric| metric == name);
     let header = |name: &str| {
-        spec.primary.iter().find(|(metric, _)| *metric == name).map_or("", |(_, header)| *header)
+        spec.primary_metrics
+            .iter()
+            .find(|(metric, _)| *metric == name)
+            .map_or("", |(_, header)| *header)
     };
     let mut primary_names: Vec<&str> = asserted_metrics.iter().map(String::as_str).collect();
-    primary_names
-        .extend(spec.primary.iter().map(|(name, _)| *name).filter(|name| !is_expected(name)));
+    primary_names.extend(
+        spec.primary_metrics.iter().map(|(name, _)| *name).filter(|name| !is_expected(name)),
+    );
     let mut compared: Vec<ComparedMetric> = Vec::new();
-    for Measurement { name, cluster, formatted, value, description } in metrics {
+    for Measurement { name, cluster, formatted, millionths, description } in metrics {
         let index = compared.iter().position(|metric| metric.name == name).unwrap_or_else(|| {
             let cells = vec![
                 MetricCell { formatted: "–".to_owned(), ..MetricCell::default() };
@@ -77,9 +81,9 @@ pub fn compare_clusters<'m>(
         });
         let formatted = formatted.to_owned();
         compared[index].cells[cluster] =
-            MetricCell { formatted, value, is_present: true, ..MetricCell::default() };
+            MetricCell { formatted, millionths, is_present: true, ..MetricCell::default() };
     }
-    let all_zero = |metric: &ComparedMetric| metric.cells.iter().all(|cell| cell.value == 0);
+    let all_zero = |metric: &ComparedMetric| metric.cells.iter().all(|cell| cell.millionths == 0);
     // All-zero metrics, such as latency without a workload, are uninformative.
     let priority = |metric: &ComparedMetric| {
         let position = primary_names.iter().position(|name| *name == metric.name);
@@ -124,7 +128,7 @@ impl MetricCell {
     /// The value in its base unit.
     #[must_use]
     pub fn in_base_units(&self) -> f64 {
-        self.value as f64 / 1e6
+        self.millionths as f64 / 1e6
     }
 }
 
@@ -145,11 +149,11 @@ impl ComparedMetric {
 
 /// Sets relative sizes, and ranks the extremes unless all values are equal.
 pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
-    let present_values = || cells.iter().filter(|cell| cell.is_present).map(|cell| cell.value);
+    let present_values = || cells.iter().filter(|cell| cell.is_present).map(|cell| cell.millionths);
     let (Some(min), Some(max)) = (present_values().min(), present_values().max()) else { return };
     for cell in cells.iter_mut() {
         cell.permille_of_max =
-            (i128::from(cell.value.max(0)) * 1_000 / i128::from(max.max(1))) as u32;
+            (i128::from(cell.millionths.max(0)) * 1_000 / i128::from(max.max(1))) as u32;
     }
     if min == max {
         return;
@@ -157,7 +161,7 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
     let (best, worst) = if higher_is_better { (max, min) } else { (min, max) };
     // Values that display identically share a rank.
     let formatted = |expected: i64| {
-        Some(cells.iter().find(|it| it.is_present && it.value == expected)?.formatted.clone())
+        Some(cells.iter().find(|it| it.is_present && it.millionths == expected)?.formatted.clone())
     };
     let (best, worst) = (formatted(best), formatted(worst));
     for cell in cells.iter_mut().filter(|_| best != worst) {
@@ -173,13 +177,13 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
 /// seeds. A rank stays only if the cluster's range overlaps that of no differently ranked cluster,
 /// and the ranges are ordered as the displayed values are.
 pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<(f64, f64)>]) {
-    let original: Vec<_> = cells.iter().map(|cell| (cell.rank, cell.value)).collect();
+    let original: Vec<_> = cells.iter().map(|cell| (cell.rank, cell.millionths)).collect();
     for (cell, range) in cells.iter_mut().zip(ranges) {
         let is_robust = range.is_some_and(|(min, max)| {
             let others = original.iter().zip(ranges).filter(|((rank, _), _)| *rank != cell.rank);
             others.filter_map(|((_, value), span)| Some((*value, (*span)?))).all(
                 |(value, (other_min, other_max))| {
-                    if cell.value < value { max < other_min } else { other_max < min }
+                    if cell.millionths < value { max < other_min } else { other_max < min }
                 },
             )
         });
@@ -194,7 +198,8 @@ mod tests {
 
     #[test]
     fn relative_sizes_of_large_values_do_not_overflow() {
-        let cell = |value: i64| MetricCell { value, is_present: true, ..MetricCell::default() };
+        let cell =
+            |millionths: i64| MetricCell { millionths, is_present: true, ..MetricCell::default() };
         let mut cells = [cell(1 << 61), cell(1 << 62)];
         rank_cells(&mut cells, false);
         assert_eq!(cells.map(|cell| cell.permille_of_max), [500, 1_000]);
@@ -240,11 +245,11 @@ mod tests {
     ];
 
     fn measurements() -> impl Iterator<Item = Measurement<'static>> {
-        let to_measurement = |(name, cluster, formatted, value)| Measurement {
+        let to_measurement = |(name, cluster, formatted, millionths)| Measurement {
             name,
             cluster,
             formatted,
-            value,
+            millionths,
             description: "",
         };
         METRICS.into_iter().map(to_measurement)

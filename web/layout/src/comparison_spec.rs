@@ -6,20 +6,20 @@ use super::comparison::ComparedMetric;
 pub struct ComparisonSpec {
     /// Name and column header of each metric in the main table, which should show speed, cost and
     /// correctness without scrolling.
-    pub primary: &'static [(&'static str, &'static str)],
+    pub primary_metrics: &'static [(&'static str, &'static str)],
     /// Keeps primary metrics that are zero for every cluster.
     pub keeps_zeros: bool,
     /// Whether a lab's spec is used even if the scenario generates no client load.
     pub applies_without_workload: bool,
     /// Plotted in a parameter sweep.
-    pub curves: [CurveSpec; 3],
+    pub sweep_curves: [CurveSpec; 3],
     /// Returns a sentence that replaces the default one about latency, or `None` to keep that.
     pub summarize: fn(&SummaryInput<'_>) -> Option<String>,
 }
 
 impl PartialEq for ComparisonSpec {
     fn eq(&self, other: &Self) -> bool {
-        self.primary == other.primary
+        self.primary_metrics == other.primary_metrics
     }
 }
 
@@ -49,7 +49,7 @@ pub struct SummaryInput<'a> {
 }
 
 pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
-    primary: &[
+    primary_metrics: &[
         ("throughput", "throughput"),
         ("p50", "p50"),
         ("p99", "p99"),
@@ -59,7 +59,7 @@ pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
     ],
     keeps_zeros: false,
     applies_without_workload: false,
-    curves: [
+    sweep_curves: [
         CurveSpec { metric: "throughput", title: "throughput", unit: "/s", scale: 1.0 },
         CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
         CurveSpec { metric: "failed", title: "failed requests", unit: "", scale: 1.0 },
@@ -68,7 +68,7 @@ pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
 };
 
 pub const READ_COMPARISON: ComparisonSpec = ComparisonSpec {
-    primary: &[
+    primary_metrics: &[
         ("throughput", "throughput"),
         ("read-p50", "p50"),
         ("messages-per-read", "messages"),

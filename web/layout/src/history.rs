@@ -65,7 +65,7 @@ pub struct BarLayout {
     /// Right-aligns the label, for bars near the right edge.
     pub align_end: bool,
     /// The x of the linearization point, if there is one and it fits.
-    pub point: Option<f64>,
+    pub linearization_x: Option<f64>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -115,11 +115,17 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
     let mut clients: Vec<&str> = bars.iter().map(|bar| bar.client.as_str()).collect();
     clients.sort_by_key(|name| natural_sort_key(name));
     clients.dedup();
-    let mut positions =
-        vec![
-            BarLayout { x: 0.0, width: 0.0, y: 0.0, max_chars: 0, align_end: false, point: None };
-            bars.len()
-        ];
+    let mut positions = vec![
+        BarLayout {
+            x: 0.0,
+            width: 0.0,
+            y: 0.0,
+            max_chars: 0,
+            align_end: false,
+            linearization_x: None
+        };
+        bars.len()
+    ];
     let mut rows = Vec::new();
     let mut lane_count = 0;
     for client in clients {
@@ -170,7 +176,7 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
             let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
             let max_chars = if align_end { chars_to_left } else { chars_to_right };
             positions[index] =
-                BarLayout { x, width: end - x, y, max_chars, align_end, point: None };
+                BarLayout { x, width: end - x, y, max_chars, align_end, linearization_x: None };
         }
         lane_count += lane_ends.len();
     }
@@ -183,16 +189,17 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
         time = bars[index].from.max(time).min(bars[index].returned_at.unwrap_or(u64::MAX));
         let position = &mut positions[index];
         let edge = (position.width / 2.0).min(POINT_RADIUS);
-        position.point =
+        position.linearization_x =
             Some(scale.x(time).clamp(position.x + edge, position.x + position.width - edge));
     }
     // Shift overlapping points left, and hide those that no longer touch their bar.
     let mut next_point_x = vec![f64::INFINITY; lane_count];
     for position in positions.iter_mut().rev() {
         let next_point_x = &mut next_point_x[((position.y - top) / LANE_HEIGHT) as usize];
-        let point = position.point.map(|point| point.min(*next_point_x - 2.0 * POINT_RADIUS));
-        position.point = point.filter(|point| point + POINT_RADIUS > position.x);
-        *next_point_x = position.point.unwrap_or(*next_point_x);
+        let point =
+            position.linearization_x.map(|point| point.min(*next_point_x - 2.0 * POINT_RADIUS));
+        position.linearization_x = point.filter(|point| point + POINT_RADIUS > position.x);
+        *next_point_x = position.linearization_x.unwrap_or(*next_point_x);
     }
     HistoryLayout { scale, rows, positions, height: top + lane_count as f64 * LANE_HEIGHT + 8.0 }
 }
@@ -280,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn points_lie_in_their_bars_and_keep_the_order() {
+    fn linearization_points_lie_in_their_bars_and_keep_their_order() {
         let bars = [
             bar("a", 0, Some(1_000), Some(2)),
             bar("b", 400, Some(600), Some(1)),
@@ -288,7 +295,7 @@ mod tests {
         ];
         let layout = lay_out(&bars, 500.0, 0.0);
         let points: Vec<f64> =
-            layout.positions.iter().filter_map(|position| position.point).collect();
+            layout.positions.iter().filter_map(|position| position.linearization_x).collect();
         for (position, point) in layout.positions.iter().zip(&points) {
             assert!(position.x < *point && *point < position.x + position.width);
         }
@@ -308,8 +315,11 @@ mod tests {
                     .map(|(time, order)| bar("c", time, Some(time + 9), Some(order))),
             );
             bars.push(bar("c", 90_000, Some(99_000), None));
-            let points: Vec<f64> =
-                lay_out(&bars, 600.0, 28.0).positions.iter().filter_map(|it| it.point).collect();
+            let points: Vec<f64> = lay_out(&bars, 600.0, 28.0)
+                .positions
+                .iter()
+                .filter_map(|it| it.linearization_x)
+                .collect();
             assert!(
                 points.windows(2).all(|pair| pair[1] - pair[0] > 2.0 * POINT_RADIUS - 0.01),
                 "{points:?}"

@@ -5,9 +5,9 @@ use super::chart::{AxisSpec, Plot, PlotSeries};
 pub struct PlacementLoad {
     pub name: String,
     /// Key count per node.
-    pub keys: Vec<u32>,
+    pub key_counts: Vec<u32>,
     /// Per-node capacity under bounded loads.
-    pub bound: Option<u32>,
+    pub node_capacity: Option<u32>,
 }
 
 /// Added to a palette index to get the same color, dashed.
@@ -19,7 +19,7 @@ const MAX_PLACEMENTS: usize = 8;
 /// keys or too many placements.
 #[must_use]
 pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
-    let max_nodes = placements.iter().map(|it| it.keys.len()).max()?;
+    let max_nodes = placements.iter().map(|it| it.key_counts.len()).max()?;
     if max_nodes < 3
         || placements.len() > MAX_PLACEMENTS
         || placements.iter().all(|it| total_keys(it) == 0.0)
@@ -27,19 +27,23 @@ pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
         return None;
     }
     let mut lines = Vec::new();
-    for (color, placement) in placements.iter().enumerate() {
-        let mean = total_keys(placement) / placement.keys.len().max(1) as f64;
+    for (palette_index, placement) in placements.iter().enumerate() {
+        let mean = total_keys(placement) / placement.key_counts.len().max(1) as f64;
         let relative = |keys: u32| f64::from(keys) / mean.max(f64::MIN_POSITIVE);
-        let mut keys = placement.keys.clone();
+        let mut keys = placement.key_counts.clone();
         keys.sort_by(|a, b| b.cmp(a));
         let points = (1..).zip(&keys).map(|(rank, keys)| (f64::from(rank), Some(relative(*keys))));
-        lines.push(PlotSeries { name: placement.name.clone(), color, points: points.collect() });
-        if let Some(bound) = placement.bound {
+        lines.push(PlotSeries {
+            name: placement.name.clone(),
+            palette_index,
+            points: points.collect(),
+        });
+        if let Some(bound) = placement.node_capacity {
             let points = [1.0, keys.len() as f64].map(|rank| (rank, Some(relative(bound))));
             let name = format!("{} max", placement.name);
             lines.push(PlotSeries {
                 name,
-                color: color + DASHED_COLOR_OFFSET,
+                palette_index: palette_index + DASHED_COLOR_OFFSET,
                 points: points.into(),
             });
         }
@@ -55,15 +59,15 @@ pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
 }
 
 fn total_keys(placement: &PlacementLoad) -> f64 {
-    placement.keys.iter().map(|keys| f64::from(*keys)).sum()
+    placement.key_counts.iter().map(|keys| f64::from(*keys)).sum()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn placement(name: &str, keys: &[u32], bound: Option<u32>) -> PlacementLoad {
-        PlacementLoad { name: name.to_owned(), keys: keys.into(), bound }
+    fn placement(name: &str, keys: &[u32], node_capacity: Option<u32>) -> PlacementLoad {
+        PlacementLoad { name: name.to_owned(), key_counts: keys.into(), node_capacity }
     }
 
     #[test]

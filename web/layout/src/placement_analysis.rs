@@ -48,7 +48,7 @@ impl RingZoom {
 
 /// The column count that makes cells roughly square.
 #[must_use]
-pub fn columns(count: usize, frame: Rect) -> usize {
+pub fn grid_column_count(count: usize, frame: Rect) -> usize {
     let mut columns = 1;
     while columns < count
         && frame.width / columns as f64 > frame.height / count.div_ceil(columns) as f64
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn partition_grid_fills_frame_and_merges_runs() {
-        assert_eq!(columns(8, FRAME), 4);
+        assert_eq!(grid_column_count(8, FRAME), 4);
         let owners = [0, 0, 1, 0, 1, 1, 1, 1];
         assert_eq!(cells_path(&owners, 1, 4, FRAME), "M60 20h24v24h-24zM10 45h99v24h-99z");
         assert_eq!(cell_at(Point::new(12.0, 46.0), 8, 4, FRAME), Some(4));
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn nearest_wraps_around() {
+    fn nearest_returns_index_of_closest_position() {
         assert_eq!(nearest([5, u64::MAX - 1, 1 << 60].into_iter(), u64::MAX), Some(1));
         assert_eq!(nearest([9, 5].into_iter(), 2), Some(1));
         assert_eq!(nearest([].into_iter(), 2), None);

@@ -10,7 +10,7 @@ use super::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
 use super::summary::join_names;
 
 pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
-    primary: &[
+    primary_metrics: &[
         ("balance", "max/mean load"),
         ("moved", "keys moved"),
         ("moved-bytes", "data moved"),
@@ -19,7 +19,7 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         ("unavailable", "unavailable"),
         ("memory", "memory"),
     ],
-    curves: [
+    sweep_curves: [
         CurveSpec { metric: "balance", title: "max/mean load", unit: "", scale: 1.0 },
         VARIATION_CURVE,
         CurveSpec { metric: "moved", title: "keys moved", unit: "%", scale: 1.0 },
@@ -41,7 +41,7 @@ pub const VNODES_PARAMETER: &str = "vnodes";
 /// The standard term for `balance` and `load-cv` (the first two curves); `None` for other metrics.
 #[must_use]
 pub fn display_name(metric_name: &str) -> Option<&'static str> {
-    PLACEMENT_COMPARISON.curves[..2]
+    PLACEMENT_COMPARISON.sweep_curves[..2]
         .iter()
         .find(|curve| curve.metric == metric_name)
         .map(|curve| curve.title)
@@ -61,17 +61,17 @@ pub(super) fn rank_by_keys_moved(primary: &mut [ComparedMetric]) {
     let moved = primary.iter_mut().find(|metric| metric.name == "moved" && !balance.is_empty());
     let Some(ComparedMetric { cells, .. }) = moved else { return };
     let exclude_imbalanced = |(cell, balance): (&MetricCell, &MetricCell)| {
-        let is_present = cell.is_present && balance.value <= MAX_RANKED_IMBALANCE;
+        let is_present = cell.is_present && balance.millionths <= MAX_RANKED_IMBALANCE;
         MetricCell { rank: None, is_present, ..cell.clone() }
     };
     let mut ranked: Vec<MetricCell> = cells.iter().zip(&balance).map(exclude_imbalanced).collect();
     rank_cells(&mut ranked, /* higher_is_better */ false);
-    let values = || ranked.iter().filter(|it| it.is_present).map(|it| it.value);
+    let values = || ranked.iter().filter(|it| it.is_present).map(|it| it.millionths);
     let min = values().min().unwrap_or(0);
     let is_near_min = |value: i64| value <= min + min / TIE_DIVISOR;
     let has_clear_difference = !values().all(is_near_min);
     for (cell, ranked) in cells.iter_mut().zip(&ranked) {
-        let rank = if is_near_min(ranked.value) { Some(Rank::Best) } else { ranked.rank };
+        let rank = if is_near_min(ranked.millionths) { Some(Rank::Best) } else { ranked.rank };
         cell.rank = rank.filter(|_| has_clear_difference && ranked.is_present);
     }
 }
@@ -100,9 +100,9 @@ pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plo
     let find = |metric_name: &str| primary.iter().find(|metric| metric.name == metric_name);
     let (moved, balance) = (find("moved")?, find("balance")?);
     let cells = names.iter().zip(&moved.cells).zip(&balance.cells).enumerate();
-    let line = |(color, ((name, moved), balance)): (usize, ((&String, _), _))| {
+    let line = |(palette_index, ((name, moved), balance)): (usize, ((&String, _), _))| {
         let point = (MetricCell::in_base_units(moved), Some(MetricCell::in_base_units(balance)));
-        PlotSeries { name: name.clone(), color, points: vec![point] }
+        PlotSeries { name: name.clone(), palette_index, points: vec![point] }
     };
     Some(Plot {
         title: "Keys moved vs. load imbalance (lower left is best)".to_owned(),
@@ -124,11 +124,11 @@ mod tests {
         let metrics = (0..3).flat_map(|cluster| {
             let formatted = &formatted[cluster];
             [("moved", moved[cluster]), ("balance", balance[cluster])].map(
-                |(metric_name, value)| Measurement {
+                |(metric_name, millionths)| Measurement {
                     name: metric_name,
                     cluster,
                     formatted,
-                    value,
+                    millionths,
                     description: "",
                 },
             )

@@ -217,7 +217,7 @@ mod tests {
     const FRAME: Rect = Rect { x: 10.0, y: 20.0, width: 700.0, height: 420.0 };
 
     #[test]
-    fn ring_fits_above_logs() {
+    fn frame_splits_between_ring_and_logs_and_nodes_fit() {
         let (above, below) = split_frame(FRAME, 5);
         assert_eq!(above.height + below.height, FRAME.height);
         assert_eq!(below.y, above.y + above.height);

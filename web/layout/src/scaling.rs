@@ -103,7 +103,7 @@ pub fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
     let models = models.filter(|model| {
         declines(&samples)
             || error(model) <= CLOSE_FIT_ERROR
-            || !model.peak().is_some_and(is_within)
+            || !model.optimal_n().is_some_and(is_within)
     });
     // Ties go to the simpler model.
     let best =
@@ -147,7 +147,7 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
             }
         });
     };
-    let peak_text = match model.peak().map(|peak| peak.round().max(1.0)) {
+    let peak_text = match model.optimal_n().map(|peak| peak.round().max(1.0)) {
         Some(peak) if points.iter().all(|&(n, _)| n < peak) => {
             format!("the extrapolated peak is at {} {parameter}", unit::count(peak))
         }
@@ -186,7 +186,7 @@ impl UslModel {
 
     /// The N that maximizes throughput; `None` without a coherency cost.
     #[must_use]
-    pub fn peak(self) -> Option<f64> {
+    pub fn optimal_n(self) -> Option<f64> {
         (self.kappa > 1e-9).then(|| ((1.0 - self.sigma).max(0.0) / self.kappa).sqrt())
     }
 }
@@ -203,7 +203,7 @@ mod tests {
         let fitted = fit(&points).expect("exact USL samples should have a fit");
         assert!((fitted.lambda - 120.0).abs() < 1e-6);
         assert!((fitted.sigma - 0.05).abs() < 1e-8 && (fitted.kappa - 0.002).abs() < 1e-8);
-        assert!((fitted.peak().unwrap_or(0.0) - 21.79).abs() < 0.01);
+        assert!((fitted.optimal_n().unwrap_or(0.0) - 21.79).abs() < 0.01);
     }
 
     #[test]
@@ -232,7 +232,9 @@ mod tests {
         assert!(text.contains("no gain beyond 2 nodes.") && text.contains("a rough fit"), "{text}");
         let rising = [(1.0, 990.0), (2.0, 1900.0), (4.0, 3300.0), (8.0, 4498.0), (16.0, 4945.0)];
         for points in [plateau, rising] {
-            assert!(fit(&points).is_some_and(|model| model.peak().is_none_or(|peak| peak > 16.0)));
+            assert!(
+                fit(&points).is_some_and(|model| model.optimal_n().is_none_or(|peak| peak > 16.0))
+            );
         }
         let peaked = [(1.0, 100.0), (2.0, 180.0), (4.0, 270.0), (8.0, 290.0), (16.0, 215.0)];
         assert!(describe(&peaked, "nodes").is_some_and(|it| it.contains("throughput peaks at")));
@@ -241,7 +243,7 @@ mod tests {
     #[test]
     fn linear_scaling_has_no_peak() {
         let fitted = fit(&[(1.0, 10.0), (2.0, 20.0), (4.0, 40.0)]);
-        assert_eq!(fitted.and_then(UslModel::peak), None);
+        assert_eq!(fitted.and_then(UslModel::optimal_n), None);
         assert!(fitted.is_some_and(|model| model.sigma < 1e-9));
         assert_eq!(fit(&[(1.0, 10.0), (2.0, 20.0)]), None);
         assert_eq!(fit(&[]), None);

@@ -38,7 +38,7 @@ pub fn visible_indices(statuses: &[SeedStatus]) -> Vec<usize> {
 
 /// Failure counts per expectation, in order of first occurrence.
 #[must_use]
-pub fn tally<'a>(failures: impl Iterator<Item = &'a String>) -> Vec<(String, usize)> {
+pub fn count_failures<'a>(failures: impl Iterator<Item = &'a String>) -> Vec<(String, usize)> {
     let mut counts: Vec<(String, usize)> = Vec::new();
     for expectation in failures {
         match counts.iter_mut().find(|(known, _)| known == expectation) {
@@ -65,8 +65,11 @@ mod tests {
     }
 
     #[test]
-    fn each_expectation_is_counted() {
+    fn failures_are_counted_per_expectation() {
         let failures = ["a = 0", "b = 0", "a = 0"].map(String::from);
-        assert_eq!(tally(failures.iter()), [("a = 0".to_owned(), 2), ("b = 0".to_owned(), 1)]);
+        assert_eq!(
+            count_failures(failures.iter()),
+            [("a = 0".to_owned(), 2), ("b = 0".to_owned(), 1)]
+        );
     }
 }

@@ -18,7 +18,7 @@ impl ValueScale {
     #[must_use]
     pub fn fit(values: impl Iterator<Item = f64>, height: f64) -> Self {
         let top = values.filter(|value| value.is_finite()).fold(0.0_f64, f64::max);
-        Self { low: 0.0, high: round_up(top), height: height.max(1.0) }
+        Self { low: 0.0, high: nice_upper_bound(top), height: height.max(1.0) }
     }
 
     /// In pixels from the top.
@@ -31,7 +31,7 @@ impl ValueScale {
 
 /// The smallest of 1, 1.5, 2, 3, 5, 8 times a power of ten that is not below `value`.
 #[must_use]
-pub fn round_up(value: f64) -> f64 {
+pub fn nice_upper_bound(value: f64) -> f64 {
     if value <= 0.0 || !value.is_finite() {
         return 1.0;
     }
@@ -135,8 +135,8 @@ mod tests {
 
     #[test]
     fn rounds_upper_bound() {
-        assert_eq!(round_up(0.0), 1.0);
-        assert_eq!(round_up(17.0), 20.0);
-        assert_eq!(round_up(100.0), 100.0);
+        assert_eq!(nice_upper_bound(0.0), 1.0);
+        assert_eq!(nice_upper_bound(17.0), 20.0);
+        assert_eq!(nice_upper_bound(100.0), 100.0);
     }
 }

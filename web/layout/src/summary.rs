@@ -15,7 +15,7 @@ pub struct RequestStats {
     pub p50: f64,
     pub p99: f64,
     /// The client timeout, if `p99` is that high because requests timed out and were retried.
-    pub timeout: Option<f64>,
+    pub timeout_in_p99: Option<f64>,
     /// Each client waits for a response before sending its next request.
     pub closed_loop: bool,
 }
@@ -98,7 +98,7 @@ fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
     let well_sampled =
         responsive.iter().filter(|cluster| cluster.completed >= MIN_QUANTILE_SAMPLES);
     let named_timeouts =
-        well_sampled.filter_map(|cluster| Some((cluster.name.as_str(), cluster.timeout?)));
+        well_sampled.filter_map(|cluster| Some((cluster.name.as_str(), cluster.timeout_in_p99?)));
     let (names, timeouts): (Vec<&str>, Vec<f64>) = named_timeouts.unzip();
     let Some(longest) = timeouts.iter().copied().reduce(f64::max) else { return String::new() };
     let attribution =
@@ -207,8 +207,8 @@ pub fn summarize_metrics_in_expectations(
         let is_ranked = has_rank(Rank::Best) && has_rank(Rank::Worst);
         let candidates = || cells.iter().filter(|(cell, _)| !is_ranked || cell.rank.is_some());
         // `min` and `max` each pair a cell with the name of its cluster.
-        let min = candidates().min_by_key(|(cell, _)| cell.value)?;
-        let max = candidates().max_by_key(|(cell, _)| cell.value)?;
+        let min = candidates().min_by_key(|(cell, _)| cell.millionths)?;
+        let max = candidates().max_by_key(|(cell, _)| cell.millionths)?;
         if min.0.formatted == max.0.formatted {
             return None;
         }
@@ -256,7 +256,7 @@ mod tests {
             stale_reads,
             p50: 1_000.0,
             p99,
-            timeout: None,
+            timeout_in_p99: None,
             closed_loop: false,
         }
     }
@@ -279,7 +279,7 @@ mod tests {
     #[test]
     fn distinguishes_timeouts_from_slow_responses() {
         let timed_out = |name: &str| RequestStats {
-            timeout: Some(250_000.0),
+            timeout_in_p99: Some(250_000.0),
             ..cluster(name, 256_000.0, 0, 0)
         };
         assert_eq!(
@@ -352,10 +352,10 @@ mod tests {
     }
 
     #[test]
-    fn summarizes_expected_metrics() {
-        let cell = |(formatted, value): (&str, i64)| MetricCell {
+    fn summarizes_metrics_named_in_expectations() {
+        let cell = |(formatted, millionths): (&str, i64)| MetricCell {
             formatted: formatted.into(),
-            value,
+            millionths,
             is_present: true,
             ..MetricCell::default()
         };

@@ -92,7 +92,7 @@ pub fn timestamp(micros: u64) -> String {
 
 /// Keeps microsecond precision: `2.041 350 s`.
 #[must_use]
-pub fn clock(micros: u64) -> String {
+pub fn precise_timestamp(micros: u64) -> String {
     let (seconds, rest) = (micros / 1_000_000, micros % 1_000_000);
     format!("{seconds}.{:03} {:03} s", rest / 1000, rest % 1000)
 }
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn timestamps_have_millisecond_precision() {
+    fn timestamp_precision_depends_on_magnitude() {
         let cases = [(0, "0 s"), (12_300, "12.3 ms"), (1_500_000, "1.5 s"), (1_502_400, "1.502 s")];
         for (micros, text) in cases {
             assert_eq!(timestamp(micros), text);
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_and_bytes() {
+    fn formats_counts_bytes_percentages_and_plurals() {
         assert_eq!(count(9_999.0), "9,999");
         assert_eq!(count(100_000.0), "100 k");
         assert_eq!(count(2_500_000.0), "2.5 M");
@@ -213,6 +213,6 @@ mod tests {
         assert_eq!(time_literal(1_234_000), "1234ms");
         assert_eq!(time_literal(15), "15us");
         assert_eq!(time_literal(0), "0ms");
-        assert_eq!(clock(2_041_350), "2.041 350 s");
+        assert_eq!(precise_timestamp(2_041_350), "2.041 350 s");
     }
 }

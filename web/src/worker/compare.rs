@@ -21,7 +21,8 @@ const EVENTS_PER_STEP: u32 = 12_500;
 const TIMED_LOOKUPS: usize = 100_000;
 
 pub(super) fn run(job: CompareJob) {
-    let mut session = Session::open_incremental_with(LABS, &job.scenario, job.files.into_files());
+    let mut session =
+        Session::open_incremental_with_files(LABS, &job.scenario, job.files.into_files());
     session.seek(Time(job.at_micros));
     while session.has_pending_work() {
         session.compute(EVENTS_PER_STEP);

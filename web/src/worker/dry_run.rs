@@ -50,7 +50,7 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
     session.seek(at);
     start_progress();
     let mut last = None;
-    for cluster in session.views::<Process>() {
+    for cluster in session.lab_views::<Process>() {
         last =
             dry_run::run_on_copy(cluster, (&statement.client, &statement.sql), &UNLIMITED).or(last);
     }
@@ -67,7 +67,7 @@ fn run_scenario(scenario: &str, at: Time) -> Outcome {
     let (mut summary, mut finished) = (None, false);
     while !finished {
         finished = session.compute(EVENTS_PER_STEP);
-        let mut views = session.final_views::<Process>();
+        let mut views = session.final_lab_views::<Process>();
         summary = summary.or_else(|| views.find_map(|view| dry_run::first_result_since(view, at)));
     }
     let verdicts = session.verdicts();

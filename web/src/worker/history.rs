@@ -3,7 +3,9 @@
 use std::cell::RefCell;
 
 use shardlab::session::HistoryFileCheck;
-use shardlab_worker::history::{HistoryJob, HistoryResponse, ImportError, Selection, to_layout};
+use shardlab_worker::history::{
+    HistoryJob, HistoryResponse, ImportError, Selection, to_history_report,
+};
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
 
@@ -37,7 +39,7 @@ pub(super) async fn run(job: HistoryJob) {
         respond::<HistoryJob>(HistoryResponse::Progress { done, total });
         yield_now().await;
     }
-    let report = to_layout(check.to_view(/* key */ None, /* counterexample_only */ true));
+    let report = to_history_report(check.to_view(/* key */ None, /* counterexample_only */ true));
     respond::<HistoryJob>(HistoryResponse::Checked { report, elapsed_ms: now_ms() - started });
     COMPLETED_CHECK.set(Some(check));
 }
@@ -47,7 +49,7 @@ pub(super) fn select(selection: &Selection) {
     COMPLETED_CHECK.with_borrow(|check| {
         let Some(check) = check else { return };
         let view = check.to_view(selection.key.as_deref(), selection.counterexample_only);
-        respond::<HistoryJob>(HistoryResponse::Selected(to_layout(view)));
+        respond::<HistoryJob>(HistoryResponse::Selected(to_history_report(view)));
     });
 }
 

@@ -22,7 +22,7 @@ pub(super) async fn run(job: ParameterSweepJob) {
         let Some(variant) = sweep.step(EVENTS_PER_STEP) else { continue };
         respond::<ParameterSweepJob>(ParameterSweepResponse::Variant(VariantResult {
             value: variant.value,
-            numeric_value: variant.amount.filter(|numeric_value| numeric_value.is_finite()),
+            numeric_value: variant.numeric_value.filter(|numeric_value| numeric_value.is_finite()),
             scenario: variant.text,
             metrics: variant.metrics.into_iter().map(metric).collect(),
         }));

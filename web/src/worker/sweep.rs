@@ -12,7 +12,8 @@ pub(super) async fn run(job: SweepJob) {
     let mut batch = Vec::new();
     let mut next_report = 0.0;
     for seed in job.seeds {
-        let mut session = Session::open_with(LABS, &with_seed(&job.scenario, seed), files.clone());
+        let mut session =
+            Session::open_with_files(LABS, &with_seed(&job.scenario, seed), files.clone());
         session.run_to_end();
         batch.push(summarize(seed, &session));
         if now_ms() >= next_report {

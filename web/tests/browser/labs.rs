@@ -101,7 +101,7 @@ fn every_registered_lab_has_a_case() {
         assert!(
             sessions.iter().any(|session| view.is_used_by(session)),
             "no case for `{}`",
-            view.starter_line
+            view.starter_declaration
         );
     }
 }

@@ -52,17 +52,17 @@ pub struct LabUi {
     /// Label of the button that switches the stage to this lab's drawing. Defaults to "Nodes".
     pub stage_label: Option<&'static str>,
     /// A line that declares a cluster of this lab, offered when the scenario has none.
-    pub starter_line: &'static str,
+    pub starter_declaration: &'static str,
     /// The lab's label for each class of message drawn on the stage.
     pub legend: &'static [(MessageClass, &'static str)],
     /// Metrics plotted over time, default first. Empty if the lab does not simulate time.
     pub time_series: &'static [&'static str],
     /// Panels in the inspector.
-    pub panels: &'static [Panel],
+    pub inspector_panels: &'static [Panel],
     /// Panels shown above the verdicts, which are the results of the scenario's `expect` lines.
     pub result_panels: &'static [Panel],
     /// Shard key analysis tools, offered even if the lab has no cluster in the session.
-    pub tool_panels: &'static [Panel],
+    pub shard_key_panels: &'static [Panel],
     /// The inspector for a selection, if this lab handles it.
     pub inspect: fn(Player, &SelectedItem) -> Option<AnyView>,
     /// Returns `None` for nodes of other labs.
@@ -77,12 +77,12 @@ pub struct LabUi {
     /// Converts the lab's HTML overlay to SVG for export.
     pub overlay_svg: fn(&web_sys::Element) -> String,
     /// A timeline lane per cluster.
-    pub lane: Option<TimelineLane>,
+    pub timeline_lane: Option<TimelineLane>,
     /// Suggested queries for the "Run until" field, most useful first.
     pub run_until_suggestions: &'static [&'static str],
     /// "Run until" normally searches the text of events. These terms match the event's
     /// kind instead, because the text of unrelated events may mention them.
-    pub event_kinds: &'static [&'static str],
+    pub run_until_event_kinds: &'static [&'static str],
     pub supports_key_lookup: bool,
     /// Metrics are read at the current time rather than over the whole run.
     pub has_live_metrics: bool,
@@ -96,21 +96,21 @@ impl LabUi {
         stage: |_| StageLayers::default(),
         footer_height: |_| 0.0,
         stage_label: None,
-        starter_line: "",
+        starter_declaration: "",
         legend: &[],
         time_series: &[],
-        panels: &[],
+        inspector_panels: &[],
         result_panels: &[],
-        tool_panels: &[],
+        shard_key_panels: &[],
         inspect: |_, _| None,
         node_details: |_, _| None,
         charts: |_| ().into_any(),
         sheet: None,
         halted_view: None,
         overlay_svg: |_| String::new(),
-        lane: None,
+        timeline_lane: None,
         run_until_suggestions: &[],
-        event_kinds: &[],
+        run_until_event_kinds: &[],
         supports_key_lookup: false,
         has_live_metrics: false,
         comparison: None,
@@ -126,7 +126,7 @@ impl LabUi {
 #[derive(Clone, PartialEq)]
 pub struct NodeDetails {
     /// CSS class and label of the node's status badge.
-    pub state: (&'static str, &'static str),
+    pub status_badge: (&'static str, &'static str),
     /// Offered in addition to the generic node actions.
     pub actions: Vec<ScenarioAction>,
 }
@@ -144,7 +144,7 @@ pub struct Panel {
     pub name: &'static str,
     pub title: &'static str,
     /// Whether the panel is initially expanded.
-    pub open: bool,
+    pub initially_open: bool,
     pub view: fn(Player, RwSignal<Option<Notice>>) -> AnyView,
 }
 
@@ -156,13 +156,13 @@ pub struct StageContext {
     /// The lab's clusters that fit on the stage.
     pub clusters: Memo<Vec<usize>>,
     /// Bounds of all clusters, by cluster index.
-    pub frames: Memo<Vec<Rect>>,
+    pub cluster_bounds: Memo<Vec<Rect>>,
 }
 
 impl StageContext {
     #[must_use]
     pub fn frame(self, cluster: usize) -> Memo<Rect> {
-        let frames = self.frames;
+        let frames = self.cluster_bounds;
         Memo::new(move |_| frames.with(|frames| frames.get(cluster).copied().unwrap_or_default()))
     }
 }

@@ -3,7 +3,7 @@
 use wasm_bindgen::{JsCast, JsValue};
 
 /// Saves the current scenario for the crash screen.
-pub fn save_scenario(text: &str) {
+pub fn save_scenario_for_crash(text: &str) {
     call("shardlabSaveScenario", text);
 }
 

@@ -68,7 +68,7 @@ const GALLERY_PREFIX: &str = "gallery=";
 
 /// The fragment of a gallery scenario. Once opened, it is replaced by a link with the full text.
 #[must_use]
-pub fn gallery(name: &str) -> String {
+pub fn gallery_fragment(name: &str) -> String {
     format!("#{GALLERY_PREFIX}{name}")
 }
 
@@ -131,14 +131,14 @@ mod tests {
 
     #[test]
     fn parses_gallery_link() {
-        let state = UrlState::parse(&format!("{}&view=history", gallery("one-order")), "");
+        let state = UrlState::parse(&format!("{}&view=history", gallery_fragment("one-order")), "");
         assert_eq!(gallery_name(&state.encoded_scenario), Some("one-order"));
         assert_eq!(state.stage_mode, Some(StageMode::History));
         assert_eq!(gallery_name("1.abc"), None);
     }
 
     #[test]
-    fn empty_fragment_is_the_start_page() {
+    fn missing_or_invalid_url_parameters_use_defaults() {
         assert_eq!(UrlState::parse("", ""), UrlState::default());
         assert!(UrlState::parse("#", "?embed=1").embed);
         assert_eq!(UrlState::parse("#x&at=nonsense", "").time_micros, None);

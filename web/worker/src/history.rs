@@ -74,7 +74,7 @@ pub struct ImportError {
 /// Converts the runtime's view of a checked history to the type from which the page lays out its
 /// diagram, with one bar per operation.
 #[must_use]
-pub fn to_layout(history: OperationHistoryView) -> HistoryReport {
+pub fn to_history_report(history: OperationHistoryView) -> HistoryReport {
     let bar = |bar: HistoryBarView| OperationBar {
         client: bar.client,
         label: bar.label,

@@ -102,7 +102,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         success &= command.arg(value_name(&benchmark)).status()?.success();
     }
     if !browser.is_empty() {
-        Engine::Chromium.install()?;
+        Engine::Chromium.find_or_install()?;
         let dist = options.dist.clone().map_or_else(|| build::release_page(None), Ok)?;
         let mut bench = harness("bench")?;
         bench.arg("--dist").arg(dist).args(browser.iter().map(value_name));

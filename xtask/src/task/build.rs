@@ -16,12 +16,12 @@ const DEFAULT_PORT: u16 = 8080;
 
 fn install_wasm_tools() -> Result<()> {
     tools::install_target(WASM_TARGET)?;
-    Tool::WasmBindgen.install()
+    Tool::WasmBindgen.ensure_installed()
 }
 
 fn trunk(subcommand: &str, dist: &Path) -> Result<Command> {
     install_wasm_tools()?;
-    Tool::Trunk.install()?;
+    Tool::Trunk.ensure_installed()?;
     fs::create_dir_all(dist)?;
     let mut trunk = command("trunk");
     trunk.args([subcommand, "--skip-version-check", "--dist"]).arg(dist);
@@ -35,7 +35,7 @@ fn trunk(subcommand: &str, dist: &Path) -> Result<Command> {
 /// A wasm-pack command; `args` is split at whitespace.
 pub(super) fn wasm_pack(args: &str) -> Result<Command> {
     install_wasm_tools()?;
-    Tool::WasmPack.install()?;
+    Tool::WasmPack.ensure_installed()?;
     let mut wasm_pack = command("wasm-pack");
     wasm_pack.args(args.split_whitespace());
     Ok(wasm_pack)
@@ -62,7 +62,7 @@ pub(super) fn dev_page() -> Result<PathBuf> {
 
 /// Builds the optimized page and returns its directory.
 pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
-    Tool::WasmOpt.install()?;
+    Tool::WasmOpt.ensure_installed()?;
     let dist = root().join("dist");
     let mut trunk = trunk("build", &dist)?;
     // `--release` would make Trunk run wasm-opt. The post-build hook must first split the module
@@ -81,7 +81,7 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
 
 /// Builds the JavaScript package and returns its directory.
 pub(crate) fn package() -> Result<PathBuf> {
-    Tool::WasmOpt.install()?;
+    Tool::WasmOpt.ensure_installed()?;
     let dist = root().join("dist-package");
     shell::recreate_dir(&dist)?;
     let mut build = wasm_pack("build web/package --target web --profile wasm-release")?;
@@ -105,7 +105,7 @@ pub(crate) fn package() -> Result<PathBuf> {
 
 /// Builds the `oracle` crate as a wasm module, which checks test vectors and histories in a
 /// browser. Returns its directory.
-pub(super) fn vector_checker() -> Result<PathBuf> {
+pub(super) fn oracle_wasm() -> Result<PathBuf> {
     install_wasm_tools()?;
     // Selecting the page too makes Cargo resolve the same features and reuse its build.
     run(cargo("build -p shardlab-web -p oracle --lib --target").arg(WASM_TARGET))?;

@@ -36,7 +36,7 @@ pub(crate) fn screenshots(args: &[String]) -> Result<()> {
     let has = |flag| args.iter().any(|arg| arg.split('=').next() == Some(flag));
     let mut screenshots = harness("screenshots")?;
     if !has("--help") && !has("-h") {
-        Engine::Chromium.install()?;
+        Engine::Chromium.find_or_install()?;
         if !has("--dist") {
             screenshots.arg("--dist").arg(build::dev_page()?);
         }
@@ -45,22 +45,23 @@ pub(crate) fn screenshots(args: &[String]) -> Result<()> {
 }
 
 pub(crate) fn previews(all: bool) -> Result<()> {
-    Engine::Chromium.install()?;
+    Engine::Chromium.find_or_install()?;
     run(harness("previews")?.arg(build::dev_page()?).args(all.then_some("--all")))
 }
 
 pub(crate) fn setup(full: bool) -> Result<()> {
     [WASM_TARGET, NO_STD_TARGET].into_iter().try_for_each(tools::install_target)?;
     for tool in [Tool::Trunk, Tool::WasmPack, Tool::WasmBindgen, Tool::WasmOpt] {
-        tool.install()?;
+        tool.ensure_installed()?;
     }
-    Engine::Chromium.install()?;
-    let mut optional_install_errors = vec![NpmPackage::AXE.install().err()];
+    Engine::Chromium.find_or_install()?;
+    let mut optional_install_errors = vec![NpmPackage::AXE.ensure_installed().err()];
     if full {
         optional_install_errors
-            .extend([Engine::Firefox, Engine::WebKit].map(|engine| engine.install().err()));
-        optional_install_errors
-            .extend([NpmPackage::TYPESCRIPT, NpmPackage::VITE].map(|npm| npm.install().err()));
+            .extend([Engine::Firefox, Engine::WebKit].map(|engine| engine.find_or_install().err()));
+        optional_install_errors.extend(
+            [NpmPackage::TYPESCRIPT, NpmPackage::VITE].map(|npm| npm.ensure_installed().err()),
+        );
     }
     for error in optional_install_errors.into_iter().flatten() {
         eprintln!("warning: some tests will be skipped: {error:#}");

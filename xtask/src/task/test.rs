@@ -123,10 +123,10 @@ impl Runner<'_> {
             }
             Part::Vectors => {
                 let engines = self.engine_args()?;
-                self.run_tests(harness("vectors")?.arg(build::vector_checker()?).args(engines))
+                self.run_tests(harness("vectors")?.arg(build::oracle_wasm()?).args(engines))
             }
             Part::Package => {
-                Engine::Chromium.install()?;
+                Engine::Chromium.find_or_install()?;
                 self.run_tests(harness("package")?.arg(build::package()?))
             }
         }
@@ -196,12 +196,12 @@ impl Runner<'_> {
     /// Chromium and browsers named by `--engine` are required; others are skipped if unavailable.
     fn browsers(&mut self) -> Result<Vec<Browser>> {
         if !self.options.engine.is_empty() {
-            return self.options.engine.iter().map(|engine| engine.install()).collect();
+            return self.options.engine.iter().map(|engine| engine.find_or_install()).collect();
         }
-        let mut browsers = vec![Engine::Chromium.install()?];
+        let mut browsers = vec![Engine::Chromium.find_or_install()?];
         if self.options.full {
             for engine in [Engine::Firefox, Engine::WebKit] {
-                match engine.install() {
+                match engine.find_or_install() {
                     Ok(browser) => browsers.push(browser),
                     Err(error) => {
                         self.report.skipped += 1;

@@ -87,7 +87,7 @@ pub struct TxnStats {
     /// Rollbacks that the workload prescribes.
     pub rolled_back: u64,
     /// Transactions that committed on more than one shard.
-    pub distributed: u64,
+    pub multi_shard_commits: u64,
     /// Statements that read from all shards.
     pub scatters: u64,
     /// Round trips between the gateway and shards.
@@ -129,7 +129,7 @@ impl Client<'_> {
                 cost.scatters += u64::from(reply.traffic.scatters);
                 cost.rolled_back += u64::from(reply.command_tag == "ROLLBACK");
                 // Two-phase commit takes four messages per written shard, so more imply several.
-                cost.distributed +=
+                cost.multi_shard_commits +=
                     u64::from(reply.command_tag == "COMMIT" && reply.traffic.messages > 4);
             }
             rows = reply
@@ -204,9 +204,11 @@ pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     println!(
         "transaction         count  rolled back  distributed  scatters   rounds/txn   messages/txn"
     );
-    for (kind, TxnStats { count, rolled_back, distributed, scatters, rounds, messages }) in costs {
+    for (kind, TxnStats { count, rolled_back, multi_shard_commits, scatters, rounds, messages }) in
+        costs
+    {
         let [distributed_percent, rounds, messages] =
-            [100 * distributed, rounds, messages].map(|it| it as f64 / count as f64);
+            [100 * multi_shard_commits, rounds, messages].map(|it| it as f64 / count as f64);
         println!(
             "{kind:18}{count:7}{rolled_back:13}{distributed_percent:11.1} %{scatters:10}{rounds:13.1}{messages:15.1}"
         );

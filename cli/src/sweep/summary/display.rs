@@ -16,7 +16,7 @@ impl SweepSummary {
     /// The counts, followed by duplicate and missing seeds.
     #[must_use]
     pub fn render(&self) -> String {
-        let (mut text, missing) = (self.render_counts(), self.missing());
+        let (mut text, missing) = (self.render_counts(), self.first_missing_seeds());
         if self.duplicates > 0 {
             let _ = writeln!(text, "  {} duplicate records ignored", self.duplicates);
         }
@@ -61,9 +61,9 @@ impl SweepSummary {
             "failing": self.failing(),
             "undecided": self.undecided(),
             "untested": self.untested(),
-            "truncated": self.truncated(),
+            "truncated": self.seeds_stopped_early(),
             "missing_count": self.missing_count(),
-            "missing": self.missing(),
+            "missing": self.first_missing_seeds(),
             "expectations": expectations.iter().map(expectation).collect::<Vec<_>>(),
             "warnings": self.warnings().into_iter().map(warning).collect::<Vec<_>>(),
             "metrics": self.metrics().into_iter().map(metric).collect::<serde_json::Map<_, _>>(),
@@ -84,7 +84,7 @@ impl SweepSummary {
             }
         }
         text.push('\n');
-        let truncated = self.truncated();
+        let truncated = self.seeds_stopped_early();
         if !truncated.is_empty() {
             let (count, list) = (truncated.len(), format_seeds(&truncated));
             let _ = writeln!(text, "  {count} truncated: {list}");

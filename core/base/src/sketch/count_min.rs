@@ -43,7 +43,7 @@ impl CountMin {
 
     /// Returns `(width, depth)`.
     #[must_use]
-    pub fn size(&self) -> (u32, u32) {
+    pub fn width_and_depth(&self) -> (u32, u32) {
         (self.width, self.depth)
     }
 
@@ -83,7 +83,7 @@ mod tests {
     fn never_underestimates_and_rarely_exceeds_error_bound() {
         // With ε = 1% and δ = 5%, at most 150 of 3,000 keys may be off by over 300 of 30,000.
         let mut sketch = CountMin::with_error_bound(10_000, 50_000);
-        assert_eq!(sketch.size(), (272, 3));
+        assert_eq!(sketch.width_and_depth(), (272, 3));
         let mut rng = Rng::derive(4, 1);
         let mut exact_counts = alloc::vec![0_u32; 3_000];
         for _ in 0..30_000 {
@@ -111,6 +111,6 @@ mod tests {
         assert_eq!((sketch.count(9), sketch.total()), (5, 5));
         sketch.add(1, u32::MAX);
         assert_eq!(sketch.count(1), u32::MAX);
-        assert_eq!(CountMin::with_error_bound(0, 0).size(), (WIDTH_MAX, 14));
+        assert_eq!(CountMin::with_error_bound(0, 0).width_and_depth(), (WIDTH_MAX, 14));
     }
 }

@@ -16,7 +16,8 @@ fn is_rtl(ch: char) -> bool {
 /// Finds a control character that could make a statement display differently from how it parses.
 #[must_use]
 pub fn find_bidi_control(line: &Line<'_>) -> Option<char> {
-    let chars = line.tokens.iter().flat_map(|token| token.raw.chars()).chain(line.rest.chars());
+    let chars =
+        line.tokens.iter().flat_map(|token| token.raw.chars()).chain(line.verbatim_text.chars());
     chars.into_iter().find(|it| matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'))
 }
 

@@ -92,8 +92,8 @@ impl<'l, 't> Reader<'l, 't> {
     pub fn statement_span(&self) -> (u32, u32) {
         let start = self.line.tokens.first().map_or(self.line.start, |token| token.start);
         let end = self.line.tokens.last().map_or(start, Token::end);
-        // `rest_end` covers the untokenized text of a `title` or `summary` statement.
-        (start, end.max(self.line.rest_end))
+        // `verbatim_end` covers the untokenized text of a `title` or `summary` statement.
+        (start, end.max(self.line.verbatim_end))
     }
 
     pub fn error_at(&mut self, span: (u32, u32), message: String, suggestion: Option<&str>) {
@@ -144,7 +144,7 @@ impl<'l, 't> Reader<'l, 't> {
     }
 
     /// Reports an unknown keyword and suggests the closest one.
-    pub fn unknown<T>(
+    pub fn fail_unknown_keyword<T>(
         &mut self,
         kind: &str,
         token: Token<'_>,
@@ -191,7 +191,7 @@ impl<'l, 't> Reader<'l, 't> {
     /// - A value or the end of the line follows it.
     /// - It does not end in a digit, as node names do.
     /// - It is the last of several names, or resembles one of `keywords`.
-    pub fn option(&mut self, keywords: &[&str]) -> ParseResult<&'t str> {
+    pub fn one_of(&mut self, keywords: &[&str]) -> ParseResult<&'t str> {
         let next = self.peek();
         if let Some(token) = next.filter(|token| keywords.contains(&token.raw)) {
             self.position += 1;
@@ -276,7 +276,7 @@ impl<'l, 't> Reader<'l, 't> {
     }
 
     /// Reads a non-negative quantity in millionths of its base unit, such as microseconds for time.
-    pub fn amount(&mut self, expected: &str, unit: Unit) -> ParseResult<u64> {
+    pub fn quantity_millionths(&mut self, expected: &str, unit: Unit) -> ParseResult<u64> {
         let quantity = self.quantity(expected)?;
         if quantity.unit == unit
             && let Ok(millionths) = u64::try_from(quantity.millionths)
@@ -287,12 +287,12 @@ impl<'l, 't> Reader<'l, 't> {
     }
 
     pub fn duration(&mut self, expected: &str) -> ParseResult<Duration> {
-        self.amount(&format!("{expected} such as `150ms`"), Unit::Time).map(Duration)
+        self.quantity_millionths(&format!("{expected} such as `150ms`"), Unit::Time).map(Duration)
     }
 
     /// Reads a fraction of at most 100%, in millionths.
     pub fn fraction(&mut self, expected: &str) -> ParseResult<u32> {
-        match self.amount(&format!("{expected} such as `5%`"), Unit::Fraction)? {
+        match self.quantity_millionths(&format!("{expected} such as `5%`"), Unit::Fraction)? {
             fraction @ 0..=1_000_000 => Ok(fraction as u32),
             _ => self.expected(&format!("{expected} from 0% to 100%")),
         }
@@ -300,7 +300,7 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reads an integer in `low..=high`.
     pub fn count(&mut self, expected: &str, low: u64, high: u64) -> ParseResult<u64> {
-        let millionths = self.amount(expected, Unit::Unitless)?;
+        let millionths = self.quantity_millionths(expected, Unit::Unitless)?;
         let count = millionths / 1_000_000;
         if !millionths.is_multiple_of(1_000_000) || !(low..=high).contains(&count) {
             return self.expected(&format!("{expected} from {low} to {high}"));
@@ -320,7 +320,9 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reads a nonzero rate in bytes per second.
     pub fn byte_rate(&mut self, expected: &str) -> ParseResult<u64> {
-        match self.amount(&format!("{expected} such as `20MB/s`"), Unit::ByteRate)? / 1_000_000 {
+        match self.quantity_millionths(&format!("{expected} such as `20MB/s`"), Unit::ByteRate)?
+            / 1_000_000
+        {
             0 => self.expected(&format!("{expected} of at least `1B/s`")),
             rate => Ok(rate),
         }

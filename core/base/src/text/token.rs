@@ -51,9 +51,9 @@ pub struct Line<'t> {
     /// Empty for blank and comment-only lines.
     pub tokens: Vec<Token<'t>>,
     /// Verbatim text after one of `RAW_KEYWORDS`.
-    pub rest: String,
+    pub verbatim_text: String,
     /// Source offset at which `rest` ends; 0 unless the line starts with one of `RAW_KEYWORDS`.
-    pub rest_end: u32,
+    pub verbatim_end: u32,
     /// The trailing comment, without `#`.
     pub comment: Option<String>,
 }
@@ -86,11 +86,11 @@ pub fn tokenize(text: &str) -> Vec<Line<'_>> {
         match lines.last_mut() {
             Some(previous) if is_continuation && !previous.tokens.is_empty() => {
                 if RAW_KEYWORDS.contains(&previous.tokens[0].raw) {
-                    if !previous.rest.is_empty() {
-                        previous.rest.push(' ');
+                    if !previous.verbatim_text.is_empty() {
+                        previous.verbatim_text.push(' ');
                     }
-                    previous.rest.push_str(source_line.trim());
-                    previous.rest_end = line_start + source_line.trim_end().len() as u32;
+                    previous.verbatim_text.push_str(source_line.trim());
+                    previous.verbatim_end = line_start + source_line.trim_end().len() as u32;
                     continue;
                 }
                 previous.tokens.append(&mut scanned.tokens);
@@ -135,8 +135,8 @@ fn scan_physical_line(source_line: &str, line_start: u32) -> Line<'_> {
             (TokenKind::Word, &remaining[..word_len(remaining)])
         };
         if line.tokens.is_empty() && RAW_KEYWORDS.contains(&raw) && kind == TokenKind::Word {
-            line.rest = String::from(remaining[raw.len()..].trim());
-            line.rest_end = line_start + source_line.trim_end().len() as u32;
+            line.verbatim_text = String::from(remaining[raw.len()..].trim());
+            line.verbatim_end = line_start + source_line.trim_end().len() as u32;
             line.tokens.push(Token { kind, raw, start });
             return line;
         }
@@ -237,7 +237,7 @@ mod tests {
         for text in ["\u{feff}title  One\nseed 7", "\u{feff}# none\n\u{feff}seed 7"] {
             let lines = tokenize(text);
             let seed = lines.last().map(|line| line.tokens[0]);
-            assert!(lines[0].rest == "One" || lines[0].comment.is_some());
+            assert!(lines[0].verbatim_text == "One" || lines[0].comment.is_some());
             // Elsewhere a BOM is an ordinary character.
             let raw = if text.contains("One") { "seed" } else { "\u{feff}seed" };
             assert_eq!(seed.map(|token| token.raw), Some(raw));
@@ -248,6 +248,6 @@ mod tests {
     fn words_may_contain_colons_and_titles_are_verbatim() {
         let lines = tokenize("put seat:1 ann\ntitle  Figure 8: \"old\" # terms");
         assert_eq!(lines[0].tokens[1].raw, "seat:1");
-        assert_eq!(lines[1].rest, "Figure 8: \"old\" # terms");
+        assert_eq!(lines[1].verbatim_text, "Figure 8: \"old\" # terms");
     }
 }

@@ -258,7 +258,7 @@ fn matches_brute_force_given_full_version_order() {
 }
 
 #[test]
-fn stronger_levels_imply_weaker_ones() {
+fn clean_history_satisfies_every_level_and_g0_violates_all() {
     let clean = check_history(&["- ok a1:1", "- ok r1:[1]"], LISTS);
     assert!(LEVELS.iter().all(|level| clean.allows(level)) && clean.anomalies.is_empty());
     let with_g0 =

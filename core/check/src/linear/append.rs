@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn unique_append_becomes_swap() {
+    fn unambiguous_append_becomes_compare_and_swap() {
         let ops = [('p', "5."), ('a', "7."), ('a', "17."), ('a', "9."), ('g', "5.17.7.")];
         let (mut key_history, symbols) = key_history(&ops);
         let [after_put, after_first_append, after_second_append] =
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_append_stays_unbound() {
+    fn ambiguous_append_stays_an_append() {
         let (key_history, _) = key_history(&[('a', "b"), ('a', "ab"), ('a', "a"), ('g', "ab")]);
         assert!(key_history.effects[..3].iter().all(|effect| matches!(effect, Effect::Append(_))));
     }

@@ -130,7 +130,7 @@ impl Explainer {
                 continue;
             }
             let linearization =
-                (outcome == Some(SearchOutcome::Linearizable)).then(|| search.order());
+                (outcome == Some(SearchOutcome::Linearizable)).then(|| search.linearization());
             self.search = None;
             self.inconclusive |= !matches!(
                 outcome,

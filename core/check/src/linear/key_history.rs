@@ -112,7 +112,7 @@ impl KeyHistory {
     ) -> Self {
         let (mut key_history, mut open_ops) =
             Self::compile_completed(history, key, operations, cutoff_time);
-        let useful = key_history.useful_states(&open_ops);
+        let useful = key_history.enabling_states(&open_ops);
         open_ops.retain(|(_, _, effect)| !key_history.can_omit(*effect, &useful));
         key_history.finish(&open_ops, history);
         key_history
@@ -337,7 +337,7 @@ impl KeyHistory {
     }
 
     /// Marks the states that may enable some operation.
-    pub(super) fn useful_states(&self, open_ops: &[OpenOp]) -> Vec<bool> {
+    pub(super) fn enabling_states(&self, open_ops: &[OpenOp]) -> Vec<bool> {
         let mut useful = alloc::vec![self.has_negative_reads(); self.space.len()];
         for effect in self.effects.iter().chain(open_ops.iter().map(|(_, _, effect)| effect)) {
             if let Some(state) = effect.required_state() {
@@ -430,7 +430,7 @@ impl KeyHistory {
     }
 
     /// The states that a class may produce.
-    pub(super) fn produces(&self, class: u32) -> &[StateId] {
+    pub(super) fn producible_states(&self, class: u32) -> &[StateId] {
         let (from, to) =
             (self.produced_offsets[class as usize], self.produced_offsets[class as usize + 1]);
         &self.produced_states[from as usize..to as usize]

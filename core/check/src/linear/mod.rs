@@ -193,7 +193,7 @@ impl LinearizabilityChecker {
         let key = history.operations.first().map_or(ABSENT, |operation| operation.key);
         let verdict = Some(Verdict::Unknown);
         let partition =
-            KeyPartition { keys: alloc::vec![key], operations, verdict, order: Vec::new() };
+            KeyPartition { keys: alloc::vec![key], operations, verdict, linearization: Vec::new() };
         let zero_budget = Budget { work: 0, max_memory_words: 0 };
         Self { verdict, ..Self::with_partitions(history, zero_budget, alloc::vec![partition]) }
     }
@@ -318,7 +318,7 @@ impl LinearizabilityChecker {
             self.tasks.push_back(task);
             return;
         };
-        self.configurations += search.configurations();
+        self.configurations += search.configurations_visited();
         match (outcome, &task) {
             (SearchOutcome::NotLinearizable, task) => {
                 let (keys, operations) = task.scope(&self.partitions);
@@ -328,7 +328,7 @@ impl LinearizabilityChecker {
             }
             (SearchOutcome::Linearizable, Task::WholePartition { partition }) => {
                 self.partitions[*partition].verdict = Some(Verdict::Linearizable);
-                self.partitions[*partition].order = search.order();
+                self.partitions[*partition].linearization = search.linearization();
             }
             (SearchOutcome::OutOfMemory, Task::WholePartition { partition }) => {
                 self.partitions[*partition].verdict = Some(Verdict::Unknown);

@@ -172,7 +172,7 @@ impl MultiKeyModel {
 fn drop_omittable_open_ops(key_histories: &mut [(KeyHistory, Vec<OpenOp>)]) {
     let mut useful_ops: Vec<u32> = Vec::new();
     for (key_history, open) in key_histories.iter() {
-        let useful = key_history.useful_states(open);
+        let useful = key_history.enabling_states(open);
         let needed = open.iter().filter(|(_, _, effect)| !key_history.can_omit(*effect, &useful));
         useful_ops.extend(needed.map(|(op_index, ..)| *op_index));
     }
@@ -234,7 +234,7 @@ impl SearchModel for MultiKeyModel {
                 (&mut self.key_models[*key as usize], &mut self.next_states[*key as usize]);
             let after = key_model.step(*next, *class, history)?;
             // Prune a write if real-time order requires another value to be written first.
-            if !key_model.is_read_only(*class) && !key_model.may_begin(after) {
+            if !key_model.is_read_only(*class) && !key_model.may_enter_state(after) {
                 return None;
             }
             changes_state |= after != *next;
@@ -265,7 +265,8 @@ impl SearchModel for MultiKeyModel {
         for (key, required, reachable) in &mut self.targets {
             let mut effects =
                 self.effects[class as usize].iter().filter(|(other_key, _)| other_key == key);
-            let produces = |class: u32| self.key_models[*key as usize].key_history.produces(class);
+            let produces =
+                |class: u32| self.key_models[*key as usize].key_history.producible_states(class);
             *reachable |= effects.any(|(_, class)| produces(*class).contains(required));
         }
     }

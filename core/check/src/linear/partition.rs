@@ -17,7 +17,7 @@ pub struct KeyPartition {
     pub verdict: Option<Verdict>,
     /// The linearization found. Includes operations that never returned only where needed, and
     /// omits those that neither write nor observe.
-    pub order: Vec<u32>,
+    pub linearization: Vec<u32>,
 }
 
 /// A search to run. `partition` is an index into the list of partitions.
@@ -50,7 +50,7 @@ pub(super) fn partitions(history: &History) -> Vec<KeyPartition> {
                 keys: sets.component(root),
                 operations: Vec::new(),
                 verdict: None,
-                order: Vec::new(),
+                linearization: Vec::new(),
             });
         }
         partitions[*partition].operations.push(index);

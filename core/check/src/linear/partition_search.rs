@@ -54,18 +54,18 @@ impl PartitionSearch {
     }
 
     /// Number of configurations (state and set of linearized operations) visited.
-    pub(super) fn configurations(&self) -> u64 {
+    pub(super) fn configurations_visited(&self) -> u64 {
         match self {
-            Self::SingleKey(search) => search.configurations(),
-            Self::MultiKey(search) => search.configurations(),
+            Self::SingleKey(search) => search.configurations_visited(),
+            Self::MultiKey(search) => search.configurations_visited(),
         }
     }
 
     /// The linearization found, as indexes into the history.
-    pub(super) fn order(&self) -> Vec<u32> {
+    pub(super) fn linearization(&self) -> Vec<u32> {
         match self {
-            Self::SingleKey(search) => search.order(),
-            Self::MultiKey(search) => search.order(),
+            Self::SingleKey(search) => search.linearization(),
+            Self::MultiKey(search) => search.linearization(),
         }
     }
 }

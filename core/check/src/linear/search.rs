@@ -163,7 +163,7 @@ impl<S: SearchModel> Search<S> {
     }
 
     /// Number of configurations visited.
-    pub(super) fn configurations(&self) -> u64 {
+    pub(super) fn configurations_visited(&self) -> u64 {
         self.configurations
     }
 
@@ -197,7 +197,7 @@ impl<S: SearchModel> Search<S> {
     }
 
     /// The linearization found, as indexes into the history, including the open operations used.
-    pub(super) fn order(&self) -> Vec<u32> {
+    pub(super) fn linearization(&self) -> Vec<u32> {
         let mut use_counts = alloc::vec![0_usize; self.use_counts.len()];
         let rows = self.model.rows();
         let operation = |move_id: &u32| match (*move_id as usize).checked_sub(rows.len()) {

@@ -45,7 +45,7 @@ impl Shrinker {
         let mut remaining: Vec<u32> = operations.to_vec();
         remaining.retain(|index| {
             let operation = &history.operations[*index as usize];
-            let is_relevant = operation.return_time <= cutoff_time || history.writes(operation);
+            let is_relevant = operation.return_time <= cutoff_time || history.may_write(operation);
             operation.call_time <= cutoff_time && operation.output != Output::Failed && is_relevant
         });
         let chunk_size = (remaining.len() / 2).max(1);

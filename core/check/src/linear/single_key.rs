@@ -62,7 +62,7 @@ impl SingleKeyModel {
     }
 
     /// Whether the key may enter `state` now, because no other zone has to come first.
-    pub(super) fn may_begin(&self, state: StateId) -> bool {
+    pub(super) fn may_enter_state(&self, state: StateId) -> bool {
         self.zones.may_begin(state)
     }
 
@@ -132,7 +132,7 @@ impl SearchModel for SingleKeyModel {
 
     fn add_candidate(&mut self, class: u32) {
         self.target_reachable |=
-            self.target.is_some_and(|it| self.key_history.produces(class).contains(&it));
+            self.target.is_some_and(|it| self.key_history.producible_states(class).contains(&it));
     }
 
     fn is_target_reachable(&self) -> bool {
@@ -169,8 +169,8 @@ impl SearchModel for SingleKeyModel {
         if effect.may_exit_unobserved_state() {
             adjust_count(&mut self.resets, is_linearized);
         }
-        for index in 0..self.key_history.produces(class).len() {
-            let state = self.key_history.produces(class)[index];
+        for index in 0..self.key_history.producible_states(class).len() {
+            let state = self.key_history.producible_states(class)[index];
             let was_unproducible = self.is_unproducible(state);
             adjust_count(&mut self.producers[state as usize], is_linearized);
             self.zones.set_begun(state, is_linearized);

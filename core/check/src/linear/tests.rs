@@ -220,7 +220,7 @@ fn compare_with<M: Model>(
         match checker.verdict() {
             Some(Verdict::Linearizable) => {
                 assert!(expected, "seed {seed}: {history:?}");
-                assert_linearization(model, &history, &checker.partitions()[0].order, OPEN);
+                assert_linearization(model, &history, &checker.partitions()[0].linearization, OPEN);
                 linearizable += 1;
             }
             Some(Verdict::NotLinearizable) => {
@@ -297,7 +297,7 @@ fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation
     // Minimality: every remaining read is necessary.
     for removed in &violation.counterexample {
         let operation = history.operations[*removed as usize];
-        if !history.writes(&operation) && *removed != violation.culprit {
+        if !history.may_write(&operation) && *removed != violation.culprit {
             let mut remaining = violation.counterexample.clone();
             remaining.retain(|index| index != removed);
             assert!(

@@ -44,7 +44,7 @@ impl Zones {
             let (call_time, return_time) =
                 (key_history.rows.call_times[row], key_history.rows.return_times[row]);
             for state in key_history
-                .produces(key_history.rows.classes[row])
+                .producible_states(key_history.rows.classes[row])
                 .iter()
                 .copied()
                 .chain(effect.required_state())
@@ -55,7 +55,7 @@ impl Zones {
         // Operations that never returned have no row and are kept in `groups`, by class. `OPEN` is
         // their infinite return time.
         for group in &key_history.rows.groups {
-            for state in key_history.produces(group.class) {
+            for state in key_history.producible_states(group.class) {
                 group.call_times.iter().for_each(|call_time| include(*state, *call_time, OPEN));
             }
         }

@@ -532,7 +532,7 @@ fn multi_key_histories_match_brute_force() {
                     assert_linearization(
                         &history,
                         &partition.operations,
-                        &partition.order,
+                        &partition.linearization,
                         &partition.keys,
                         OPEN,
                     );

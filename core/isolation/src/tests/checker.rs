@@ -125,7 +125,7 @@ fn checker_is_sound_for_postgresql_levels() {
 }
 
 #[test]
-fn checker_is_sound_for_locking_levels() {
+fn checker_is_sound_for_locking_snapshot_and_optimistic_levels() {
     assert_guarantees(&[
         (IsolationLevel::LockingReadUncommitted, "read-uncommitted", false),
         (IsolationLevel::LockingReadCommitted, "read-committed", false),
@@ -166,7 +166,7 @@ fn checker_is_sound_for_no_wait_and_timestamp_levels() {
 }
 
 #[test]
-fn every_planted_bug_is_caught() {
+fn planted_bugs_are_caught_by_random_runs() {
     for (bug, level, guarantee) in [
         (Bug::IgnoreConcurrentDeletes, IsolationLevel::RepeatableRead, "snapshot-isolation"),
         (Bug::IgnoreConcurrentDeletes, IsolationLevel::Optimistic, "serializable"),
@@ -213,7 +213,8 @@ fn reused_timestamp_is_caught() {
         let mut engine = Engine::new([(1, 1), (2, 1)]);
         engine.set_bugs(bugs);
         engine.enable_access_log();
-        let (initial_versions, level) = (engine.versions(), IsolationLevel::CockroachSerializable);
+        let (initial_versions, level) =
+            (engine.latest_committed_versions(), IsolationLevel::CockroachSerializable);
         // Write skew: both transactions read both rows, and each updates a different one.
         let (first, second) = (engine.begin(level), engine.begin(level));
         for id in [first, second] {
@@ -235,7 +236,8 @@ fn reused_timestamp_is_caught() {
             engine.commit(retry),
             StatementStatus::Done(StatementOutput::Ended { committed: true })
         );
-        let (rows, accesses, histories) = (engine.rows(), engine.take_accesses(), Vec::new());
+        let (rows, accesses, histories) =
+            (engine.committed_rows(), engine.take_accesses(), Vec::new());
         let committed = Vec::from([first, retry]);
         let run = RandomRun {
             committed,

@@ -112,12 +112,13 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
         [DeadlockPolicy::Detect, DeadlockPolicy::WoundWait, DeadlockPolicy::WaitDie]
             [seed as usize % 3],
     );
-    let (initial_versions, mut committed, mut txn_count) = (engine.versions(), Vec::new(), 0);
+    let (initial_versions, mut committed, mut txn_count) =
+        (engine.latest_committed_versions(), Vec::new(), 0);
     let (mut sessions, mut waiting) = ([None; 4], Vec::new());
     for round in 0..150 {
         // Odd seeds also feed wall-clock time into the engine's timestamps.
         if seed % 2 == 1 {
-            engine.observe(Timestamp::from_wall_micros(round / 4));
+            engine.advance_clock_to(Timestamp::from_wall_micros(round / 4));
         }
         let session_txn = &mut sessions[rng.below(4) as usize];
         let id = *session_txn.get_or_insert_with(|| {
@@ -177,7 +178,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             "{levels:?} {seed}: all sessions are blocked"
         );
     }
-    let (rows, accesses) = (engine.rows(), engine.take_accesses());
+    let (rows, accesses) = (engine.committed_rows(), engine.take_accesses());
     RandomRun {
         committed,
         histories: Vec::new(),

@@ -69,7 +69,7 @@ fn gc_and_fast_path_preserve_results() {
                     active_txns[session] = begin(&mut engines);
                     collected_versions += engines[1].collect_garbage();
                 }
-                assert_eq!(engines[0].rows(), engines[1].rows(), "{level:?}");
+                assert_eq!(engines[0].committed_rows(), engines[1].committed_rows(), "{level:?}");
             }
             retained_txns = [
                 retained_txns[0] + engines[0].retained_count(),

@@ -41,7 +41,7 @@ fn historical_reads_match_model() {
         for step in 0..1_000 {
             if seed % 2 == 1 {
                 // A wall clock that jumps back and forth.
-                engine.observe(Timestamp::from_wall_micros(step + rng.below(20)));
+                engine.advance_clock_to(Timestamp::from_wall_micros(step + rng.below(20)));
             }
             let (key, value) = (rng.below(KEY_COUNT) as Key, rng.below(50) as Value);
             let latest = versions.iter().rfind(|(_, written_key, _)| *written_key == key);

@@ -54,8 +54,8 @@ fn retry_inherits_age_of_first_attempt() {
 #[test]
 fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
     let run = |steps| Schedule::run(IsolationLevel::Serializable, steps);
-    assert_eq!(run("T1 begin-read-only; T1 read *; T1 read 1").engine.tracked_reads(), 0);
-    assert_eq!(run("T1 read *; T1 read 1").engine.tracked_reads(), 2);
+    assert_eq!(run("T1 begin-read-only; T1 read *; T1 read 1").engine.ssi_read_count(), 0);
+    assert_eq!(run("T1 read *; T1 read 1").engine.ssi_read_count(), 2);
     // Skip the outcomes of the four setup steps.
     let outcomes = |steps| run(steps).outcomes[4..].join(" ");
     assert_eq!(
@@ -116,7 +116,9 @@ fn run_random_transactions(
         // Odd seeds feed the engine wall-clock readings, which makes its clock a hybrid logical
         // one.
         if seed % 2 == 1 {
-            engine.observe(Timestamp::from_wall_micros(timestamps.len() as u64 + rng.below(4)));
+            engine.advance_clock_to(Timestamp::from_wall_micros(
+                timestamps.len() as u64 + rng.below(4),
+            ));
         }
         timestamps.push(engine.now());
         let id = *client.id.get_or_insert_with(|| {
@@ -204,7 +206,7 @@ fn run_random_transactions(
         }
     }
     assert!(
-        has_serial_order(&mut committed, &mut Vec::new(), &engine.rows()),
+        has_serial_order(&mut committed, &mut Vec::new(), &engine.committed_rows()),
         "{level:?} {deadlock_policy:?} {seed}: {committed:?}"
     );
     report_count

@@ -128,7 +128,7 @@ fn has_serial_order(
         engine.commit(id);
     }
     if prefix.len() == histories.len() {
-        return engine.rows() == rows;
+        return engine.committed_rows() == rows;
     }
     (0..histories.len()).any(|index| {
         if prefix.contains(&index) {
@@ -192,7 +192,7 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
     assert!(blocked_ops.iter().all(Option::is_none), "{level:?}: a statement is still blocked");
     let histories: Vec<TxnHistory> =
         committed.into_iter().map(|index| core::mem::take(&mut histories[index])).collect();
-    (has_serial_order(&histories, &mut Vec::new(), &engine.rows()), rollbacks)
+    (has_serial_order(&histories, &mut Vec::new(), &engine.committed_rows()), rollbacks)
 }
 
 #[test]

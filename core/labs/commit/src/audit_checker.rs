@@ -29,7 +29,7 @@ pub(super) struct AuditChecker {
     min_writes_at_start: BTreeMap<u32, Vec<u64>>,
     previous_audit: Option<Rc<AuditResult>>,
     /// Number of audits that ended after some transfer began. Shows that the check was exercised.
-    pub(super) audits_after_begin: u64,
+    pub(super) audits_after_transfer_began: u64,
     /// Number of audits that began after some transfer committed.
     pub(super) audits_after_commit: u64,
     pub(super) fractured: FirstViolation,
@@ -62,7 +62,7 @@ impl AuditChecker {
                 self.min_writes_at_start.insert(client, self.min_writes.clone());
             }
             BankEventKind::AuditCompleted(audit) => {
-                return self.check_audit(seq, event, audit, settings.total);
+                return self.check_audit(seq, event, audit, settings.initial_total);
             }
             _ => {}
         }
@@ -109,7 +109,7 @@ impl AuditChecker {
         for (min_writes, subtotal) in self.min_writes.iter_mut().zip(&audit.subtotals) {
             *min_writes = subtotal.write_count.max(*min_writes);
         }
-        self.audits_after_begin += u64::from(!self.transfers.is_empty());
+        self.audits_after_transfer_began += u64::from(!self.transfers.is_empty());
         self.audits_after_commit +=
             u64::from(min_writes_at_start.iter().any(|lower_bound| *lower_bound > 0));
         violations_before != (self.fractured.is_some(), self.stale.is_some())

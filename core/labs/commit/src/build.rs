@@ -74,7 +74,7 @@ impl Spec {
             false => (index == 0).then_some(initial_shared_balance),
         };
         let accounts = (1..self.accounts).filter(|account| account % self.shards == index);
-        let accounts = accounts.map(|account| (account, self.balance));
+        let accounts = accounts.map(|account| (account, self.initial_balance));
         DurableState::with_accounts(
             share.map(|share| (SHARED_ACCOUNT, share)).into_iter().chain(accounts),
         )
@@ -104,7 +104,7 @@ impl Spec {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
     duration_metrics: keywords::DURATION_METRICS,
@@ -113,7 +113,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
-    plural: "banks",
+    plural_noun: "banks",
     max_clusters: 12,
     // A bank holds accounts, so the generic key-value `load` statement does not apply.
     holds_keys: false,
@@ -179,7 +179,7 @@ impl Setup for Spec {
         let oracle = register_if(self.has_oracle(), "oracle", builder);
         let first_replicas: Vec<NodeId> = shards.iter().chain(&control_nodes).copied().collect();
         let groups = self.register_replicas(&first_replicas, builder);
-        let initial_shared_balance = self.initial_shared_balance.unwrap_or(self.balance);
+        let initial_shared_balance = self.initial_shared_balance.unwrap_or(self.initial_balance);
         let client_node = builder.register_node("c", Role::Client);
         let settings = Rc::new(BankSettings {
             protocol: self.protocol,
@@ -190,7 +190,8 @@ impl Setup for Spec {
             groups,
             client_node,
             initial_shared_balance,
-            total: i64::from(self.accounts - 1) * self.balance + initial_shared_balance,
+            initial_total: i64::from(self.accounts - 1) * self.initial_balance
+                + initial_shared_balance,
             timeout: protocol_timeout,
             bugs: bugs.into(),
         });

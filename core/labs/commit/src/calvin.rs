@@ -22,7 +22,7 @@ impl BankNode {
     /// Debited shards whose read result has not arrived.
     fn missing_reads(&self, transfer: &Transfer) -> Vec<NodeId> {
         let mut shards = self.settings.debited_shards(&transfer.legs);
-        let results = self.read_results.get(&transfer.txn);
+        let results = self.funds_checks.get(&transfer.txn);
         shards.retain(|shard| results.is_none_or(|results| !results.contains_key(shard)));
         shards
     }
@@ -31,7 +31,7 @@ impl BankNode {
     /// check its own funds before calling this.
     fn calvin_outcome(&self, transfer: &Transfer, this_node: NodeId) -> Option<bool> {
         if self
-            .read_results
+            .funds_checks
             .get(&transfer.txn)
             .is_some_and(|results| results.values().any(|has_funds| !has_funds))
         {
@@ -71,15 +71,15 @@ impl BankNode {
         has_funds: bool,
         ctx: Ctx<'_, '_>,
     ) {
-        if let Some(active) = self.active.get(&txn) {
+        if let Some(active) = self.active_transfers.get(&txn) {
             // This node is the transfer's sequencer, which reports the outcome to the client.
-            self.read_results.entry(txn).or_default().insert(from, has_funds);
+            self.funds_checks.entry(txn).or_default().insert(from, has_funds);
             if let Some(commit) = self.calvin_outcome(&active.transfer, ctx.id) {
                 self.report_outcome(txn, commit, ctx);
             }
         } else if self.settings.shards.contains(&ctx.id) && !self.state.outcomes.contains_key(&txn)
         {
-            self.read_results.entry(txn).or_default().insert(from, has_funds);
+            self.funds_checks.entry(txn).or_default().insert(from, has_funds);
             self.run_queue(ctx);
         }
     }
@@ -109,7 +109,7 @@ impl BankNode {
     pub(super) fn run_queue(&mut self, ctx: Ctx<'_, '_>) {
         self.begin_batch();
         while let Some(next) = self.reorder_buffer.remove(&self.state.max_timestamp) {
-            self.log_uncounted(WalRecord::Queued(next), ctx);
+            self.append_to_wal(WalRecord::Queued(next), ctx);
         }
         let (mut accounts_of_earlier_transfers, mut events, mut acks) =
             (Vec::new(), Vec::new(), Vec::new());
@@ -120,7 +120,7 @@ impl BankNode {
             let is_blocked =
                 accounts.clone().any(|account| accounts_of_earlier_transfers.contains(&account));
             if !is_blocked && let Some(commit) = self.execute(&sequenced, &mut events, ctx) {
-                self.read_results.remove(&sequenced.transfer.txn);
+                self.funds_checks.remove(&sequenced.transfer.txn);
                 acks.push((
                     sequenced.sequencer,
                     Message::Ack { txn: sequenced.transfer.txn, committed: commit },
@@ -168,11 +168,11 @@ impl BankNode {
                 }
             }
             if !has_funds {
-                self.log_uncounted(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
+                self.append_to_wal(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
                 events.push((txn, BankEventKind::Rejected(TransferOutcome::InsufficientFunds)));
                 return Some(false);
             }
-            self.log_uncounted(
+            self.append_to_wal(
                 WalRecord::Prepared(PreparedTxn { branch, prepared_at: ctx.now, min_commit_ts: 0 }),
                 ctx,
             );

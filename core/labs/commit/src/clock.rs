@@ -100,7 +100,7 @@ impl BankNode {
         } else {
             self.last_timestamp
         };
-        if let Some(active) = self.active.get_mut(&txn) {
+        if let Some(active) = self.active_transfers.get_mut(&txn) {
             active.phase = CoordinatorPhase::CommitWait(timestamp);
         }
         self.commit_after_wait(txn, timestamp, ctx);

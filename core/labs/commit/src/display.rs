@@ -35,8 +35,7 @@ pub fn audit_name(audit: AttemptId) -> String {
 /// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
 pub fn format_legs(legs: &[Leg]) -> String {
-    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *legs
-    {
+    if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *legs {
         return format!("account {} to n{}", account + 1, u32::from(to) + 1);
     }
     let names = |predicate: fn(&&Leg) -> bool| -> Vec<String> {

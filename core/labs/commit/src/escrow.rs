@@ -135,7 +135,7 @@ impl BankNode {
         if peer == previous {
             return;
         }
-        self.log_uncounted(WalRecord::Reconciled { peer: from, counters: Rc::new(peer) }, ctx);
+        self.append_to_wal(WalRecord::Reconciled { peer: from, counters: Rc::new(peer) }, ctx);
         if peer.granted > previous.granted {
             self.send_counters(from, ctx);
         }

@@ -42,7 +42,7 @@ impl Payload for ReplicatedWal {
     }
 
     fn state_digest(state: &DurableState) -> u64 {
-        StableHasher::of(&(state.next_lsn, state.sum))
+        StableHasher::of(&(state.next_lsn, state.total_balance))
     }
 }
 
@@ -107,7 +107,8 @@ impl GroupMember {
     ) -> Self {
         let members =
             Membership::from_voters(settings.replicas(ctx.id).unwrap_or_default().to_vec());
-        let config = Rc::new(raft::Config { members: Rc::new(members), ..Default::default() });
+        let config =
+            Rc::new(raft::Config { initial_members: Rc::new(members), ..Default::default() });
         let is_initial_leader = settings.group_address(ctx.id) == ctx.id && ctx.now == Time::ZERO;
         let raft_node = with_raft(ctx, |ctx| {
             let mut raft_node = raft::Node::start(&config, disk, ctx);
@@ -164,8 +165,8 @@ impl GroupMember {
     /// Applies committed entries, handles leadership changes and releases deferred effects.
     fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
         self.replica.restore_from_snapshot();
-        while self.replica.apply().is_some() {}
-        let (raft_node, applied) = (self.replica.node(), self.replica.applied());
+        while self.replica.apply_next().is_some() {}
+        let (raft_node, applied) = (self.replica.node(), self.replica.applied_index());
         let term = (raft_node.role() == Role::Leader).then(|| raft_node.term());
         if self.hosted_node.as_ref().map(|(leader_term, _)| *leader_term) != term {
             self.hosted_node = None;

@@ -25,7 +25,7 @@ use shardlab_base::{Duration, NodeId, NodeTable};
 use shardlab_runtime::lab::LabView;
 
 fn describe_accounts(state: &DurableState) -> String {
-    format!("{}, total balance {}", pluralize(state.accounts.len(), "account"), state.sum)
+    format!("{}, total balance {}", pluralize(state.accounts.len(), "account"), state.total_balance)
 }
 
 /// Label-value pairs for the node inspector.
@@ -205,7 +205,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
             .has_shared_account()
             .then(|| (ledger.shared_balance(), metrics.unseen_withdrawals())),
         shards: shards.iter().map(|it| shard_view(view, &ledger, it)).collect(),
-        total: ledger.settings.total,
+        total: ledger.settings.initial_total,
         observed_total: ledger.observed_total(),
         transfers: metrics.timelines.iter().rev().map(transfer).collect(),
     })

@@ -444,7 +444,7 @@ impl Invariant<Process> for BankInvariant {
             Self::LocksReleased => {
                 (monitor.prepare_count == 0).then_some("no shard ever held a lock")
             }
-            Self::ConsistentAudits => (monitor.audits.audits_after_begin == 0)
+            Self::ConsistentAudits => (monitor.audits.audits_after_transfer_began == 0)
                 .then_some("no audit ended after a transfer had begun"),
             Self::FreshAudits => {
                 (monitor.audits.audits_after_commit == 0).then_some("no audit began after a commit")
@@ -459,7 +459,7 @@ impl Invariant<Process> for BankInvariant {
                 Some("the checker's limit on partly applied transfers was exceeded")
             }
             Self::Serializable => (monitor.serializability.completed_transfers
-                + monitor.audits.audits_after_begin
+                + monitor.audits.audits_after_transfer_began
                 < 2)
             .then_some("fewer than two transactions completed"),
         }
@@ -490,7 +490,7 @@ impl Invariant<Process> for BankInvariant {
                 format!("{} acquired", pluralize(sum(|monitor| monitor.prepare_count), "lock"))
             }
             Self::ConsistentAudits => {
-                pluralize(sum(|monitor| monitor.audits.audits_after_begin), "audit")
+                pluralize(sum(|monitor| monitor.audits.audits_after_transfer_began), "audit")
             }
             Self::FreshAudits => {
                 pluralize(sum(|monitor| monitor.audits.audits_after_commit), "audit")
@@ -500,7 +500,7 @@ impl Invariant<Process> for BankInvariant {
                     "{} checked",
                     pluralize(
                         sum(|monitor| monitor.serializability.completed_transfers
-                            + monitor.audits.audits_after_begin),
+                            + monitor.audits.audits_after_transfer_began),
                         "transaction"
                     )
                 )

@@ -119,7 +119,7 @@ impl<'w> GlobalLedger<'w> {
 
     /// The sum seen by a reader that waits for locks.
     pub(super) fn observed_total(&self) -> i64 {
-        let mut total: i64 = self.states().map(|state| state.sum).sum();
+        let mut total: i64 = self.states().map(|state| state.total_balance).sum();
         for prepared in self.states().flat_map(|state| state.prepared.values()) {
             let branch = &prepared.branch;
             if self.states().any(|it| it.has_committed(branch.txn)) {
@@ -136,7 +136,10 @@ impl<'w> GlobalLedger<'w> {
             Protocol::Escrow => {
                 // `net_granted` is the escrow that a shard sent minus what it received, so the sum
                 // over all shards is the amount in transit.
-                return self.states().map(|it| it.sum + it.share_summary().net_granted).sum();
+                return self
+                    .states()
+                    .map(|it| it.total_balance + it.share_summary().net_granted)
+                    .sum();
             }
             _ => {}
         }
@@ -165,8 +168,8 @@ impl<'w> GlobalLedger<'w> {
 
     /// The sum without the effects of transfers that Calvin's sequencer still tracks.
     fn total_excluding_sequenced(&self) -> i64 {
-        let mut total: i64 = self.states().map(|state| state.sum).sum();
-        for (txn, sequenced) in self.states().flat_map(|state| state.sequenced.iter()) {
+        let mut total: i64 = self.states().map(|state| state.total_balance).sum();
+        for (txn, sequenced) in self.states().flat_map(|state| state.unacked_sequenced.iter()) {
             for leg in &*sequenced.transfer.legs {
                 let shard = self.settings.initial_shard(leg.account);
                 if self.nodes.iter().any(|it| it.address == shard && it.state.has_committed(*txn)) {
@@ -186,7 +189,7 @@ impl<'w> GlobalLedger<'w> {
         self.states().any(|state| {
             state.prepared.contains_key(&txn)
                 || state.sagas.contains_key(&txn)
-                || state.sequenced.contains_key(&txn)
+                || state.unacked_sequenced.contains_key(&txn)
         })
     }
 

@@ -188,7 +188,7 @@ impl BankMetrics {
     /// Commits acknowledged to clients.
     #[must_use]
     pub fn committed(&self) -> u64 {
-        self.latency.total()
+        self.latency.sample_count()
     }
 
     pub(super) fn has_migrations(&self) -> bool {
@@ -228,7 +228,7 @@ impl BankMetrics {
 
     /// Counts attempts, not transfers.
     #[must_use]
-    pub fn aborted(&self) -> u64 {
+    pub fn aborted_attempts(&self) -> u64 {
         self.conflicts + self.transient_aborts + self.permanent_aborts + self.misrouted
     }
 
@@ -476,9 +476,9 @@ impl MetricsCollector for BankMetrics {
             clusters.clone().any(predicate).then(|| Number::count(sum(select)))
         };
         match metric {
-            "audits" => count_if(|it| it.audits_begun > 0, |it| it.audit_latency.total()),
+            "audits" => count_if(|it| it.audits_begun > 0, |it| it.audit_latency.sample_count()),
             "audit-restarts" => count_if(|it| it.audits_begun > 0, |it| it.audit_restarts),
-            "audit-time" => (sum(|it| it.audit_latency.total()) > 0)
+            "audit-time" => (sum(|it| it.audit_latency.sample_count()) > 0)
                 .then(|| max_of(&|it| it.audit_latency.mean())),
             "deadlocks" => count_if(
                 |it| it.waits_for.deadlock_count.is_some(),

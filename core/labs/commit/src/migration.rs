@@ -106,15 +106,15 @@ impl DurableState {
     /// `sign` is 1 to apply the leg and -1 to undo it.
     pub(super) fn apply_leg(&mut self, leg: &Leg, sign: i64, timestamp: u64) {
         if let AccountLocation::Incoming { .. } = leg.location {
-            self.forwarding.remove(&leg.account);
+            self.forwarding_shards.remove(&leg.account);
             self.accounts.entry(leg.account).or_default();
         }
         self.adjust_balance(leg.account, sign * leg.delta, timestamp);
         if let Some(to) = leg.destination() {
             // `sum` is the shard's total balance. The leg has just emptied the account, so this
             // subtracts zero, unless a planted bug let another transfer ignore the lock.
-            self.sum -= self.accounts.remove(&leg.account).map_or(0, |it| it.balance);
-            self.forwarding.insert(leg.account, to);
+            self.total_balance -= self.accounts.remove(&leg.account).map_or(0, |it| it.balance);
+            self.forwarding_shards.insert(leg.account, to);
         }
     }
 
@@ -157,7 +157,7 @@ impl BankNode {
     /// Sends clients the forwarding addresses of the branch's migrated accounts.
     pub(super) fn redirect(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
         for leg in &*branch.legs {
-            if let Some(to) = self.state.forwarding.get(&leg.account).copied() {
+            if let Some(to) = self.state.forwarding_shards.get(&leg.account).copied() {
                 self.send(
                     self.settings.client_node,
                     Message::Redirect { txn: branch.txn, account: leg.account, shard_index: to },
@@ -177,7 +177,7 @@ impl BankNode {
     ) {
         // A migration's participants are its source and then its destination.
         if let Some(destination) =
-            self.active.get_mut(&txn).and_then(|it| it.participants.get_mut(1))
+            self.active_transfers.get_mut(&txn).and_then(|it| it.participants.get_mut(1))
         {
             destination.branch = with_delta(&destination.branch, balance);
         }

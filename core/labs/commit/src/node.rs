@@ -29,7 +29,7 @@ pub struct BankNode {
     pub(super) settings: Rc<BankSettings>,
     pub(super) state: DurableState,
     /// Transfers that this node coordinates.
-    pub(super) active: BTreeMap<AttemptId, ActiveTransfer>,
+    pub(super) active_transfers: BTreeMap<AttemptId, ActiveTransfer>,
     /// Distinguishes this run of the node from earlier ones: its boot time, on a clock that is
     /// monotonic across crashes. If the node is replicated by Raft, a failover acts as a restart,
     /// and this is not a time but the leader's term, counted from zero.
@@ -42,7 +42,7 @@ pub struct BankNode {
     /// Calvin: transfers received out of order, by their predecessor's sequence number.
     pub(super) reorder_buffer: BTreeMap<u64, Rc<SequencedTransfer>>,
     /// Calvin: whether each debited shard has sufficient funds.
-    pub(super) read_results: BTreeMap<AttemptId, BTreeMap<NodeId, bool>>,
+    pub(super) funds_checks: BTreeMap<AttemptId, BTreeMap<NodeId, bool>>,
     /// Records collected since `begin_batch`.
     batch: Option<Vec<WalRecord>>,
     /// Parallel commits: prepare timestamps collected from other participants while in doubt.
@@ -71,18 +71,18 @@ impl BankNode {
             // This planted bug forgets the transfers that the coordinator has yet to finish.
             state.unacked_commits.clear();
             state.sagas.clear();
-            state.sequenced.clear();
+            state.unacked_sequenced.clear();
         }
         Self {
             settings: settings.clone(),
             last_timestamp: state.max_timestamp,
             state,
-            active: BTreeMap::new(),
+            active_transfers: BTreeMap::new(),
             incarnation,
             pending_reads: BTreeMap::new(),
             waiters: Vec::new(),
             reorder_buffer: BTreeMap::new(),
-            read_results: BTreeMap::new(),
+            funds_checks: BTreeMap::new(),
             batch: None,
             recovery_votes: BTreeMap::new(),
             unreported_messages: 0,
@@ -96,14 +96,17 @@ impl BankNode {
         for txn in state.prepared.keys() {
             ctx.set_timer(Timer::InDoubt(*txn), RECOVERY_DELAY);
         }
-        for txn in
-            state.unacked_commits.keys().chain(state.sagas.keys()).chain(state.sequenced.keys())
+        for txn in state
+            .unacked_commits
+            .keys()
+            .chain(state.sagas.keys())
+            .chain(state.unacked_sequenced.keys())
         {
             ctx.set_timer(Timer::CoordinatorTimeout(*txn), RECOVERY_DELAY);
         }
         self.recover_sagas();
-        for sequenced in self.state.sequenced.clone().values() {
-            self.activate_sequenced(sequenced);
+        for sequenced in self.state.unacked_sequenced.clone().values() {
+            self.track_sequenced_transfer(sequenced);
         }
         if self.settings.protocol.has_shared_account() {
             // The escrow and counter protocols divide one account among all shards. Each shard
@@ -132,7 +135,7 @@ impl BankNode {
     }
 
     pub fn active(&self) -> impl Iterator<Item = &ActiveTransfer> {
-        self.active.values()
+        self.active_transfers.values()
     }
 
     pub(super) fn has_bug(&self, bug: Bug) -> bool {
@@ -158,12 +161,12 @@ impl BankNode {
     /// durable.
     pub(super) fn log_forced(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
         self.unreported_writes += 1;
-        self.log_uncounted(record, ctx);
+        self.append_to_wal(record, ctx);
     }
 
     /// Logs a record that the protocol's cost metric does not count as a forced write. Only the
     /// accounting differs from `log_forced`: later effects of this step still wait for the write.
-    pub(super) fn log_uncounted(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
+    pub(super) fn append_to_wal(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
         if let Some(batch) = &mut self.batch {
             self.state.apply(&record);
             return batch.push(record);
@@ -224,7 +227,7 @@ impl BankNode {
     /// ordered locking takes locks in shard order, and a migration's destination needs the source's
     /// balance.
     pub(super) fn send_prepares(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.get_mut(&txn) else { return };
+        let Some(active) = self.active_transfers.get_mut(&txn) else { return };
         active.phase = CoordinatorPhase::Voting;
         let mut participants = active.participants.clone();
         if txn.is_migration() {
@@ -268,8 +271,10 @@ impl BankNode {
         outcome: TransferOutcome,
         ctx: Ctx<'_, '_>,
     ) -> bool {
-        let Some(active) =
-            self.active.get_mut(&txn).filter(|active| active.phase == CoordinatorPhase::Voting)
+        let Some(active) = self
+            .active_transfers
+            .get_mut(&txn)
+            .filter(|active| active.phase == CoordinatorPhase::Voting)
         else {
             return false;
         };
@@ -294,7 +299,7 @@ impl BankNode {
 
     /// Aborts a transfer if it is still active.
     pub(super) fn abort(&mut self, txn: AttemptId, reason: TransferOutcome, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.remove(&txn) else { return };
+        let Some(active) = self.active_transfers.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         for Participant { shard, .. } in active.participants {
             self.send(shard, Message::Decision { txn, commit: false, commit_ts: 0 }, ctx);
@@ -312,7 +317,7 @@ impl BankNode {
     ) {
         self.last_timestamp += 1;
         if self.last_timestamp > self.state.max_timestamp {
-            self.log_uncounted(WalRecord::MaxTimestamp(self.last_timestamp + TIMESTAMP_BATCH), ctx);
+            self.append_to_wal(WalRecord::MaxTimestamp(self.last_timestamp + TIMESTAMP_BATCH), ctx);
         } else {
             // The reservation covering this timestamp may not be durable yet, so hold the reply
             // until all earlier writes complete.
@@ -428,7 +433,7 @@ impl BankNode {
 
     fn on_coordinator_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         if let Some(CoordinatorPhase::CommitWait(timestamp)) =
-            self.active.get(&txn).map(|active| active.phase)
+            self.active_transfers.get(&txn).map(|active| active.phase)
         {
             return self.commit_after_wait(txn, timestamp, ctx);
         }

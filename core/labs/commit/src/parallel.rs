@@ -38,7 +38,7 @@ impl BankNode {
         (outcome, timestamp): (TransferOutcome, u64),
         ctx: Ctx<'_, '_>,
     ) {
-        let Some(active) = self.active.get_mut(&txn) else {
+        let Some(active) = self.active_transfers.get_mut(&txn) else {
             return self.on_recovery_vote(from, txn, (outcome, timestamp), ctx);
         };
         active.commit_ts = active.commit_ts.max(timestamp);
@@ -50,7 +50,7 @@ impl BankNode {
 
     /// Announces the commit without logging it, because the durable prepares already imply it.
     fn commit_implicitly(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.remove(&txn) else { return };
+        let Some(active) = self.active_transfers.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         self.respond(active.client, txn, TransferOutcome::Committed, ctx);
         for participant in active.participants {
@@ -64,7 +64,7 @@ impl BankNode {
     }
 
     pub(super) fn on_parallel_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.get(&txn) else { return };
+        let Some(active) = self.active_transfers.get(&txn) else { return };
         let missing: Vec<NodeId> = active
             .participants
             .iter()
@@ -100,7 +100,7 @@ impl BankNode {
     pub(super) fn query_participants(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
         let txn = branch.txn;
         ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
-        if self.active.contains_key(&txn) {
+        if self.active_transfers.contains_key(&txn) {
             // This node is also the coordinator, which already queries.
             return;
         }

@@ -39,7 +39,7 @@ impl BankNode {
                 return match leg.location {
                     // The account is migrating to this shard, so it does not exist here yet.
                     AccountLocation::Incoming { .. } => None,
-                    _ if self.state.forwarding.contains_key(&leg.account) => {
+                    _ if self.state.forwarding_shards.contains_key(&leg.account) => {
                         Some(TransferOutcome::AccountMoved)
                     }
                     _ => Some(TransferOutcome::AccountMissing),
@@ -157,7 +157,7 @@ impl BankNode {
         self.schedule_wakeup(ctx);
         let keeps_outcome = self.keeps_outcome(&branch, ctx);
         if !commit {
-            self.log_uncounted(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);
+            self.append_to_wal(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);
             return Some(BankEventKind::Aborted);
         }
         let commit_record = WalRecord::Committed { txn, commit_ts, keep_outcome: keeps_outcome };
@@ -165,7 +165,7 @@ impl BankNode {
         if is_secondary || matches!(self.settings.protocol, Protocol::Parallel | Protocol::Calvin) {
             // No forced write is needed. If a crash loses this record, the branch recovers as
             // prepared and learns the outcome from the other shards again.
-            self.log_uncounted(commit_record, ctx);
+            self.append_to_wal(commit_record, ctx);
         } else {
             self.log_forced(commit_record, ctx);
         }

@@ -44,7 +44,7 @@ impl BankNode {
         // makes the first shard the primary.
         let participants =
             if is_new { Vec::new() } else { self.split_by_shard(&transfer, None, 0) };
-        self.active.insert(
+        self.active_transfers.insert(
             txn,
             ActiveTransfer {
                 transfer,
@@ -68,7 +68,7 @@ impl BankNode {
         phase: CoordinatorPhase,
         ctx: Ctx<'_, '_>,
     ) {
-        let Some(active) = self.active.get_mut(&txn) else { return };
+        let Some(active) = self.active_transfers.get_mut(&txn) else { return };
         active.phase = phase;
         let purpose = if phase == CoordinatorPhase::AwaitingStartTs {
             TimestampPurpose::Start
@@ -90,11 +90,11 @@ impl BankNode {
         purpose: TimestampPurpose,
         ctx: Ctx<'_, '_>,
     ) {
-        let Some(active) = self.active.get(&txn) else { return };
+        let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::AwaitingStartTs => {
                 let participants = self.split_by_shard(&active.transfer.clone(), None, timestamp);
-                if let Some(active) = self.active.get_mut(&txn) {
+                if let Some(active) = self.active_transfers.get_mut(&txn) {
                     active.participants = participants;
                 }
                 self.send_prepares(txn, ctx);
@@ -109,7 +109,7 @@ impl BankNode {
 
     pub(super) fn commit_percolator(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
         let primary_last = self.has_bug(Bug::PrimaryLast);
-        let Some(active) = self.active.get_mut(&txn) else { return };
+        let Some(active) = self.active_transfers.get_mut(&txn) else { return };
         active.commit_ts = timestamp;
         let secondaries_first = primary_last && active.participants.len() > 1;
         active.phase = if secondaries_first {
@@ -124,7 +124,7 @@ impl BankNode {
     }
 
     fn send_commit(&mut self, txn: AttemptId, recipients: Recipients, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.get(&txn) else { return };
+        let Some(active) = self.active_transfers.get(&txn) else { return };
         let timestamp = active.commit_ts;
         let shards: Vec<NodeId> =
             active.participants.iter().map(|participant| participant.shard).collect();
@@ -144,7 +144,7 @@ impl BankNode {
         committed: bool,
         ctx: Ctx<'_, '_>,
     ) {
-        let Some(active) = self.active.get_mut(&txn) else { return };
+        let Some(active) = self.active_transfers.get_mut(&txn) else { return };
         let client = active.client;
         let is_primary =
             active.participants.first().is_some_and(|participant| participant.shard == from);
@@ -158,7 +158,7 @@ impl BankNode {
                 self.send_commit(txn, Recipients::Secondaries, ctx);
                 self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
                 ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
-                self.active.remove(&txn);
+                self.active_transfers.remove(&txn);
             }
             CoordinatorPhase::QueryingPrimary if is_primary => {
                 let outcome = if committed {
@@ -168,7 +168,7 @@ impl BankNode {
                 };
                 self.respond(client, txn, outcome, ctx);
                 ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
-                self.active.remove(&txn);
+                self.active_transfers.remove(&txn);
             }
             CoordinatorPhase::CommittingPrimary if is_primary => {
                 self.abort(txn, TransferOutcome::Expired, ctx);
@@ -205,7 +205,7 @@ impl BankNode {
     }
 
     pub(super) fn on_percolator_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.get(&txn) else { return };
+        let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::QueryingPrimary => {
                 let Some(primary) =

@@ -65,7 +65,7 @@ impl BankNode {
         // These serve other commit protocols. A saga has no in-doubt state and no timestamps.
         let (decider, start_ts) = (None, 0);
         let steps = order_steps(self.split_by_shard(&transfer, decider, start_ts));
-        self.active.insert(
+        self.active_transfers.insert(
             transfer.txn,
             ActiveTransfer { transfer, client: from, participants: steps, phase, commit_ts: 0 },
         );
@@ -83,7 +83,7 @@ impl BankNode {
     }
 
     fn send_current_step(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.get(&txn) else { return };
+        let Some(active) = self.active_transfers.get(&txn) else { return };
         let (index, message): (usize, fn(_) -> Message) = match active.phase {
             CoordinatorPhase::Compensating { step_index: index, .. } => {
                 (index, Message::Compensate)
@@ -102,7 +102,7 @@ impl BankNode {
     /// The saga, if `step` is its current step. `None` means that a reply for `step` is stale.
     fn saga_at_step(&self, step: SagaStepId) -> Option<&ActiveTransfer> {
         let (txn, _) = step;
-        let active = self.active.get(&txn)?;
+        let active = self.active_transfers.get(&txn)?;
         let (CoordinatorPhase::Executing { step_index: index, .. }
         | CoordinatorPhase::Compensating { step_index: index, .. }) = active.phase
         else {
@@ -116,7 +116,7 @@ impl BankNode {
     }
 
     fn advance_saga(&mut self, txn: AttemptId, phase: CoordinatorPhase, ctx: Ctx<'_, '_>) {
-        if let Some(active) = self.active.get_mut(&txn) {
+        if let Some(active) = self.active_transfers.get_mut(&txn) {
             active.phase = phase;
         }
         self.send_current_step(txn, ctx);
@@ -189,7 +189,7 @@ impl BankNode {
     }
 
     fn end_saga(&mut self, txn: AttemptId, outcome: TransferOutcome, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.remove(&txn) else { return };
+        let Some(active) = self.active_transfers.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         // The response need not wait for the end record: replaying the steps yields the same
         // outcome.
@@ -199,13 +199,13 @@ impl BankNode {
             BankEventKind::Decided { commit: outcome == TransferOutcome::Committed },
             ctx,
         );
-        self.log_uncounted(WalRecord::Ended(txn), ctx);
+        self.append_to_wal(WalRecord::Ended(txn), ctx);
     }
 
     /// Aborts the saga if the unanswered step only debits, and otherwise resends the step. A saga
     /// recovered from the log always resends, because later steps may have run before the crash.
     pub(super) fn on_saga_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.get(&txn) else { return };
+        let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::Executing { step_index: index, is_recovered: false }
                 if active.participants[index].branch.legs.iter().all(|leg| leg.delta < 0) =>

@@ -32,7 +32,7 @@ impl BankNode {
 
     pub(super) fn sequence(&mut self, from: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
         let txn = transfer.txn;
-        if self.active.len() >= MAX_IN_FLIGHT {
+        if self.active_transfers.len() >= MAX_IN_FLIGHT {
             // Overload is reported to the client like a timeout.
             return self.respond(from, txn, TransferOutcome::Expired, ctx);
         }
@@ -43,7 +43,7 @@ impl BankNode {
         let sequence = self.state.max_timestamp + 1;
         let sequenced =
             Rc::new(SequencedTransfer { transfer, sequence, predecessors, sequencer: ctx.id });
-        self.activate_sequenced(&sequenced);
+        self.track_sequenced_transfer(&sequenced);
         self.log_forced(WalRecord::Sequenced(sequenced), ctx);
         self.send_sequenced(txn, ctx);
         self.emit(txn, BankEventKind::Sequenced(sequence), ctx);
@@ -51,10 +51,10 @@ impl BankNode {
 
     /// Starts tracking a transfer. Calvin has no votes: `Voting` means that no outcome is known
     /// yet.
-    pub(super) fn activate_sequenced(&mut self, sequenced: &SequencedTransfer) {
+    pub(super) fn track_sequenced_transfer(&mut self, sequenced: &SequencedTransfer) {
         let (transfer, from) = (sequenced.transfer.clone(), self.settings.client_node);
         let participants = self.split_by_shard(&transfer, None, sequenced.sequence);
-        self.active.insert(
+        self.active_transfers.insert(
             transfer.txn,
             ActiveTransfer {
                 transfer,
@@ -68,8 +68,10 @@ impl BankNode {
 
     /// Sends a transfer to the participants that have not acknowledged it.
     pub(super) fn send_sequenced(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let sequenced = self.state.sequenced.get(&txn).cloned();
-        let (Some(sequenced), Some(active)) = (sequenced, self.active.get(&txn)) else { return };
+        let sequenced = self.state.unacked_sequenced.get(&txn).cloned();
+        let (Some(sequenced), Some(active)) = (sequenced, self.active_transfers.get(&txn)) else {
+            return;
+        };
         for participant in
             active.participants.clone().into_iter().filter(|participant| !participant.has_confirmed)
         {
@@ -81,7 +83,7 @@ impl BankNode {
     /// Responds to the client, at most once.
     pub(super) fn report_outcome(&mut self, txn: AttemptId, commit: bool, ctx: Ctx<'_, '_>) {
         let Some(active) =
-            self.active.get_mut(&txn).filter(|it| it.phase == CoordinatorPhase::Voting)
+            self.active_transfers.get_mut(&txn).filter(|it| it.phase == CoordinatorPhase::Voting)
         else {
             return;
         };
@@ -102,15 +104,15 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         self.report_outcome(txn, commit, ctx);
-        let Some(active) = self.active.get_mut(&txn) else { return };
+        let Some(active) = self.active_transfers.get_mut(&txn) else { return };
         for participant in &mut active.participants {
             participant.has_confirmed |= participant.shard == from;
         }
         if active.participants.iter().all(|participant| participant.has_confirmed) {
-            self.active.remove(&txn);
-            self.read_results.remove(&txn);
+            self.active_transfers.remove(&txn);
+            self.funds_checks.remove(&txn);
             ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
-            self.log_uncounted(WalRecord::Ended(txn), ctx);
+            self.append_to_wal(WalRecord::Ended(txn), ctx);
         }
     }
 

@@ -28,7 +28,7 @@ pub struct BankSettings {
     /// among all shards.
     pub initial_shared_balance: i64,
     /// Initial sum of all balances.
-    pub total: i64,
+    pub initial_total: i64,
     pub timeout: Duration,
     pub bugs: Rc<[Bug]>,
 }

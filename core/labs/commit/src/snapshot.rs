@@ -50,7 +50,7 @@ impl DurableState {
     /// `None` if the needed versions have been evicted.
     fn subtotal(&self, query: AuditRead) -> Option<Subtotal> {
         let mut subtotal =
-            Subtotal { sum: self.sum, write_count: self.write_count, uncertain_ts: 0 };
+            Subtotal { sum: self.total_balance, write_count: self.write_count, uncertain_ts: 0 };
         for (timestamp, delta) in
             self.recent_commits.iter().filter(|(timestamp, _)| *timestamp > query.read_ts)
         {
@@ -77,7 +77,7 @@ impl BankNode {
         if self.settings.clock != TimestampSource::Oracle
             && query.read_ts > self.state.max_timestamp
         {
-            self.log_uncounted(WalRecord::MaxTimestamp(query.read_ts), ctx);
+            self.append_to_wal(WalRecord::MaxTimestamp(query.read_ts), ctx);
         }
         let blockers = self.state.prepared.keys().copied().collect();
         self.pending_reads.insert(query.audit.client, PendingRead { from, query, blockers });

@@ -116,7 +116,7 @@ pub struct Spec {
     pub initial_shared_balance: Option<i64>,
     pub accounts: u32,
     /// Initial balance of each account.
-    pub balance: i64,
+    pub initial_balance: i64,
     /// Number of background transfer clients.
     pub clients: u32,
     /// Number of background clients that migrate accounts.
@@ -144,7 +144,7 @@ impl Default for Spec {
             locking: LockPolicy::NoWait,
             initial_shared_balance: None,
             accounts: 12,
-            balance: 100,
+            initial_balance: 100,
             clients: 0,
             migration_clients: 0,
             shards_per_txn: 2,
@@ -329,7 +329,7 @@ impl Spec {
                 self.accounts = accounts as u32;
                 reader.next_token();
                 if reader.accept("=") {
-                    self.balance =
+                    self.initial_balance =
                         reader.count("an initial balance", 0, MAX_INITIAL_BALANCE)? as i64;
                 }
                 return Ok(());

@@ -23,7 +23,7 @@ impl BankNode {
         // Two-phase commit takes no start timestamp.
         let (decider, start_ts) = (Some(ctx.id), 0);
         let participants = self.split_by_shard(&transfer, decider, start_ts);
-        self.active.insert(
+        self.active_transfers.insert(
             txn,
             ActiveTransfer {
                 transfer,
@@ -38,7 +38,7 @@ impl BankNode {
 
     /// Logs and announces the commit after a unanimous yes vote.
     pub(super) fn commit(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
-        let Some(active) = self.active.remove(&txn) else { return };
+        let Some(active) = self.active_transfers.remove(&txn) else { return };
         let shards: Rc<[NodeId]> =
             active.participants.iter().map(|participant| participant.shard).collect();
         let reply_before_logging = self.has_bug(Bug::CommitUnlogged);
@@ -52,7 +52,7 @@ impl BankNode {
         self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
         if self.has_bug(Bug::ForgetCommit) {
-            self.log_uncounted(WalRecord::Ended(txn), ctx);
+            self.append_to_wal(WalRecord::Ended(txn), ctx);
         }
     }
 
@@ -75,13 +75,13 @@ impl BankNode {
         *shards = shards.iter().copied().filter(|shard| *shard != from).collect();
         if shards.is_empty() {
             ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
-            self.log_uncounted(WalRecord::Ended(txn), ctx);
+            self.append_to_wal(WalRecord::Ended(txn), ctx);
         }
     }
 
     /// Answers an in-doubt participant; stays silent while undecided.
     pub(super) fn on_outcome_query(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        if self.active.contains_key(&txn) {
+        if self.active_transfers.contains_key(&txn) {
             return;
         }
         let timestamp = self.state.unacked_commits.get(&txn).map(|(_, commit_ts)| *commit_ts);

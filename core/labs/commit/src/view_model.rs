@@ -24,13 +24,13 @@ pub struct Imbalance {
 /// The current accounts, locks and recent transfers of a bank.
 #[must_use]
 pub fn bank(session: &Session, cluster: usize) -> Option<BankView> {
-    inspect::bank(session.cluster_view::<Process>(cluster)?)
+    inspect::bank(session.lab_view::<Process>(cluster)?)
 }
 
 /// The imbalance of every bank over the computed part of the run.
 #[must_use]
 pub fn imbalances(session: &Session) -> Vec<Imbalance> {
-    let banks = session.final_views::<Process>().filter_map(|view| {
+    let banks = session.final_lab_views::<Process>().filter_map(|view| {
         let series = view.lab_metrics()?.imbalance_series(view.cluster.now());
         Some(Imbalance {
             name: view.cluster.name().into(),
@@ -44,5 +44,5 @@ pub fn imbalances(session: &Session) -> Vec<Imbalance> {
 /// The cost per transfer in every bank that has committed one, over the computed part of the run.
 #[must_use]
 pub fn transfer_costs(session: &Session) -> Vec<TransferCost> {
-    session.final_views::<Process>().filter_map(TransferCost::from_view).collect()
+    session.final_lab_views::<Process>().filter_map(TransferCost::from_view).collect()
 }

@@ -69,9 +69,9 @@ pub struct SagaState {
 pub struct DurableState {
     pub accounts: BTreeMap<u32, Account>,
     /// Destination shard index of each account that migrated away.
-    pub forwarding: BTreeMap<u32, u8>,
+    pub forwarding_shards: BTreeMap<u32, u8>,
     /// Sum of the balances in `accounts`.
-    pub sum: i64,
+    pub total_balance: i64,
     pub prepared: BTreeMap<AttemptId, PreparedTxn>,
     /// Highest attempt number seen from each client. Prepares up to it are rejected as stale.
     pub last_seen_attempt: BTreeMap<u32, u32>,
@@ -95,7 +95,7 @@ pub struct DurableState {
     /// Highest timestamp evicted from `recent_commits`.
     pub gc_horizon: u64,
     /// Sequencer: transfers not yet acknowledged by all participants.
-    pub sequenced: BTreeMap<AttemptId, Rc<SequencedTransfer>>,
+    pub unacked_sequenced: BTreeMap<AttemptId, Rc<SequencedTransfer>>,
     /// Sequencer: the last sequence number assigned to each shard.
     pub last_sequence: BTreeMap<NodeId, u64>,
     /// Calvin shard: unfinished transfers in sequence order.
@@ -254,7 +254,7 @@ impl DurableState {
             WalRecord::Ended(txn) => {
                 self.unacked_commits.remove(txn);
                 self.sagas.remove(txn);
-                self.sequenced.remove(txn);
+                self.unacked_sequenced.remove(txn);
             }
             WalRecord::MaxTimestamp(limit) => self.max_timestamp = *limit,
             WalRecord::Sequenced(sequenced) => {
@@ -264,7 +264,7 @@ impl DurableState {
                 for (shard, _) in &sequenced.predecessors {
                     self.last_sequence.insert(*shard, sequenced.sequence);
                 }
-                self.sequenced.insert(sequenced.transfer.txn, sequenced.clone());
+                self.unacked_sequenced.insert(sequenced.transfer.txn, sequenced.clone());
             }
             WalRecord::Queued(sequenced) => {
                 self.max_timestamp = sequenced.sequence;
@@ -315,14 +315,14 @@ impl DurableState {
 
     /// `sign` is `APPLY` or `UNDO`.
     fn apply_legs(&mut self, legs: &[Leg], sign: i64, timestamp: u64) {
-        let before = self.sum;
+        let before = self.total_balance;
         for leg in legs {
             self.apply_leg(leg, sign, timestamp);
         }
         self.write_count += 1;
         if timestamp > 0 {
             self.max_timestamp = self.max_timestamp.max(timestamp);
-            self.recent_commits.push_back((timestamp, self.sum - before));
+            self.recent_commits.push_back((timestamp, self.total_balance - before));
         }
         if self.recent_commits.len() > MAX_RECENT_COMMITS
             && let Some((oldest, _)) = self.recent_commits.pop_front()
@@ -336,15 +336,15 @@ impl DurableState {
         if let Some(account) = self.accounts.get_mut(&account) {
             account.balance += delta;
             account.commit_ts = account.commit_ts.max(timestamp);
-            self.sum += delta;
+            self.total_balance += delta;
         }
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let active = self.prepared.len() + self.unacked_commits.len() + self.sagas.len();
-        let sequenced = self.sequenced.len() + self.queue.len();
-        (self.accounts.len() + self.forwarding.len()) as u64 * ACCOUNT_BYTES
+        let sequenced = self.unacked_sequenced.len() + self.queue.len();
+        (self.accounts.len() + self.forwarding_shards.len()) as u64 * ACCOUNT_BYTES
             + (active + sequenced) as u64 * HEADER_BYTES
     }
 
@@ -372,7 +372,7 @@ impl DurableState {
         let mut state = Self::default();
         for (account, balance) in accounts {
             state.accounts.insert(account, Account { balance, commit_ts: 0 });
-            state.sum += balance;
+            state.total_balance += balance;
         }
         state
     }

@@ -16,14 +16,14 @@ use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Set
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     metrics: keywords::METRICS,
     duration_metrics: keywords::DURATION_METRICS,
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    plural: "ID generators",
+    plural_noun: "ID generators",
     max_clusters: 8,
     holds_keys: false,
     has_clients: false,

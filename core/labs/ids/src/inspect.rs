@@ -92,6 +92,6 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
             .collect(),
         leaf_count,
         splits: metrics.leaves.splits(),
-        leaves_touched: metrics.leaves.touched_per_window(),
+        leaves_touched: metrics.leaves.leaves_per_window_millionths(),
     })
 }

@@ -26,7 +26,7 @@ pub struct IdMetrics {
     /// Requests that had to wait for the clock to advance.
     pub deferred: u64,
     /// IDs that encode their generator's worker ID.
-    pub traceable: u64,
+    pub ids_with_worker_id: u64,
     /// Largest difference between an embedded timestamp and true time.
     pub max_time_error_millis: u64,
     pub leaves: LeafPages,
@@ -46,7 +46,7 @@ impl Default for IdMetrics {
             rejected: 0,
             first_rejection_event: None,
             deferred: 0,
-            traceable: 0,
+            ids_with_worker_id: 0,
             max_time_error_millis: 0,
             leaves: LeafPages::new(DEFAULT_PAGE_CAPACITY as usize),
             max_id: 0,
@@ -111,7 +111,7 @@ impl MetricsCollector for IdMetrics {
             "refused" => Number::count(sum(|metrics| metrics.rejected)),
             "waits" => Number::count(sum(|metrics| metrics.deferred)),
             "traceable" => Number::fraction(fraction_millionths(
-                sum(|metrics| metrics.traceable),
+                sum(|metrics| metrics.ids_with_worker_id),
                 sum(|metrics| metrics.generated),
             )),
             "time-error" => {
@@ -120,7 +120,7 @@ impl MetricsCollector for IdMetrics {
             "splits" => Number::count(sum(|metrics| metrics.leaves.splits())),
             // Mean number of distinct leaf pages that a fixed-size window of inserts writes to.
             "leaves-touched" => {
-                Number::ratio(max_of(|metrics| metrics.leaves.touched_per_window()) as i64)
+                Number::ratio(max_of(|metrics| metrics.leaves.leaves_per_window_millionths()) as i64)
             }
             "fill" => Number::fraction(min_of(|metrics| metrics.leaves.fill_ppm()) as i64),
             "rightmost-inserts" => {
@@ -153,7 +153,8 @@ impl IdMetrics {
                 self.first_out_of_order_event.get_or_insert(seq);
             }
             self.max_id = self.max_id.max(*id);
-            self.traceable += u64::from(batch.scheme.node_id(*id) == Some(batch.worker_id.into()));
+            self.ids_with_worker_id +=
+                u64::from(batch.scheme.node_id(*id) == Some(batch.worker_id.into()));
             if let Some(embedded_time) = batch.scheme.timestamp(*id) {
                 self.max_time_error_millis =
                     self.max_time_error_millis.max(embedded_time.abs_diff(unix_millis(now)));

@@ -44,7 +44,7 @@ impl Spec {
         let scheme = match reader.next_token() {
             Some(token) => match IdScheme::from_name(token.raw) {
                 Some(scheme) => scheme,
-                None => return reader.unknown("ID scheme", token, &schemes()),
+                None => return reader.fail_unknown_keyword("ID scheme", token, &schemes()),
             },
             None => {
                 let schemes = schemes().map(|(scheme, _)| scheme).join(", ");
@@ -84,7 +84,7 @@ impl Spec {
                 {
                     Some((policy, ..)) => self.on_clock_regression = *policy,
                     None => {
-                        return reader.unknown(
+                        return reader.fail_unknown_keyword(
                             "clock regression policy",
                             token,
                             &regression_policies(),
@@ -93,7 +93,8 @@ impl Spec {
                 }
             }
             token if token.ends_with("/s") => {
-                self.rate_millionths = reader.amount("a rate such as `1000/s`", Unit::Rate)?;
+                self.rate_millionths =
+                    reader.quantity_millionths("a rate such as `1000/s`", Unit::Rate)?;
                 if self.rate_millionths == 0
                     || self.rate_millionths > MAX_RATE_PER_SECOND * 1_000_000
                 {

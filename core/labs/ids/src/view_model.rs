@@ -11,7 +11,7 @@ pub use crate::inspect::GeneratorsView;
 #[must_use]
 pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
     session
-        .views()
+        .lab_views()
         .find(|view| view.cluster.cluster_index() == cluster)
         .and_then(inspect::generators)
 }
@@ -19,7 +19,7 @@ pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
 /// The name and a recent ID of each cluster that has generated one.
 #[must_use]
 pub fn recent_ids(session: &Session) -> Vec<(String, String)> {
-    let clusters = session.views().filter_map(inspect::generators);
+    let clusters = session.lab_views().filter_map(inspect::generators);
     clusters
         .filter_map(|cluster| {
             let (_node_name, id) = cluster.last_ids.into_iter().next()?;

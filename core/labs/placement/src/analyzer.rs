@@ -220,7 +220,7 @@ impl PlacementAnalyzer {
         // Jump hashing numbers its nodes (buckets). Removing any but the last moves extra keys.
         let is_last_bucket = match (change, &*self.placement) {
             (PlacementChange::Leave(name), PlacementMap::Jump(jump)) => {
-                jump.last().is_some_and(|node| self.name(node) == &**name)
+                jump.last_node().is_some_and(|node| self.name(node) == &**name)
             }
             _ => true,
         };
@@ -288,11 +288,11 @@ impl PlacementAnalyzer {
             .nodes
             .iter()
             .zip(shares)
-            .map(|((node, weight), share)| NodeKeyLoad {
+            .map(|((node, weight), key_space_ppm)| NodeKeyLoad {
                 name: self.names[node.index()].clone(),
                 weight: if self.config.strategy.supports_weights() { *weight } else { 100 },
                 keys: counts[node.index()],
-                share,
+                key_space_ppm,
             })
             .collect();
         // The report refers to members by position, and to a removed node as `ids.len()`.
@@ -316,7 +316,7 @@ impl PlacementAnalyzer {
             keys: self.config.keys.len() as u32,
             moved,
             total_moved: last.map_or(0, |last| last.total_moved) + u64::from(moved),
-            total_expected_ppm: last.map_or(0, |last| last.total_expected_ppm)
+            expected_total_moved_ppm: last.map_or(0, |last| last.expected_total_moved_ppm)
                 + u64::from(expected_moved_ppm),
             moves: moves
                 .into_iter()
@@ -325,9 +325,9 @@ impl PlacementAnalyzer {
             nodes,
             fan_out: self.fan_out(),
             routing_bytes: self.placement.memory_bytes(),
-            distinct: self.config.keys.distinct(),
+            distinct_keys: self.config.keys.distinct(),
             hottest_key_count: self.config.keys.max_frequency(),
-            receivers: receivers.len() as u32,
+            receiver_count: receivers.len() as u32,
             // `UnhashedMetric` keeps the value out of the run's trace hash.
             salted_fan_out: UnhashedMetric(self.salted_fan_out()),
         });
@@ -338,7 +338,7 @@ impl PlacementAnalyzer {
     /// Mean number of nodes per range query, in thousandths.
     fn fan_out(&self) -> u32 {
         let keys = &self.config.keys;
-        let ordered = keys.sorted_sample();
+        let ordered = keys.sorted_sample_indexes();
         if ordered.is_empty() {
             return 0;
         }
@@ -379,7 +379,7 @@ impl PlacementAnalyzer {
     /// loaded keys. `None` for other keys, or without range partitioning.
     fn salted_fan_out(&self) -> Option<u32> {
         let keys = &self.config.keys;
-        let ordered = keys.sorted_sample();
+        let ordered = keys.sorted_sample_indexes();
         let count = self.owners.len().min(keys.len());
         if count < 2 || !matches!(*self.placement, PlacementMap::Range(_)) {
             return None;

@@ -32,7 +32,7 @@ pub struct AnalyzerCluster {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
     uses_placement: true,
@@ -41,7 +41,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     holds_keys: true,
     has_clients: false,
     has_machines: false,
-    is_precomputed: true,
+    precomputes_placement: true,
     ..LabInfo::DEFAULT
 };
 
@@ -113,7 +113,7 @@ impl ClusterSyntax for Spec {
             ));
         };
         let Some(strategy) = strategy::from_keyword(token.raw) else {
-            return reader.unknown("strategy", token, strategy::STRATEGIES);
+            return reader.fail_unknown_keyword("strategy", token, strategy::STRATEGIES);
         };
         reader.accept(",");
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));

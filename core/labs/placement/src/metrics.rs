@@ -8,7 +8,9 @@ use super::message::AnalyzerEvent;
 use super::report::PlacementReport;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::number::{DisplayUnit, Number, fraction_millionths, imbalance, to_millionths};
+use shardlab_base::number::{
+    DisplayUnit, Number, fraction_millionths, peak_to_mean_and_cv, to_millionths,
+};
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
@@ -62,7 +64,7 @@ impl MetricsCollector for PlacementMetrics {
             "keys" => Some(Number::count(keys)),
             "share" => Some(Number::fraction(fraction_millionths(keys, u64::from(report.keys)))),
             // The node's fraction of the key space, as opposed to its share of the actual keys.
-            "arc" => Some(Number::fraction(i64::from(load.share))),
+            "arc" => Some(Number::fraction(i64::from(load.key_space_ppm))),
             _ => None,
         }
     }
@@ -87,24 +89,26 @@ impl MetricsCollector for PlacementMetrics {
             // There is no theoretical value for explicitly directed moves.
             "expected-moved"
                 if max_of(&|report| {
-                    i64::from(report.total_expected_ppm > 0 || report.total_moved == 0)
+                    i64::from(report.expected_total_moved_ppm > 0 || report.total_moved == 0)
                 }) == Some(0) =>
             {
                 return None;
             }
-            "expected-moved" => (&|report| report.total_expected_ppm as i64, DisplayUnit::Percent),
+            "expected-moved" => {
+                (&|report| report.expected_total_moved_ppm as i64, DisplayUnit::Percent)
+            }
             "fan-out" => {
                 // Converts thousandths to millionths.
-                (&|report| i64::from(report.effective_fan_out()) * 1_000, DisplayUnit::Ratio)
+                (&|report| i64::from(report.range_query_fan_out()) * 1_000, DisplayUnit::Ratio)
             }
             "memory" => (&|report| to_millionths(report.routing_bytes), DisplayUnit::Bytes),
-            "distinct" => (&|report| to_millionths(report.distinct), DisplayUnit::Count),
+            "distinct" => (&|report| to_millionths(report.distinct_keys), DisplayUnit::Count),
             "hottest" => (
                 &|report| fraction_millionths(report.hottest_key_count, keys(report)),
                 DisplayUnit::Percent,
             ),
             "receiving-nodes" => {
-                (&|report| to_millionths(report.receivers.into()), DisplayUnit::Count)
+                (&|report| to_millionths(report.receiver_count.into()), DisplayUnit::Count)
             }
             "balance" => (&|report| balance_and_load_cv(report).0, DisplayUnit::Ratio),
             "load-cv" => (&|report| balance_and_load_cv(report).1, DisplayUnit::Ratio),
@@ -123,5 +127,5 @@ pub fn balance_and_load_cv(report: &PlacementReport) -> (i64, i64) {
         .iter()
         .map(|load| u64::from(load.keys) * max_weight / u64::from(load.weight.max(1)))
         .collect();
-    imbalance(&normalized)
+    peak_to_mean_and_cv(&normalized)
 }

@@ -47,7 +47,7 @@ pub struct NodeKeyLoad {
     pub weight: u32,
     pub keys: u32,
     /// Fraction of the key space owned, in millionths, regardless of the actual keys.
-    pub share: u32,
+    pub key_space_ppm: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -59,7 +59,7 @@ pub struct PlacementReport {
     /// Keys moved by all changes so far.
     pub total_moved: u64,
     /// Theoretical fraction of keys moved by all changes so far, in millionths.
-    pub total_expected_ppm: u64,
+    pub expected_total_moved_ppm: u64,
     /// Source, destination and key count. Nodes are indexes into `nodes`; `nodes.len()` denotes
     /// `removed_node`.
     pub moves: Vec<(u32, u32, u32)>,
@@ -70,11 +70,11 @@ pub struct PlacementReport {
     /// Size of the metadata needed to route a key to its node.
     pub routing_bytes: u64,
     /// Estimated number of distinct keys.
-    pub distinct: u64,
+    pub distinct_keys: u64,
     /// Upper bound on the count of the most frequent key.
     pub hottest_key_count: u64,
     /// Number of nodes that received keys in this change.
-    pub receivers: u32,
+    pub receiver_count: u32,
     /// If keys have a random prefix, the fan-out of a range query over their suffix.
     pub salted_fan_out: UnhashedMetric,
 }
@@ -82,7 +82,7 @@ pub struct PlacementReport {
 impl PlacementReport {
     /// Prefers `salted_fan_out`, because ranges of random prefixes are never queried.
     #[must_use]
-    pub fn effective_fan_out(&self) -> u32 {
+    pub fn range_query_fan_out(&self) -> u32 {
         self.salted_fan_out.0.unwrap_or(self.fan_out)
     }
 }

@@ -47,13 +47,13 @@ pub fn sample_keys(session: &Session, cluster: usize, limit: usize) -> Vec<Sampl
 /// The keys moved by each analysis's last change before the current playback time.
 #[must_use]
 pub fn moves(session: &Session) -> Vec<KeyMovement> {
-    session.views().filter_map(last_moves).collect()
+    session.lab_views().filter_map(last_moves).collect()
 }
 
 /// Like `moves`, but as of the furthest time simulated, which may be ahead of playback.
 #[must_use]
 pub fn final_moves(session: &Session) -> Vec<KeyMovement> {
-    session.final_views().filter_map(last_moves).collect()
+    session.final_lab_views().filter_map(last_moves).collect()
 }
 
 fn last_moves(view: LabView<'_, Process>) -> Option<KeyMovement> {

@@ -155,7 +155,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
     let hash_space = hash_space(analyzer.placement());
     let keys = analyzer.keys();
     // The precomputed density assumes XXH3; recompute it for other hash functions.
-    let mut density = keys.density().to_vec();
+    let mut density = keys.hash_histogram().to_vec();
     density.resize(DENSITY_BUCKETS, 0);
     if let Some(hash_space) =
         hash_space.filter(|hash_space| *hash_space != HashSpace::Hash64(HashFunction::Xxh3))
@@ -167,7 +167,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
     }
     let mut ranges = Vec::new();
     if let PlacementMap::Range(range) = analyzer.placement() {
-        let counts = range.counts(keys);
+        let counts = range.keys_per_range(keys);
         ranges = range
             .partitions()
             .iter()
@@ -195,7 +195,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
                 node: *node,
                 weight: load.weight,
                 keys: load.keys,
-                share: load.share,
+                share: load.key_space_ppm,
             })
             .collect(),
         keys: report.keys,
@@ -205,10 +205,10 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
         },
         moved: report.moved,
         total_moved: report.total_moved,
-        total_expected: report.total_expected_ppm,
+        total_expected: report.expected_total_moved_ppm,
         change: describe_change(report),
         moves: named_moves(report),
-        fan_out: report.effective_fan_out(),
+        fan_out: report.range_query_fan_out(),
         routing_bytes: report.routing_bytes,
         points: analyzer.placement().points().to_vec(),
         slot_owners: analyzer.placement().partition_owners().to_vec(),
@@ -261,7 +261,7 @@ pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Com
             number(i64::from(moved_on_join), DisplayUnit::Percent),
             number(i64::from(moved_on_leave), DisplayUnit::Percent),
             // The fan-out is in thousandths.
-            number(i64::from(report.effective_fan_out()) * 1_000, DisplayUnit::Ratio),
+            number(i64::from(report.range_query_fan_out()) * 1_000, DisplayUnit::Ratio),
             number(report.routing_bytes as i64 * 1_000_000, DisplayUnit::Bytes),
         ],
     })

@@ -46,7 +46,7 @@ pub struct QuorumCluster {
 pub struct RepairCommand;
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     negatable_options: keywords::NEGATABLE_OPTIONS,
     operation_metrics: keywords::OPERATION_METRICS,
@@ -168,7 +168,11 @@ impl ClusterSyntax for Spec {
         };
         match ConsistencyLevel::from_keyword(token.raw) {
             Some(level) => Ok(level),
-            None => reader.unknown("consistency level", token, keywords::CONSISTENCY_LEVELS),
+            None => reader.fail_unknown_keyword(
+                "consistency level",
+                token,
+                keywords::CONSISTENCY_LEVELS,
+            ),
         }
     }
 
@@ -256,7 +260,7 @@ impl RequestHooks for Spec {
 
 impl InspectionHooks for Spec {
     fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
     }
 
     fn locate_key(
@@ -278,7 +282,7 @@ impl InspectionHooks for Spec {
 
     fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
         let mut members = BTreeMap::new();
-        for (node, share) in state.layout.shares().iter() {
+        for (node, share) in state.layout.primary_shares_ppm().iter() {
             let status = MemberStatus::Serving;
             members.insert(
                 *node,

@@ -41,7 +41,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
             rows
         }
         Process::Client(client) => {
-            Vec::from([row("Pending operations", format!("{}", client.pending_count()))])
+            Vec::from([row("Pending operations", format!("{}", client.pending_batch_count()))])
         }
     }
 }

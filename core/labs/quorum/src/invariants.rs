@@ -102,7 +102,7 @@ pub struct InvariantCoverage {
     /// Reads required to observe the last write.
     pub checked_reads: u64,
     /// The subset of `checked_reads` whose quorum was confined to one region.
-    pub local_reads: u64,
+    pub local_quorum_reads: u64,
     /// The subset of `checked_reads` that missed the write.
     pub stale_reads: u64,
     /// Copies of acknowledged writes that were lost.
@@ -267,7 +267,7 @@ impl QuorumChecker {
                     (node, write.op),
                     &write.key,
                     Some(write.version),
-                    (write.required, write.counts_hints),
+                    (write.requested_quorum, write.counts_hints),
                 );
             }
             QuorumEvent::VersionRaised { op, version } => {

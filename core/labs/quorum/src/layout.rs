@@ -60,7 +60,7 @@ impl Layout {
 
     /// Each node's share of the ring as first replica, in millionths.
     #[must_use]
-    pub fn shares(&self) -> BTreeMap<NodeId, u32> {
+    pub fn primary_shares_ppm(&self) -> BTreeMap<NodeId, u32> {
         let nodes: Vec<NodeId> = self.nodes().collect();
         nodes.iter().copied().zip(shares_ppm(self.ring.points(), &nodes)).collect()
     }

@@ -128,7 +128,7 @@ impl Machine for Process {
     }
 
     fn message_entries(message: &Message) -> u64 {
-        message.entries()
+        message.entry_count()
     }
 
     fn write_bytes(write: &Write) -> u64 {

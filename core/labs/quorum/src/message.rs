@@ -93,7 +93,7 @@ pub struct WriteInvocation {
     pub key: Key,
     pub version: Version,
     /// Write quorum size.
-    pub required: u32,
+    pub requested_quorum: u32,
     /// Whether hints count toward the quorum.
     pub counts_hints: bool,
 }
@@ -288,7 +288,7 @@ impl Message {
 
     /// Number of records that the receiver must process individually.
     #[must_use]
-    pub fn entries(&self) -> u64 {
+    pub fn entry_count(&self) -> u64 {
         match self {
             Self::Put(_) | Self::Replicate { .. } => 1,
             Self::TreeDiff(diff) => diff.records.len() as u64,

@@ -90,7 +90,7 @@ impl MetricsCollector for QuorumMetrics {
             QuorumEvent::Booted(disk) => {
                 let BootState { records, hints, .. } = &**disk;
                 let items: Vec<Item> = records.iter().filter_map(Record::newest_item).collect();
-                common.ledger.resync(node, items.iter(), at);
+                common.ledger.reset_from_disk(node, items.iter(), at);
                 let hint_ids: Vec<u64> = self
                     .pending_hints
                     .keys()

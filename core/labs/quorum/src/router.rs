@@ -277,7 +277,7 @@ impl Router for QuorumRouter {
         }
         let dot = Dot { actor: self.actor, counter: self.write_count };
         let replica_count = self.config.router.layout.preference_list(&key).replicas.len() as u64;
-        let required = self.quorum_size(&key, level, op.value.is_some());
+        let requested_quorum = self.quorum_size(&key, level, op.value.is_some());
         let counts_hints =
             level == Some(ConsistencyLevel::Any) || level.is_none() && self.config.router.sloppy;
         let is_delete = op.value == Some(Value::Tombstone);
@@ -285,12 +285,12 @@ impl Router for QuorumRouter {
         let scan = ScanCursor::for_op(op);
         if scan.is_none() {
             ctx.trace(match op.value {
-                None => QuorumEvent::ReadInvoked { op: op_id, key, required },
+                None => QuorumEvent::ReadInvoked { op: op_id, key, required: requested_quorum },
                 Some(_) => QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
                     op: op_id,
                     key,
                     version,
-                    required,
+                    requested_quorum,
                     counts_hints,
                 })),
             });
@@ -375,7 +375,7 @@ impl Router for QuorumRouter {
             }
             Message::GetReply { op, cells, copies } => {
                 let operation = in_flight.get(&op)?;
-                let request = operation.op().filter(|request| request.kind == OpKind::Get)?;
+                let request = operation.first_op().filter(|request| request.kind == OpKind::Get)?;
                 self.trace_local_quorum(op, &request.key, operation.route_state.level, from, ctx);
                 let outcome = self.complete_read(op, (request.key.clone(), &cells), copies, ctx);
                 Some((op, ResponseAction::Complete([outcome])))
@@ -383,7 +383,7 @@ impl Router for QuorumRouter {
             Message::PutReply { op, copies, hints } => {
                 let operation = in_flight.get(&op)?;
                 let (cell, dot) = operation.route_state.cell.as_ref()?;
-                let key = operation.op()?.key.clone();
+                let key = operation.first_op()?.key.clone();
                 self.trace_local_quorum(op, &key, operation.route_state.level, from, ctx);
                 ctx.trace(QuorumEvent::WriteAcked { op, dot: *dot, copies, hints });
                 let mut context = operation.route_state.context.clone();

@@ -30,7 +30,7 @@ pub struct Spec {
     /// Hints on fallback nodes count toward W.
     pub sloppy: bool,
     /// Enables hinted handoff.
-    pub hints: bool,
+    pub hinted_handoff: bool,
     pub read_repair: bool,
     /// `None` disables anti-entropy.
     pub anti_entropy_interval: Option<Duration>,
@@ -52,7 +52,7 @@ impl Default for Spec {
             write: None,
             lww: false,
             sloppy: false,
-            hints: true,
+            hinted_handoff: true,
             read_repair: true,
             anti_entropy_interval: Some(Duration::seconds(1)),
             gc_grace: Duration::seconds(10),
@@ -139,7 +139,7 @@ impl Spec {
                     "read-repair" => self.read_repair = false,
                     "read" if reader.accept("repair") => self.read_repair = false,
                     "anti-entropy" => self.anti_entropy_interval = None,
-                    "hints" => self.hints = false,
+                    "hints" => self.hinted_handoff = false,
                     other => {
                         return reader.fail(format!(
                             "expected one of `read-repair`, `anti-entropy`, `hints`, found \
@@ -272,12 +272,12 @@ mod tests {
     }
 
     #[test]
-    fn parses_all_options() {
+    fn parses_options_and_defaults_to_majority_quorums() {
         let text = "5 nodes, 3 copies, read 1, write 3, lww, sloppy, no read repair, no hints, \
                     anti-entropy every 5s, tombstones keep 4s, wait 20ms";
         let (spec, nodes) = parse(text).expect("the options should parse");
         assert_eq!((nodes, spec.replicas, spec.read_quorum(), spec.write_quorum()), (5, 3, 1, 3));
-        assert!(spec.lww && spec.sloppy && !spec.read_repair && !spec.hints);
+        assert!(spec.lww && spec.sloppy && !spec.read_repair && !spec.hinted_handoff);
         assert_eq!(
             (spec.anti_entropy_interval, spec.gc_grace),
             (Some(Duration::seconds(5)), Duration::seconds(4))

@@ -54,7 +54,7 @@ impl TestCluster {
         let config = Rc::new(spec.node_config(layout.clone(), bugs));
         for node in 0..node_count {
             let config = Config::Node(config.clone());
-            world.add(u64::from(node), config, DiskProfile::default());
+            world.add_node(u64::from(node), config, DiskProfile::default());
         }
         for client in 0..2 {
             let router_config = QuorumRouterConfig {
@@ -69,7 +69,7 @@ impl TestCluster {
             let config = ClientConfig::new((timeout, deadline), router_config);
             let config = Config::Client(Rc::new(config));
             let rng_stream = 100 + client;
-            world.add(rng_stream, config, DiskProfile::default());
+            world.add_node(rng_stream, config, DiskProfile::default());
         }
         let (checker, events, replies) = (QuorumChecker::default(), Vec::new(), Vec::new());
         let mut cluster = Self { world, layout, node_count, checker, events, replies };
@@ -179,7 +179,7 @@ impl TestCluster {
     }
 
     fn heal(&mut self) {
-        self.with_world(World::heal);
+        self.with_world(World::heal_partitions);
     }
 
     fn count_events(&self, predicate: impl Fn(&QuorumEvent) -> bool) -> usize {
@@ -238,7 +238,7 @@ fn reads_see_writes_across_replica_outages() {
 
 #[test]
 fn consistency_level_applies_per_operation() {
-    let mut cluster = TestCluster::new(3, 5, Spec { hints: false, ..default_spec() }, &[]);
+    let mut cluster = TestCluster::new(3, 5, Spec { hinted_handoff: false, ..default_spec() }, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[0]);
     let outcome = cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::One));
@@ -296,7 +296,7 @@ fn lww_loses_later_write_under_clock_skew() {
     for skew_micros in [0, 5_000_000] {
         let mut cluster = TestCluster::new(12, 3, Spec { lww: true, ..default_spec() }, &[]);
         let skewed_client = NodeId(cluster.node_count);
-        cluster.with_world(|world, out| world.skew(skewed_client, skew_micros, out));
+        cluster.with_world(|world, out| world.skew_clock(skewed_client, skew_micros, out));
         cluster.put(0, "x", "first");
         cluster.put(1, "x", "second");
         let found = cluster.get(1, "x");
@@ -314,7 +314,7 @@ fn client_versions_increase_when_clock_stalls_or_jumps_back() {
             TestCluster::new(14, 3, Spec { lww, read_repair: false, ..default_spec() }, &[]);
         cluster.put(0, "x", "warm");
         let client = NodeId(cluster.node_count);
-        cluster.with_world(|world, out| world.skew(client, skew_micros, out));
+        cluster.with_world(|world, out| world.skew_clock(client, skew_micros, out));
         // Both writes are issued at the same instant, so the clock does not advance between them.
         for value in ["first", "second"] {
             let value = Box::new(Value::Text(value.into()));
@@ -373,7 +373,7 @@ fn sloppy_hints_count_as_acks_only_at_level_any_or_without_a_level() {
 #[test]
 fn retried_write_keeps_its_dot() {
     let mut cluster =
-        TestCluster::new(21, 5, Spec { replicas: 5, hints: false, ..default_spec() }, &[]);
+        TestCluster::new(21, 5, Spec { replicas: 5, hinted_handoff: false, ..default_spec() }, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[4]);
     assert_eq!(

@@ -50,7 +50,7 @@ pub struct RaftCluster {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     negatable_options: keywords::NEGATABLE_OPTIONS,
     operation_metrics: keywords::OPERATION_METRICS,
@@ -277,7 +277,7 @@ impl RequestHooks for Spec {
 
 impl InspectionHooks for Spec {
     fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
     }
 
     /// If several nodes claim to lead, the name `leader` in a scenario selects the highest term.

@@ -31,7 +31,7 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
     let has_leader = running().any(|member| member.raft().role() == raft::Role::Leader);
     // The replica with the highest commit index has the most reliable membership.
     let is_member = |node: NodeId| {
-        let most_advanced = running().max_by_key(|member| member.raft().commit());
+        let most_advanced = running().max_by_key(|member| member.raft().commit_index());
         most_advanced.is_some_and(|member| member.raft().members().contains(node))
     };
     let reason = || match has_leader {
@@ -200,8 +200,8 @@ pub fn clients(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = Client
     cluster.nodes().filter_map(move |id| match cluster.machine(id)? {
         Process::Client(client) => Some(ClientView {
             id,
-            target: client.router().target(),
-            pending_ops: client.pending_count() as u32,
+            target: client.router().presumed_leader(),
+            pending_ops: client.pending_batch_count() as u32,
         }),
         Process::Replica(_) => None,
     })
@@ -258,7 +258,7 @@ fn running_view(
         votes: raft.votes().to_vec(),
         snapshot_index: log.base().index.0,
         last_index: log.last().index.0,
-        commit_index: raft.commit().0,
+        commit_index: raft.commit_index().0,
         applied_index: replica.applied().0,
         entries: log
             .iter_from(shardlab_raft::Index(last_hidden_index + 1))
@@ -277,7 +277,7 @@ fn running_view(
                     ProgressState::Snapshot { .. } => "snapshot",
                 },
                 in_flight: progress.inflight_count() as u32,
-                active: progress.active,
+                active: progress.recently_active,
             })
             .collect(),
         members: format_membership(members, cluster.node_table()),
@@ -333,12 +333,12 @@ pub fn state_fields(process: &Process, nodes: &NodeTable) -> Vec<(String, String
     match process {
         Process::Replica(replica) => replica_fields(replica, nodes),
         Process::Client(client) => {
-            let target = client.router().target();
+            let target = client.router().presumed_leader();
             let target =
                 target.map_or_else(|| String::from("any replica"), |node| nodes.name(node));
             alloc::vec![
                 field("Target", target),
-                field("Pending operations", client.pending_count().to_string()),
+                field("Pending operations", client.pending_batch_count().to_string()),
             ]
         }
     }
@@ -355,7 +355,7 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<(String, String)>
         field("Voted for", name(raft.vote())),
         field("Leader", name(raft.leader())),
         field("Log", format!("{} to {}", raft.log().base().index.0 + 1, raft.log().last().index.0)),
-        field("Committed", raft.commit().0.to_string()),
+        field("Committed", raft.commit_index().0.to_string()),
         field("Applied", replica.applied().0.to_string()),
         field("Members", format_membership(raft.members(), nodes)),
         field("Stored", pluralize(replica.store().items().count(), "key")),

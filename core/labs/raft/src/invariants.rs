@@ -45,7 +45,7 @@ impl RaftMonitor {
         let EventMeta { at, seq, node } = meta;
         match event {
             ReplicaEvent::Raft(event) => {
-                let previous_commit_index = self.checker.committed();
+                let previous_commit_index = self.checker.highest_commit_index();
                 self.checker.observe(at, seq, node, event);
                 let raft::RaftEvent::Committed { upto, quorum_members } = event else {
                     return false;
@@ -56,7 +56,7 @@ impl RaftMonitor {
                 }
                 // Newly committed entries may already be on disk, so any node's committed prefix
                 // can grow without a write.
-                let advanced = self.checker.committed() > previous_commit_index;
+                let advanced = self.checker.highest_commit_index() > previous_commit_index;
                 let nodes = cluster.nodes().take_while(|_| advanced);
                 nodes.fold(false, |ledger_changed, node| {
                     self.update_ledger(node, cluster, common) | ledger_changed
@@ -114,11 +114,11 @@ impl RaftMonitor {
             cluster.contains(node) && matches!(cluster.config(node), Some(Config::Replica(_)));
         let Some(disk) = cluster.durable(node).filter(|_| is_replica) else { return false };
         // `Some` only if the disk has acknowledged writes that it has not synced.
-        let acknowledged = cluster.acknowledged_durable(node);
+        let acknowledged = cluster.acked_unsynced_state(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
         let durable_index = match disk.corruption == Corruption::default() {
-            true => self.checker.committed_prefix(disk),
-            false => self.checker.committed_prefix(&disk.recover().durable),
+            true => self.checker.committed_prefix_end(disk),
+            false => self.checker.committed_prefix_end(&disk.recover().durable),
         };
         if common.ledger.durable_index(node) == Some(durable_index.0) {
             return false;
@@ -222,7 +222,7 @@ impl Invariant<Process> for RaftKvInvariant {
         let coverage = input.monitor.checker.coverage();
         let (message, exercised) = match self {
             Self::Agreement => ("no entry was committed", coverage.commits > 0),
-            Self::Single(invariant) => invariant.exercised(&coverage),
+            Self::Single(invariant) => invariant.vacuity_check(&coverage),
         };
         (!exercised && self.holds(input)).then_some(message)
     }

@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn batch_is_atomic() {
+    fn failed_cas_refuses_whole_batch() {
         let mut store = KvStore::default();
         let ops: Rc<[Op]> = Rc::new([
             make_op(OpKind::Put, "x", text("1"), None),

@@ -12,7 +12,7 @@ use shardlab_runtime::metric::CommonMetrics;
 #[derive(Clone, Debug, Default)]
 pub struct RaftMetrics {
     /// Number of elections won.
-    pub elections: u64,
+    pub elections_won: u64,
     pub max_term: u64,
     /// Highest commit index on any node.
     pub commit_index: u64,
@@ -51,11 +51,11 @@ impl MetricsCollector for RaftMetrics {
     ) {
         match event {
             ReplicaEvent::Raft(event) => {
-                let elections_before = self.elections;
+                let elections_before = self.elections_won;
                 self.record_raft_event(node, at, event);
                 // Update the current time bucket of the charted series.
                 let bucket = common.series.bucket_mut(at);
-                bucket.elections += (self.elections - elections_before) as u32;
+                bucket.elections += (self.elections_won - elections_before) as u32;
                 (bucket.committed, bucket.max_log_len) =
                     (self.commit_index, self.longest_log_len());
             }
@@ -66,7 +66,9 @@ impl MetricsCollector for RaftMetrics {
                     common.ledger.record_replica(node, item, at);
                 }
             }
-            ReplicaEvent::Restored { items, .. } => common.ledger.resync(node, items.iter(), at),
+            ReplicaEvent::Restored { items, .. } => {
+                common.ledger.reset_from_disk(node, items.iter(), at)
+            }
             ReplicaEvent::TooStale { .. } | ReplicaEvent::CommandRejected(_) => {}
         }
     }
@@ -91,7 +93,7 @@ impl MetricsCollector for RaftMetrics {
         let sum = |metric: fn(&Self) -> u64| -> u64 { clusters.clone().map(metric).sum() };
         let max = |metric: fn(&Self) -> u64| clusters.clone().map(metric).max().unwrap_or(0);
         Some(match name {
-            "elections" => Number::count(sum(|metrics| metrics.elections)),
+            "elections" => Number::count(sum(|metrics| metrics.elections_won)),
             "terms" => Number::count(max(|metrics| metrics.max_term)),
             "committed" => Number::count(max(|metrics| metrics.commit_index)),
             "idle" => {
@@ -113,7 +115,7 @@ impl RaftMetrics {
     fn record_raft_event(&mut self, node: NodeId, at: Time, event: &RaftEvent<Kv>) {
         match event {
             RaftEvent::RoleChanged { role, term, .. } => {
-                self.elections += u64::from(*role == Role::Leader);
+                self.elections_won += u64::from(*role == Role::Leader);
                 self.max_term = self.max_term.max(u64::from(term.0));
             }
             RaftEvent::Appended { after, entries } => {

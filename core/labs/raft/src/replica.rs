@@ -168,7 +168,7 @@ impl Replica {
 
     #[must_use]
     pub fn applied(&self) -> Index {
-        self.state_machine.applied()
+        self.state_machine.applied_index()
     }
 
     pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
@@ -316,7 +316,7 @@ impl Replica {
                 self.reads.push(read);
                 let use_lease = read_mode == ReadMode::Lease;
                 ctx.run_embedded(|raft_ctx| {
-                    self.raft_mut().read(read_id, client_id, use_lease, raft_ctx);
+                    self.raft_mut().request_read_index(read_id, client_id, use_lease, raft_ctx);
                 });
                 return;
             }
@@ -331,7 +331,7 @@ impl Replica {
                     self.redirect(client, request.op, ctx);
                     return;
                 }
-                read.min_index = Some(self.raft().commit());
+                read.min_index = Some(self.raft().commit_index());
             }
             ReadMode::Local => read.min_index = Some(Index(0)),
             // These wait for the `min_index` that the client supplied.
@@ -358,13 +358,13 @@ impl Replica {
             let (index, digest) = (self.applied(), self.store().content_checksum());
             ctx.trace(ReplicaEvent::Restored { index, items: items.into(), digest });
         }
-        while let Some((entry_id, applied)) = self.state_machine.apply() {
+        while let Some((entry_id, applied)) = self.state_machine.apply_next() {
             if let Some(applied) = applied {
                 self.on_applied(entry_id, &applied, ctx);
             }
         }
         self.fail_superseded_proposals(ctx);
-        while let Some((read_id, index)) = self.raft_mut().next_read() {
+        while let Some((read_id, index)) = self.raft_mut().take_completed_read() {
             self.on_read_index(read_id, index, ctx);
         }
         self.serve_reads(ctx);

@@ -54,7 +54,7 @@ const REDIRECT_BACKOFF: Duration = Duration::millis(20);
 impl LeaderRouter {
     /// The presumed leader.
     #[must_use]
-    pub fn target(&self) -> Option<NodeId> {
+    pub fn presumed_leader(&self) -> Option<NodeId> {
         self.target
     }
 

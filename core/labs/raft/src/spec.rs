@@ -243,8 +243,8 @@ impl Spec {
             Bug::Raft(bug) => enabled.with(*bug),
             Bug::NoDedup | Bug::SnapshotOmitsSessions | Bug::LocalRead | Bug::LongLease => enabled,
         });
-        let members = Rc::new(members);
-        let raft_config = raft::Config { members, bugs: raft_bugs, ..self.raft_config() };
+        let initial_members = Rc::new(members);
+        let raft_config = raft::Config { initial_members, bugs: raft_bugs, ..self.raft_config() };
         ReplicaConfig {
             raft: Rc::new(raft_config),
             initial_voters,
@@ -286,7 +286,7 @@ pub fn parse_read_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
     }
     match ReadMode::from_keyword(token.raw) {
         Some(read_mode) => Ok(read_mode),
-        None => reader.unknown("read mode", token, READ_MODES),
+        None => reader.fail_unknown_keyword("read mode", token, READ_MODES),
     }
 }
 

@@ -29,7 +29,10 @@ pub fn clients(session: &Session) -> Vec<ClientView> {
 /// The client with the given name.
 #[must_use]
 pub fn client(session: &Session, name: &str) -> Option<ClientView> {
-    session.lab_clusters().flat_map(inspect::clients).find(|client| session.name(client.id) == name)
+    session
+        .lab_clusters()
+        .flat_map(inspect::clients)
+        .find(|client| session.node_name(client.id) == name)
 }
 
 /// The events that replicated, committed or overwrote a log entry.
@@ -41,7 +44,7 @@ pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -
 /// Each group's name and default read mode.
 #[must_use]
 pub fn read_modes(session: &Session) -> Vec<(String, ReadMode)> {
-    let stores = session.scenario().stores();
+    let stores = session.scenario().key_holding_clusters();
     stores
         .filter_map(|spec| Some((spec.name.clone(), spec.lab_spec.get::<Process>()?.read_mode)))
         .collect()

@@ -52,14 +52,14 @@ impl RingCluster {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
     duration_metrics: keywords::DURATION_METRICS,
     events: keywords::EVENTS,
     uses_placement: true,
     metrics: keywords::METRICS,
-    skips_down_replicas: true,
+    acks_without_down_replicas: true,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
@@ -130,7 +130,7 @@ impl Setup for Spec {
         for member in cluster_map.ownership.members() {
             let node = member.node;
             builder.install(node, state.storage_config(member.clone(), cluster_map.clone()));
-            builder.preload(node, |durable| durable.disk.provision());
+            builder.preload(node, |durable| durable.disk.mark_initial_member());
         }
         state
     }
@@ -144,7 +144,7 @@ impl Setup for Spec {
     }
 
     fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
-        durable.disk.load(batch);
+        durable.disk.preload(batch);
     }
 
     fn apply_change(
@@ -251,7 +251,7 @@ impl RequestHooks for Spec {
 
 impl InspectionHooks for Spec {
     fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
     }
 
     fn placement_view(
@@ -301,8 +301,10 @@ fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Pr
     }
     let node = builder.register_node(short_name, Role::Storage);
     let initial_map = &state.cluster_map.ownership;
-    let cluster_map =
-        SharedClusterMap::new(ClusterMap::empty(initial_map.strategy(), initial_map.replicas()));
+    let cluster_map = SharedClusterMap::new(ClusterMap::empty(
+        initial_map.strategy(),
+        initial_map.replication_factor(),
+    ));
     let failure_domain = builder.location(short_name, name);
     let member = Member::new(node, short_name.clone(), *weight, failure_domain);
     builder.install(node, state.storage_config(member, cluster_map));

@@ -165,7 +165,7 @@ impl Controller {
     }
 
     /// Queued tasks, excluding the running one.
-    pub fn tasks(&self) -> impl Iterator<Item = &TopologyTask> {
+    pub fn queued_tasks(&self) -> impl Iterator<Item = &TopologyTask> {
         self.persistent.tasks.iter()
     }
 
@@ -319,7 +319,7 @@ impl Controller {
                 let status = RingMemberStatus::Suspected;
                 self.update_member(Member { status, ..member.clone() }, ctx);
             } else if member.status == RingMemberStatus::Suspected
-                && cluster_map.ownership.replicas() > 1
+                && cluster_map.ownership.replication_factor() > 1
                 && self.config.rebuild_after.is_some_and(|limit| since_heartbeat > limit)
             {
                 self.enqueue(TopologyTask::Replace(member.node));

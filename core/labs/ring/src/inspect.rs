@@ -24,7 +24,7 @@ use shardlab_runtime::lab::{
 
 /// Describes the topology change in progress according to `cluster_map`.
 #[must_use]
-pub fn activity(cluster_map: &ClusterMap, nodes: &NodeTable) -> String {
+pub fn describe_topology_change(cluster_map: &ClusterMap, nodes: &NodeTable) -> String {
     match (cluster_map.phase, &cluster_map.task) {
         (MigrationPhase::Streaming | MigrationPhase::Draining, Some(task)) => {
             task_text(task, nodes)
@@ -42,7 +42,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
         Process::Storage(storage) => {
             let cluster_map = storage.cluster_map();
             lines.push(line("Cluster map", format!("epoch {}", cluster_map.epoch)));
-            lines.push(line("Topology", activity(cluster_map, nodes)));
+            lines.push(line("Topology", describe_topology_change(cluster_map, nodes)));
             lines.push(line("Stored", pluralize(storage.key_count(), "key")));
             lines.push(line("Pending writes", storage.pending_writes().to_string()));
             for stream_progress in storage.stream_progress() {
@@ -50,7 +50,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
                 let text = format!(
                     "{} acknowledged, {} unsent",
                     pluralize(stream_progress.keys, "key"),
-                    stream_progress.remaining
+                    stream_progress.unsent_keys
                 );
                 lines.push((format!("Stream to {to}"), text));
             }
@@ -58,7 +58,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
         Process::Controller(controller) => {
             let cluster_map = controller.cluster_map();
             lines.push(line("Map epoch", cluster_map.epoch.to_string()));
-            lines.push(line("Topology", activity(cluster_map, nodes)));
+            lines.push(line("Topology", describe_topology_change(cluster_map, nodes)));
             let names = |ids: &mut dyn Iterator<Item = NodeId>| {
                 let names: Vec<String> = ids.map(|node| nodes.name(node)).collect();
                 if names.is_empty() { String::from("none") } else { names.join(", ") }
@@ -67,7 +67,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
             let suspects = cluster_map.ownership.members().iter();
             let suspects = suspects.filter(|m| m.status == RingMemberStatus::Suspected);
             lines.push(line("Suspected", names(&mut suspects.map(|member| member.node))));
-            let queued = controller.tasks().map(|task| match controller.blockers_of(task) {
+            let queued = controller.queued_tasks().map(|task| match controller.blockers_of(task) {
                 Some(blockers) => {
                     let blockers = names(&mut blockers.iter().copied());
                     format!("{} (blocked by {blockers})", task_text(task, nodes))
@@ -84,7 +84,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
                 "Cluster map",
                 format!("epoch {}", client.router().cluster_map().epoch),
             ));
-            lines.push(line("In flight", pluralize(client.pending_count(), "request")));
+            lines.push(line("In flight", pluralize(client.pending_batch_count(), "request")));
         }
     }
     lines
@@ -119,7 +119,7 @@ pub fn placement_view(
         && matches!(cluster_map.phase, MigrationPhase::Streaming | MigrationPhase::Draining);
     Some(PlacementView {
         epoch: cluster_map.epoch,
-        activity: busy.then(|| activity(cluster_map, cluster.node_table())),
+        activity: busy.then(|| describe_topology_change(cluster_map, cluster.node_table())),
         // Use the next ownership, so that a joining node's ring points show while it receives keys.
         points: cluster_map
             .next_ownership
@@ -173,7 +173,7 @@ pub fn pending_reason(
     if cluster_map.task.as_ref().is_some_and(matches_goal) {
         return Some(String::from("the change is in progress"));
     }
-    let Some(task) = controller.tasks().find(|task| matches_goal(task)) else {
+    let Some(task) = controller.queued_tasks().find(|task| matches_goal(task)) else {
         // No task matches. An edit may have run and been undone by a later one, so it is not
         // reported. A membership change is assumed not to have reached the controller.
         return table_edit_for_goal(goal)
@@ -281,7 +281,7 @@ fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
                 to: progress.to,
                 keys: progress.keys,
                 bytes: progress.bytes,
-                remaining: progress.remaining,
+                remaining: progress.unsent_keys,
                 rate: (u128::from(progress.bytes) * 1_000_000 / u128::from(elapsed_micros)) as u64,
             });
         }

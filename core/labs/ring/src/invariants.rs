@@ -27,7 +27,7 @@ impl Monitor<Process> for DiskFaultMonitor {
             return MonitorResult::default();
         };
         let Some(durable) = cluster.durable(meta.node) else { return MonitorResult::default() };
-        common.ledger.resync(meta.node, durable.disk.items.iter(), meta.at);
+        common.ledger.reset_from_disk(meta.node, durable.disk.items.iter(), meta.at);
         MonitorResult { metrics_changed: true, ..MonitorResult::default() }
     }
 }

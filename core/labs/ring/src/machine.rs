@@ -61,14 +61,14 @@ impl Disk {
     }
 
     /// Marks the disk as belonging to an initial member.
-    pub fn provision(&mut self) {
+    pub fn mark_initial_member(&mut self) {
         self.id = INITIAL_DISK_ID;
     }
 
     /// Fills the disk before the first start.
-    pub fn load(&mut self, batch: &Batch) {
-        self.provision();
-        self.items.load(batch.items.iter().cloned(), |old, new| old.version < new.version);
+    pub fn preload(&mut self, batch: &Batch) {
+        self.mark_initial_member();
+        self.items.bulk_insert(batch.items.iter().cloned(), |old, new| old.version < new.version);
     }
 }
 
@@ -162,7 +162,7 @@ impl Machine for Process {
     }
 
     fn message_entries(message: &Message) -> u64 {
-        message.entries()
+        message.entry_count()
     }
 
     fn write_bytes(write: &Write) -> u64 {

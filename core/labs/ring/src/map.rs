@@ -211,7 +211,7 @@ impl OwnershipMap {
 
     /// The configured replication factor.
     #[must_use]
-    pub fn replicas(&self) -> usize {
+    pub fn replication_factor(&self) -> usize {
         self.replicas
     }
 
@@ -236,7 +236,7 @@ impl OwnershipMap {
 
     /// Owners per key, estimated from sample keys. Below `replicas` if too few nodes can own keys.
     #[must_use]
-    pub fn effective_replicas(&self) -> usize {
+    pub fn owners_per_key(&self) -> usize {
         let owners = |text| self.owners(&Key::new(text)).len();
         ["a", "b", "c", "d"].map(owners).into_iter().min().unwrap_or(0).max(1)
     }

@@ -197,7 +197,7 @@ impl Message {
 
     /// Number of items that the receiver must process individually.
     #[must_use]
-    pub fn entries(&self) -> u64 {
+    pub fn entry_count(&self) -> u64 {
         match self {
             Self::Put { .. } | Self::Replicate { .. } => 1,
             Self::Batch { batch, .. } => batch.items.len() as u64,

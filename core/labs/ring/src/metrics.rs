@@ -17,9 +17,9 @@ pub struct RingMetrics {
     pub joins: u64,
     pub leaves: u64,
     /// Completed splits, merges and moves of partitions in the placement table.
-    pub edits: u64,
+    pub partition_edits: u64,
     /// Keys streamed, by source and destination.
-    pub streamed: Rc<BTreeMap<(NodeId, NodeId), u32>>,
+    pub streamed_keys: Rc<BTreeMap<(NodeId, NodeId), u32>>,
     latest_task: Option<TopologyTask>,
 }
 
@@ -43,7 +43,7 @@ impl MetricsCollector for RingMetrics {
                 for item in &batch.items {
                     common.ledger.record_transfer(batch.from, node, item, is_migration, at);
                 }
-                *Rc::make_mut(&mut self.streamed).entry((batch.from, node)).or_default() +=
+                *Rc::make_mut(&mut self.streamed_keys).entry((batch.from, node)).or_default() +=
                     batch.items.len() as u32;
                 common.series.bucket_mut(at).moved_bytes += batch.bytes();
             }
@@ -75,7 +75,7 @@ impl MetricsCollector for RingMetrics {
                     TopologyTask::Replace(node) => {
                         common.membership.insert(*node, false);
                     }
-                    TopologyTask::Edit(_) => self.edits += 1,
+                    TopologyTask::Edit(_) => self.partition_edits += 1,
                     TopologyTask::Weight { .. } | TopologyTask::Repair => {}
                 }
             }
@@ -106,7 +106,7 @@ impl MetricsCollector for RingMetrics {
         Some(match name {
             "joins" => Number::count(sum(|m| m.joins)),
             "leaves" => Number::count(sum(|m| m.leaves)),
-            "edits" => Number::count(sum(|m| m.edits)),
+            "edits" => Number::count(sum(|m| m.partition_edits)),
             _ => return None,
         })
     }

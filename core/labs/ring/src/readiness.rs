@@ -30,7 +30,7 @@ pub(super) struct RecoveryPlan {
 
 #[must_use]
 pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan {
-    let replicas = map.effective_replicas();
+    let replicas = map.owners_per_key();
     let not_serving =
         || map.members().iter().filter(|member| member.status != RingMemberStatus::Serving);
     // A suspected member holds the only copy of a write if the key's other owners all stopped
@@ -85,8 +85,8 @@ pub(super) fn blocking_nodes(
     // With fewer non-serving members than replicas, every replica set has a serving one. Lost
     // members count as non-serving in the old map: a key that one shared with a node that is down
     // may survive only on that node.
-    let every_key_has_serving_owner = not_serving_before.len() < map.effective_replicas()
-        && down_count_after < next.effective_replicas();
+    let every_key_has_serving_owner =
+        not_serving_before.len() < map.owners_per_key() && down_count_after < next.owners_per_key();
     if down.is_empty() || every_key_has_serving_owner { Vec::new() } else { down }
 }
 

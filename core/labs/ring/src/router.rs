@@ -74,7 +74,7 @@ impl RingRouter {
         operation: &mut InFlightOp<Self>,
     ) -> Option<Option<Duration>> {
         let owner_count =
-            self.cluster_map.ownership.serving_owners(&operation.op()?.key).as_slice().len();
+            self.cluster_map.ownership.serving_owners(&operation.first_op()?.key).as_slice().len();
         let route = &mut operation.route_state;
         if route.scan.is_some() {
             return Some(
@@ -205,7 +205,7 @@ impl Router for RingRouter {
     ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
         match message {
             Message::Response { op, found } => {
-                let outcome = match (in_flight.get(&op)?.op()?.kind, found) {
+                let outcome = match (in_flight.get(&op)?.first_op()?.kind, found) {
                     (OpKind::Get, Some(item)) if item.value == Value::Tombstone => Outcome::Absent,
                     (OpKind::Get, Some(item)) => Outcome::Found(item),
                     (OpKind::Get, None) => Outcome::Absent,

@@ -21,11 +21,7 @@ pub(super) fn scan_targets(map: &OwnershipMap, from: &Key) -> Vec<NodeId> {
     }
     let serving = map.members().iter().filter(|member| member.serves());
     let serving: Vec<NodeId> = serving.map(|member| member.node).collect();
-    if map.members().len() - serving.len() < map.effective_replicas() {
-        serving
-    } else {
-        Vec::new()
-    }
+    if map.members().len() - serving.len() < map.owners_per_key() { serving } else { Vec::new() }
 }
 
 /// Scans the keys for which `me` is the first serving owner, up to the end of the range if there is

@@ -65,7 +65,7 @@ pub struct StreamProgress {
     /// Bytes acknowledged.
     pub bytes: u64,
     /// Keys not yet sent.
-    pub remaining: u64,
+    pub unsent_keys: u64,
     /// By the sender's clock.
     pub started_at: Time,
 }
@@ -166,7 +166,7 @@ impl Storage {
             to: *to,
             keys: stream.acked_keys,
             bytes: stream.acked_bytes,
-            remaining: stream.remaining() as u64,
+            unsent_keys: stream.remaining() as u64,
             started_at: stream.started_at,
         })
     }

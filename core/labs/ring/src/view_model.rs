@@ -21,14 +21,14 @@ pub struct Transfers {
 /// Each cluster's transfers over the whole run, as far as it has been simulated.
 #[must_use]
 pub fn final_transfers(session: &Session) -> Vec<Transfers> {
-    session.final_views().filter_map(transfers).collect()
+    session.final_lab_views().filter_map(transfers).collect()
 }
 
 fn transfers(view: LabView<'_, Process>) -> Option<Transfers> {
     let name = |node| {
         String::from(view.cluster.node_table().get(node).map_or("", |entry| &*entry.short_name))
     };
-    let streamed = view.lab_metrics()?.streamed.iter();
+    let streamed = view.lab_metrics()?.streamed_keys.iter();
     Some(Transfers {
         cluster: view.cluster.name().into(),
         nodes: view.cluster.nodes().map(name).collect(),

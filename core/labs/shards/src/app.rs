@@ -251,7 +251,7 @@ impl App for ShardsApp {
                 }
                 None => ApplyResult::NoOp,
             },
-            ShardCommand::Release { shard, epoch } => match store.release(*shard, *epoch) {
+            ShardCommand::Release { shard, epoch } => match store.delete_outgoing(*shard, *epoch) {
                 Some((outgoing, was_serving)) => ApplyResult::Released { outgoing, was_serving },
                 None => ApplyResult::NoOp,
             },

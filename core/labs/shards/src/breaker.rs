@@ -31,7 +31,7 @@ impl CircuitBreaker {
 
     /// Whether the router should fall back to the previous owners of the group's shards. True after
     /// one timeout per replica or `threshold` timeouts, whichever is fewer, regardless of cooldown.
-    pub(super) fn is_down(&self, group: &ReplicaGroup) -> bool {
+    pub(super) fn is_group_suspected(&self, group: &ReplicaGroup) -> bool {
         let limit = self.threshold.unwrap_or(u32::MAX).min(group.machines.len() as u32);
         self.timeouts.get(&group.id).is_some_and(|(count, _)| *count >= limit)
     }

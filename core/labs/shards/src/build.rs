@@ -70,7 +70,7 @@ fn parse_group_or_controller(name: &str) -> Option<GroupId> {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
     operation_metrics: keywords::OPERATION_METRICS,
@@ -195,7 +195,8 @@ impl Setup for Spec {
         let Some(command) = command else { return };
         // IDs increase with time so that the later of two conflicting commands wins. The event
         // sequence number breaks ties.
-        let command_id = builder.world().now().0 << 16 | u64::from(builder.world().seq()) & 0xffff;
+        let command_id =
+            builder.world().now().0 << 16 | u64::from(builder.world().next_event_seq()) & 0xffff;
         let command = Rc::new(command);
         // The leader is unknown here, so send to every controller.
         for controller in layout.controllers.iter() {
@@ -356,7 +357,7 @@ impl InspectionHooks for Spec {
     /// The name `leader` resolves to the node that leads the most groups.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Server(server) = process else { return None };
-        Some(server.groups_led()).filter(|count| *count > 0)
+        Some(server.data_groups_led()).filter(|count| *count > 0)
     }
 
     fn group_leader_term(process: &Process, name: &str) -> Option<u32> {
@@ -365,7 +366,7 @@ impl InspectionHooks for Spec {
     }
 
     fn queued_count(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.queued_count() } else { 0 }
+        if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
     }
 
     fn locate_key(
@@ -470,15 +471,15 @@ impl Spec {
         &self,
         machines: &[NodeId],
         items: &[Item],
-        zones: FailureDomains,
+        failure_domains: FailureDomains,
     ) -> Configuration {
         let mut groups: Vec<ReplicaGroup> = Vec::new();
         for number in 1..=self.groups {
             let slots = (number - 1) * self.replicas..number * self.replicas;
             let load = |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
-            let machines = match zones.0.is_empty() {
+            let machines = match failure_domains.0.is_empty() {
                 true => slots.map(|slot| machines[slot as usize % machines.len()]).collect(),
-                false => zones.place_replicas(slots.len(), machines, None, &load).into(),
+                false => failure_domains.place_replicas(slots.len(), machines, None, &load).into(),
             };
             // Capacity is a relative weight in percent.
             groups.push(ReplicaGroup {
@@ -494,7 +495,8 @@ impl Spec {
         let shards = regions.as_ref().map_or(self.shards as usize, |it| it.len());
         let unassigned = alloc::vec![None; shards];
         let owners = rebalance(&unassigned, &Configuration::group_capacities(&groups)).into();
-        let (groups, topology) = (groups.into(), Topology { zones, ..Topology::default() });
+        let (groups, topology) =
+            (groups.into(), Topology { failure_domains, ..Topology::default() });
         Configuration { epoch: 1, reason: ConfigChange::Initial, owners, groups, regions, topology }
     }
 
@@ -561,7 +563,7 @@ impl Spec {
             lock_ttl: self.lock_ttl,
             strategy: self.strategy,
             verify_checksums: self.verify_checksums,
-            policy: self.policy(),
+            policy: self.planner_policy(),
             features,
             bugs,
         }

@@ -52,14 +52,14 @@ impl Hash for CopyCursor {
 impl CopyCursor {
     /// True if the copy is fully caught up with `data`.
     #[must_use]
-    pub fn covers(&self, data: &ShardData) -> bool {
+    pub fn is_caught_up_with(&self, data: &ShardData) -> bool {
         self.last_key.is_none() && self.from_version > data.version()
     }
 
     /// Whether the chunk continues the copy without a gap, although dual writes may have advanced
     /// this cursor past the chunk's `start`. They do so only between rounds.
     #[must_use]
-    pub fn is_within(&self, chunk: &MigrationChunk) -> bool {
+    pub fn can_continue_with(&self, chunk: &MigrationChunk) -> bool {
         let between_rounds =
             [self, &chunk.start, &chunk.end].iter().all(|it| it.last_key.is_none());
         between_rounds
@@ -132,7 +132,7 @@ impl MigrationChunk {
         let Some(handoff) = &mut self.handoff else { return self };
         let rest = &mut Rc::make_mut(handoff).clients;
         rest.retain(&|client| client >= self.start.next_client);
-        let Some(first_deferred) = rest.first_overflowing(max_bytes) else { return self };
+        let Some(first_deferred) = rest.first_client_beyond(max_bytes) else { return self };
         rest.retain(&|client| client < first_deferred);
         Self {
             clients: Some(Rc::new(rest.clone())),

@@ -300,7 +300,7 @@ impl Controller {
                     *capacity,
                     (*replicas, machines, zones),
                 )?;
-                topology.zones = zones.clone();
+                topology.failure_domains = zones.clone();
                 let id = group.id;
                 let mut groups = latest_config.groups.to_vec();
                 groups.push(ReplicaGroup { capacity: 0, ..group });
@@ -380,11 +380,11 @@ impl Controller {
                 latest_config.owners.clone(),
             ),
             ControllerCommand::Drain { node: machine, drained } => {
-                if topology.is_drained(*machine) == *drained {
+                if topology.is_marked_for_drain(*machine) == *drained {
                     return Err(ControllerError::Unchanged);
                 }
-                let others = topology.drained.iter().copied().filter(|it| it != machine);
-                topology.drained = others.chain(drained.then_some(*machine)).collect();
+                let others = topology.marked_for_drain.iter().copied().filter(|it| it != machine);
+                topology.marked_for_drain = others.chain(drained.then_some(*machine)).collect();
                 (
                     ConfigChange::Drain { node: *machine, drained: *drained },
                     latest_config.groups.clone(),
@@ -557,8 +557,11 @@ impl Controller {
         let replica_count =
             |machine| self.groups.values().filter(|it| it.machines.contains(&machine)).count();
         let count = replicas.max(1) as usize;
-        let undrained: Vec<NodeId> =
-            machines.iter().copied().filter(|it| !latest_config.topology.is_drained(*it)).collect();
+        let undrained: Vec<NodeId> = machines
+            .iter()
+            .copied()
+            .filter(|it| !latest_config.topology.is_marked_for_drain(*it))
+            .collect();
         let machines = if undrained.len() < count { machines } else { &undrained };
         let machines = zones.place_replicas(count, machines, founding_node, &replica_count).into();
         let group = ReplicaGroup { id, capacity, machines, founding_node };

@@ -199,7 +199,7 @@ impl ShardData {
     /// Under MVCC, a version number encodes the time of the write. A transaction's write is instead
     /// visible from its commit timestamp, which can be earlier; `backdated` lists such versions.
     pub fn ingest(&mut self, items: &[Item], backdated: &[BackdatedVersion], keep_versions: bool) {
-        backdated.iter().for_each(|it| self.backdate(it));
+        backdated.iter().for_each(|it| self.record_commit_timestamp(it));
         for item in items {
             let older = match self.item(&item.key).map(|stored| stored.version) {
                 Some(stored) if stored == item.version => None,
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn retry_after_migration_is_deduplicated() {
+    fn cloned_shard_deduplicates_retry_only_with_dedup_table() {
         let mut data = ShardData::default();
         let append = request(1, OpKind::Append, Some("a"), None);
         let ExecResult::Executed(first) = data.apply(&append) else { panic!() };

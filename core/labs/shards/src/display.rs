@@ -108,8 +108,8 @@ fn split_cause(cause: SplitCause) -> String {
 
 /// Explains why the planner takes no action.
 #[must_use]
-pub fn hold_reason(hold_reason: &HoldReason) -> String {
-    match hold_reason {
+pub fn describe_hold_reason(describe_hold_reason: &HoldReason) -> String {
+    match describe_hold_reason {
         HoldReason::Unsplittable(shard, cause) => {
             format!("s{} is hot but cannot be split: {}", shard.0, cause.message())
         }
@@ -457,7 +457,7 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             format!("deletes its replica of {}", group_name(*id)),
         ),
         ShardEvent::PlannerIdle(hold_reasons) => {
-            let reasons: Vec<String> = hold_reasons.iter().map(hold_reason).collect();
+            let reasons: Vec<String> = hold_reasons.iter().map(describe_hold_reason).collect();
             (TimelineLane::Protocol, "planner-idle", reasons.join("; "))
         }
         ShardEvent::Applied { group: id, result, .. } => describe_applied_entry(*id, result, nodes),
@@ -543,7 +543,7 @@ fn describe_applied_entry(
                 ),
             )
         }
-        ApplyResult::TxnStep(step) => locks::applied(&group_name(id), step),
+        ApplyResult::TxnStep(step) => locks::describe_applied_step(&group_name(id), step),
         ApplyResult::Locked(lock) => (
             TimelineLane::Network,
             "locked",

@@ -201,7 +201,7 @@ impl HeatMap {
             bucket_width,
             rows: Vec::new(),
             boundaries: Vec::new(),
-            overhead: metrics.overhead,
+            overhead: metrics.unattributed_cpu_time,
         };
         let range = area.map(|it| &it.range);
         match metrics.is_range_sharded() {

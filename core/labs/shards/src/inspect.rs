@@ -8,7 +8,7 @@
 //! also the history of configurations and migrations, from which most views are built.
 
 use super::configuration::{CONTROLLER, Configuration, ShardId};
-use super::display::{config_change, group_name, hold_reason};
+use super::display::{config_change, describe_hold_reason, group_name};
 use super::metrics::{MigrationRecord, ShardMetrics};
 use super::progress::MigrationProgress;
 use super::store::GroupStore;
@@ -26,7 +26,7 @@ use shardlab_runtime::lab::LabView;
 
 /// Label-value rows that describe a node.
 #[must_use]
-pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn state_rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     match process {
         Process::Server(server) => server
             .replicas()
@@ -54,7 +54,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
             let epoch = client.router().configuration().epoch;
             Vec::from([
                 (String::from("Configuration"), alloc::format!("{epoch}")),
-                (String::from("Pending"), pluralize(client.pending_count(), "operation")),
+                (String::from("Pending"), pluralize(client.pending_batch_count(), "operation")),
             ])
         }
     }
@@ -62,7 +62,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
 
 /// Summarizes the disk of a stopped node.
 #[must_use]
-pub fn on_disk(config: &Config, durable: &Durable<ShardsApp>) -> Option<String> {
+pub fn disk_summary(config: &Config, durable: &Durable<ShardsApp>) -> Option<String> {
     match config {
         Config::Server(_) => Some(pluralize(durable.groups.len(), "group")),
         Config::Client(_) => None,
@@ -163,7 +163,7 @@ pub struct ShardMachineView {
     /// True for controller nodes.
     pub is_controller: bool,
     /// Whether the machine is marked to give up its replicas; `None` if replicas cannot move.
-    pub is_drained: Option<bool>,
+    pub is_marked_for_drain: Option<bool>,
     pub replicas: Vec<ShardReplicaView>,
 }
 
@@ -257,9 +257,9 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
         configurations: configurations
             .map(|(at, it)| configuration_view(*at, it, metrics, now, nodes))
             .collect(),
-        unavailable: metrics.unserved().map(shard_name).collect(),
+        unavailable: metrics.unserved_shards().map(shard_name).collect(),
         rate_limit: metrics.migration_control.rate_limit,
-        reasons: metrics.hold_reasons.iter().map(hold_reason).collect(),
+        reasons: metrics.hold_reasons.iter().map(describe_hold_reason).collect(),
     })
 }
 
@@ -307,7 +307,7 @@ fn regions(
             );
             // `recent_ops` covers two seconds.
             let load = recent_ops.get(&shard).map_or(0, |count| count / 2);
-            let bytes = local.data.live_bytes();
+            let bytes = local.data.live_and_history_bytes();
             let (versions, _) = local.data.history_size();
             views.insert(shard, RegionView { keys, bytes, load, versions });
         }
@@ -336,10 +336,10 @@ fn machine_view(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachin
         name: String::from(&*entry.name),
         is_up: server.is_some(),
         is_controller: entry.role == NodeRole::Controller,
-        is_drained: view
+        is_marked_for_drain: view
             .lab_metrics()
             .filter(|it| it.features.group_per_shard && entry.role == NodeRole::Storage)
-            .and_then(|it| Some(it.latest_config()?.topology.is_drained(node))),
+            .and_then(|it| Some(it.latest_config()?.topology.is_marked_for_drain(node))),
         replicas: replicas
             .map(|(id, it)| ShardReplicaView {
                 group: group_name(id),
@@ -363,7 +363,7 @@ fn group_view(
         moves.find(|it| (it.shard, it.to) == (*shard, id)).map(|it| group_name(it.from))
     };
     let served = status.serving.keys().map(|id| (*id, ShardRole::Served, None));
-    let awaited = status.awaiting.iter().map(|id| (*id, ShardRole::Awaited, source_name(id)));
+    let awaited = status.awaited_shards.iter().map(|id| (*id, ShardRole::Awaited, source_name(id)));
     let handed_off = metrics.migrations.iter().filter(|it| {
         it.from == id && it.source_stopped_at.is_some() && it.source_deleted_at.is_none()
     });
@@ -459,7 +459,8 @@ fn configuration_view(
                 phase: MigrationPhase::of(migration),
                 can_revert: can_revert(migration, metrics),
                 rate: {
-                    let (_keys_per_second, bytes_per_second) = migration.progress.rate(now);
+                    let (_keys_per_second, bytes_per_second) =
+                        migration.progress.key_and_byte_rates(now);
                     bytes_per_second
                 },
                 time_remaining: migration.progress.eta(now),

@@ -75,7 +75,11 @@ impl ShardCheckers {
                 cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(group))
             };
             if !machines.iter().any(has_replica) {
-                common.ledger.resync(ledger_id(*group), core::iter::empty(), cluster.now());
+                common.ledger.reset_from_disk(
+                    ledger_id(*group),
+                    core::iter::empty(),
+                    cluster.now(),
+                );
             }
         }
     }
@@ -225,15 +229,18 @@ fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
     }
     let unserved = config.shards().find(|shard| {
         let owner = config.owner(*shard).and_then(|owner| metrics.groups.get(&owner));
-        !owner.is_some_and(|it| it.serving.contains_key(shard) && !it.awaiting.contains(shard))
+        !owner
+            .is_some_and(|it| it.serving.contains_key(shard) && !it.awaited_shards.contains(shard))
     });
     if let Some(shard) = unserved {
         return Some(format!("s{} is not served by its owner", shard.0));
     }
-    let uses_drained_node =
-        |group: &&ReplicaGroup| group.machines.iter().any(|it| config.topology.is_drained(*it));
+    let uses_drained_node = |group: &&ReplicaGroup| {
+        group.machines.iter().any(|it| config.topology.is_marked_for_drain(*it))
+    };
     let group_on_drained_node = config.groups.iter().find(uses_drained_node).map(|it| it.id);
-    if let Some(group) = group_on_drained_node.or(metrics.draining.first().map(|(group, _)| *group))
+    if let Some(group) = group_on_drained_node
+        .or(metrics.replicas_awaiting_deletion.first().map(|(group, _)| *group))
     {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
@@ -339,7 +346,7 @@ impl Invariant<Process> for ShardInvariant {
                         let transactions = pluralize(transactions, "transaction");
                         match clusters
                             .iter()
-                            .map(|input| input.monitor.atomicity.pending_count())
+                            .map(|input| input.monitor.atomicity.unresolved_secondary_count())
                             .sum::<usize>()
                         {
                             0 => format!("{transactions} committed, none partially"),

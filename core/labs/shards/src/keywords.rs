@@ -152,8 +152,11 @@ pub const METRICS: &[KeywordDoc] = &[
     ),
     // The gauges are the six metrics after `alerts`.
     ("alerts", "number of times a gauge exceeded its alert threshold"),
-    ("size-variance", "peak coefficient of variation (not variance) of group sizes relative to \
-     capacity; alerts above 20%"),
+    (
+        "size-variance",
+        "peak coefficient of variation (not variance) of group sizes relative to \
+     capacity; alerts above 20%",
+    ),
     (
         "replica-lag",
         "peak time between the oldest entry missing on a replica and its group's newest entry; \
@@ -168,10 +171,16 @@ pub const METRICS: &[KeywordDoc] = &[
         "peak one-second p99 latency, overestimated by up to 3.1% by histogram buckets; alerts \
          above 1s",
     ),
-    ("migration-rate", "peak bytes migrated per second; alerts if an unthrottled migration runs \
-     while client throughput exceeds 1.5 times its mean so far"),
-    ("hot-shard", "peak load of the busiest group (not of a single shard) relative to the mean; \
-     alerts above 150%"),
+    (
+        "migration-rate",
+        "peak bytes migrated per second; alerts if an unthrottled migration runs \
+     while client throughput exceeds 1.5 times its mean so far",
+    ),
+    (
+        "hot-shard",
+        "peak load of the busiest group (not of a single shard) relative to the mean; \
+     alerts above 150%",
+    ),
     ("unserved", "shards that no group currently serves"),
     ("region-count", "current number of regions"),
     ("region-splits", "number of region splits"),

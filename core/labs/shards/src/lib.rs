@@ -72,8 +72,8 @@ impl Lab for Process {
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::rows,
-        disk: inspect::on_disk,
+        state: inspect::state_rows,
+        disk: inspect::disk_summary,
         message: display::message,
         message_kind: Message::kind,
         message_class: Message::class,

@@ -74,7 +74,7 @@ impl Machine for Process {
     }
 
     fn message_entries(message: &Message) -> u64 {
-        message.entries()
+        message.entry_count()
     }
 
     #[inline]

@@ -232,7 +232,7 @@ impl Message {
 
     /// Number of log entries or keys that incur per-item CPU cost.
     #[must_use]
-    pub fn entries(&self) -> u64 {
+    pub fn entry_count(&self) -> u64 {
         match self {
             Self::Raft(envelope) => envelope.entry_count(),
             Self::Request(_, request) => request.operation.kind.key_count(),

@@ -92,7 +92,7 @@ pub struct GroupStatus {
     pub epoch: u32,
     pub serving: BTreeMap<ShardId, ()>,
     /// Shards that the group owns but has not yet received.
-    pub awaiting: Vec<ShardId>,
+    pub awaited_shards: Vec<ShardId>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -114,7 +114,7 @@ pub struct ShardMetrics {
     outages: OutageTracker,
     monitor: HealthMonitor,
     /// Requests for shards that the group did not serve.
-    pub rejected: u64,
+    pub wrong_group_requests: u64,
     /// Keys blocked by a migration: start of the wait, shard and epoch.
     waiting: BTreeMap<Key, (Time, (ShardId, u32))>,
     /// Load over time, per shard.
@@ -127,7 +127,7 @@ pub struct ShardMetrics {
     has_planner: bool,
     pub features: StoreFeatures,
     /// Replicas moved off a node that is being emptied (drained), until the node deletes them.
-    pub draining: Vec<(GroupId, NodeId)>,
+    pub replicas_awaiting_deletion: Vec<(GroupId, NodeId)>,
     forwarded: u64,
     /// Versions dropped by GC.
     collected_versions: u64,
@@ -135,7 +135,7 @@ pub struct ShardMetrics {
     too_old_reads: u64,
     pub locks: locks::LockMetrics,
     /// CPU time not attributable to a key.
-    pub overhead: Duration,
+    pub unattributed_cpu_time: Duration,
     /// The longest downtime of a migration, and the `seq` of the event that ended it.
     longest_downtime: Option<(Duration, u32)>,
 }
@@ -153,9 +153,10 @@ impl ShardMetrics {
     }
 
     /// Shards that no group with a reachable leader serves.
-    pub fn unserved(&self) -> impl Iterator<Item = ShardId> + '_ {
+    pub fn unserved_shards(&self) -> impl Iterator<Item = ShardId> + '_ {
         let served = move |shard: &ShardId| {
-            let mut with_leader = self.groups.iter().filter(|(group, _)| self.has_leader(**group));
+            let mut with_leader =
+                self.groups.iter().filter(|(group, _)| self.has_reachable_leader(**group));
             // A group that has not yet adopted a split still serves both halves as one region.
             with_leader.any(|(_, it)| {
                 it.serving.contains_key(shard) || self.serves_before_split(it, *shard)
@@ -237,10 +238,10 @@ impl ShardMetrics {
             }
         }
         if let ConfigChange::MoveReplica(group, [from, _], MoveCause::Drained) = next.reason {
-            self.draining.push((group, from));
+            self.replicas_awaiting_deletion.push((group, from));
         }
         // Forget replicas whose group no longer exists or has been placed on that node again.
-        self.draining.retain(|(group, from)| {
+        self.replicas_awaiting_deletion.retain(|(group, from)| {
             next.group(*group).is_some_and(|it| !it.machines.contains(from))
         });
         self.hold_reasons = Rc::default();
@@ -276,7 +277,7 @@ impl ShardMetrics {
         let epoch = transition.configuration.epoch;
         let status = self.group_mut(group);
         status.epoch = epoch;
-        status.awaiting = transition.awaited.iter().map(|(shard, _)| *shard).collect();
+        status.awaited_shards = transition.awaited.iter().map(|(shard, _)| *shard).collect();
         for shard in &transition.stopped {
             status.serving.remove(shard);
         }
@@ -400,7 +401,7 @@ impl ShardMetrics {
         let InstalledShard { chunk, data, .. } = installed;
         let status = self.group_mut(chunk.to);
         status.serving.insert(chunk.shard, ());
-        status.awaiting.retain(|shard| *shard != chunk.shard);
+        status.awaited_shards.retain(|shard| *shard != chunk.shard);
         for item in data.items() {
             common.ledger.record_replica(ledger_id(chunk.to), item, at);
         }
@@ -426,7 +427,7 @@ impl ShardMetrics {
         let status = self.group_mut(group);
         if resumes_serving {
             status.serving.insert(shard, ());
-            status.awaiting.retain(|other| *other != shard);
+            status.awaited_shards.retain(|other| *other != shard);
         }
         let affected =
             self.migrations.iter_mut().filter(|it| it.shard == shard && it.epoch >= epoch);
@@ -470,7 +471,7 @@ impl MetricsCollector for ShardMetrics {
         let (group, index, result) = match event {
             ShardEvent::Applied { group, index, result } => (*group, *index, result),
             ShardEvent::Rejected { shard, key, .. } => {
-                self.rejected += 1;
+                self.wrong_group_requests += 1;
                 return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
             }
             ShardEvent::Forwarded { shard, key, to } => {
@@ -498,7 +499,7 @@ impl MetricsCollector for ShardMetrics {
                 return;
             }
             ShardEvent::ReplicaRemoved(group) => {
-                return self.draining.retain(|it| *it != (*group, node));
+                return self.replicas_awaiting_deletion.retain(|it| *it != (*group, node));
             }
             ShardEvent::MigrationStarted(_) | ShardEvent::FutureRead(_) => return,
         };
@@ -537,7 +538,7 @@ impl MetricsCollector for ShardMetrics {
                 self.collected_versions += count;
             }
             ApplyResult::NotServed(_) => {
-                self.rejected += u64::from(!self.features.forward_requests);
+                self.wrong_group_requests += u64::from(!self.features.forward_requests);
             }
             ApplyResult::Adopted(transition) => self.on_adopted(group, transition, at),
             ApplyResult::Installed(installed) => self.on_installed(installed, at, seq, common),
@@ -547,7 +548,7 @@ impl MetricsCollector for ShardMetrics {
                 self.on_aborted(group, (*shard, *epoch), *resumes_serving, at);
             }
             ApplyResult::IncomingAborted { shard, .. } => {
-                self.group_mut(group).awaiting.retain(|other| other != shard);
+                self.group_mut(group).awaited_shards.retain(|other| other != shard);
             }
             ApplyResult::Released { outgoing, was_serving } => {
                 self.on_released(outgoing, *was_serving, at, common);
@@ -684,7 +685,7 @@ impl MetricsCollector for ShardMetrics {
                 let ongoing = clusters.clone().map(|metrics| metrics.longest_open_wait(now).0);
                 Number::time(waits.chain(ongoing).max().unwrap_or(0))
             }
-            "wrong-shard-errors" => Number::count(sum(&|metrics| metrics.rejected)),
+            "wrong-shard-errors" => Number::count(sum(&|metrics| metrics.wrong_group_requests)),
             "forwarded" => Number::count(sum(&|metrics| metrics.forwarded)),
             "collected-versions" => Number::count(sum(&|metrics| metrics.collected_versions)),
             "snapshot-too-old" => Number::count(sum(&|metrics| metrics.too_old_reads)),
@@ -693,7 +694,8 @@ impl MetricsCollector for ShardMetrics {
                 Number::time(longest.max().unwrap_or(0))
             }
             "keys-affected" => {
-                let shares = clusters.clone().map(|metrics| metrics.outages.affected_share(now));
+                let shares =
+                    clusters.clone().map(|metrics| metrics.outages.unwritable_keys_ppm(now));
                 Number::fraction(shares.max().unwrap_or(0))
             }
             "affected-directly" | "affected-indirectly" => {
@@ -709,7 +711,7 @@ impl MetricsCollector for ShardMetrics {
             "alerts" => Number::count(sum(&|metrics| {
                 metrics.alerts(now).iter().filter(|it| !it.is_resolved).count() as u64
             })),
-            "unserved" => Number::count(sum(&|metrics| metrics.unserved().count() as u64)),
+            "unserved" => Number::count(sum(&|metrics| metrics.unserved_shards().count() as u64)),
             "region-count" => Number::count(sum(&|metrics| {
                 metrics.latest_config().map_or(0, |it| it.shards().count()) as u64
             })),

@@ -60,7 +60,7 @@ mod tests {
     use shardlab_raft::host::GroupId;
 
     #[test]
-    fn merge_clears_pause() {
+    fn merge_clears_pause_of_absorbed_region_only() {
         let mut control = MigrationControl::default();
         let next = |reason| {
             let (owners, groups) = (Rc::new([Some(GroupId(1)), None]), Rc::default());

@@ -9,7 +9,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::number::{Number, fraction_millionths, imbalance};
+use shardlab_base::number::{Number, fraction_millionths, peak_to_mean_and_cv};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
@@ -189,7 +189,7 @@ impl HealthMonitor {
             loads.push(stats.load);
             lag = lag.max(stats.lag(&group.machines));
         }
-        let completed = latency.total();
+        let completed = latency.sample_count();
         // No completions may mean that all requests are stuck, so keep the previous value.
         let previous = self.samples.last().copied().unwrap_or_default().values;
         let p99 =
@@ -197,14 +197,14 @@ impl HealthMonitor {
         // Loads accumulate over samples until there are enough operations to compare the groups.
         let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP] };
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
-            let (peak_to_mean, _) = imbalance(&loads);
+            let (peak_to_mean, _) = peak_to_mean_and_cv(&loads);
             hottest_load = peak_to_mean;
             groups.iter().for_each(|group| self.groups.entry(group.id).or_default().load = 0);
         }
         // Whether this interval completed over 1.5 times the mean of the earlier ones.
         let is_busy = 2 * completed * self.samples.len() as u64 > 3 * self.total_completed;
         self.total_completed += completed;
-        let (_, size_variation_coefficient) = imbalance(&sizes);
+        let (_, size_variation_coefficient) = peak_to_mean_and_cv(&sizes);
         // In the order of `GAUGES`.
         let values = [
             size_variation_coefficient,
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn hot_group_needs_enough_samples() {
+    fn hottest_group_load_is_zero_until_enough_operations() {
         let mut monitor = HealthMonitor::default();
         let (is_throttled, is_client_op, scatters) = (false, true, false);
         for second in 1..=10 {

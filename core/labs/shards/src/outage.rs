@@ -84,7 +84,7 @@ impl OutageTracker {
 
     /// Share of preloaded keys unwritable for over a second, in millionths.
     #[must_use]
-    pub fn affected_share(&self, now: Time) -> i64 {
+    pub fn unwritable_keys_ppm(&self, now: Time) -> i64 {
         let ongoing = self.ongoing.values().filter(|it| now.since(it.since) > IMPACT_THRESHOLD);
         let key_count = self.keys.len() as u64;
         let affected =
@@ -98,21 +98,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn outage_lasts_until_election() {
+    fn tracks_longest_outage_and_counts_each_affected_key_once() {
         let mut outages = OutageTracker::default();
         outages.register_keys(["a", "b", "c", "x"].into_iter().map(Key::new));
         let owns_key = |key: &Key| key.text() > "m";
         outages.begin(GroupId(1), owns_key, Time(1_000_000));
-        assert_eq!(outages.affected_share(Time(1_500_000)), 0);
+        assert_eq!(outages.unwritable_keys_ppm(Time(1_500_000)), 0);
         assert_eq!(outages.longest(Time(3_000_000)), Duration::seconds(2));
         outages.end(GroupId(1), Time(4_000_000));
         let now = Time(9_000_000);
         assert_eq!(
-            (outages.longest(now), outages.affected_share(now)),
+            (outages.longest(now), outages.unwritable_keys_ppm(now)),
             (Duration::seconds(3), 250_000)
         );
         // Each key counts once.
         outages.begin(GroupId(2), owns_key, Time(10_000_000));
-        assert_eq!(outages.affected_share(Time(20_000_000)), 250_000);
+        assert_eq!(outages.unwritable_keys_ppm(Time(20_000_000)), 250_000);
     }
 }

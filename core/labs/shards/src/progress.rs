@@ -40,7 +40,7 @@ impl MigrationProgress {
 
     /// Keys and bytes per second.
     #[must_use]
-    pub fn rate(&self, now: Time) -> (u64, u64) {
+    pub fn key_and_byte_rates(&self, now: Time) -> (u64, u64) {
         let recent = self.recent.iter().filter(|(at, ..)| now.since(*at) <= WINDOW);
         let (keys, bytes) = recent.fold((0, 0), |(key_sum, byte_sum), (_, keys, bytes)| {
             (key_sum + keys, byte_sum + bytes)
@@ -53,7 +53,7 @@ impl MigrationProgress {
     /// Remaining time at the current rate; `None` if stalled.
     #[must_use]
     pub fn eta(&self, now: Time) -> Option<Duration> {
-        let (rate, _) = self.rate(now);
+        let (rate, _) = self.key_and_byte_rates(now);
         (rate > 0).then(|| Duration((self.total_keys - self.copied_keys) * 1_000_000 / rate))
     }
 }
@@ -98,7 +98,7 @@ mod tests {
         progress.add(&chunk, Time(1_000_000));
         progress.add(&chunk, Time(1_500_000));
         let now = Time(2_000_000);
-        assert_eq!((progress.copied_keys, progress.rate(now).0), (20, 20));
+        assert_eq!((progress.copied_keys, progress.key_and_byte_rates(now).0), (20, 20));
         assert_eq!(progress.eta(now), Some(Duration::seconds(1)));
         // Stalled.
         assert_eq!(progress.eta(Time(9_000_000)), None);

@@ -162,7 +162,7 @@ impl ShardRouter {
 
     /// Routes the shards of a down group to their previous owners.
     fn fall_back(&mut self, group: GroupId) {
-        if !self.configuration.group(group).is_some_and(|it| self.breaker.is_down(it)) {
+        if !self.configuration.group(group).is_some_and(|it| self.breaker.is_group_suspected(it)) {
             return;
         }
         for (shard, previous) in self.previous_owners.iter() {

@@ -263,7 +263,7 @@ impl Server {
     }
 
     /// Excludes the controller group.
-    pub(super) fn groups_led(&self) -> u32 {
+    pub(super) fn data_groups_led(&self) -> u32 {
         let groups = self.host.replicas().map(|(group, _)| group);
         groups.filter(|group| *group != CONTROLLER && self.local_leader(*group).is_some()).count()
             as u32
@@ -459,7 +459,7 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         let leader =
-            self.remote_leader(group, ctx.id).or_else(|| self.relocated_replica(group, op, ctx.id));
+            self.remote_leader(group, ctx.id).or_else(|| self.redirect_target(group, op, ctx.id));
         ctx.send(client, Message::NotLeader { op, group, leader });
     }
 
@@ -523,7 +523,7 @@ impl Server {
         let host = &self.host;
         let is_superseded = |pending: &InFlightRequest| {
             host.replica(pending.group)
-                .is_none_or(|it| it.node().applied() >= pending.entry_id.index)
+                .is_none_or(|it| it.node().applied_index() >= pending.entry_id.index)
         };
         if !self.in_flight.iter().any(is_superseded) {
             return;

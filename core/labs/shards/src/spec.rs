@@ -186,8 +186,9 @@ impl Spec {
                     ));
                 }
                 let expected = "a request rate such as `100/s`";
-                // `amount` returns millionths.
-                self.limits.split_load = (reader.amount(expected, Unit::Rate)? / 1_000_000).max(1);
+                // `quantity_millionths` returns millionths.
+                self.limits.split_load =
+                    (reader.quantity_millionths(expected, Unit::Rate)? / 1_000_000).max(1);
             }
             "balance" => {
                 reader.next_token();
@@ -250,7 +251,7 @@ impl Spec {
 
     /// `None` if the controller makes no automatic decisions.
     #[must_use]
-    pub fn policy(&self) -> Option<PlannerPolicy> {
+    pub fn planner_policy(&self) -> Option<PlannerPolicy> {
         let balance = self.balance.unwrap_or(if self.by_range {
             BalanceMode::Load
         } else {
@@ -321,7 +322,7 @@ mod tests {
 
     #[test]
     fn regions_default_to_load_balancing() {
-        let policy = |text| parse(text).expect("options should parse").policy();
+        let policy = |text| parse(text).expect("options should parse").planner_policy();
         assert_eq!(policy("10 shards"), None);
         assert_eq!(
             policy("10 shards, balance count").map(|it| it.balance),

@@ -440,7 +440,11 @@ impl GroupStore {
 
     /// Deletes an outgoing shard. Also returns whether it was still being served.
     #[cold]
-    pub fn release(&mut self, shard: ShardId, epoch: u32) -> Option<(Rc<OutgoingShard>, bool)> {
+    pub fn delete_outgoing(
+        &mut self,
+        shard: ShardId,
+        epoch: u32,
+    ) -> Option<(Rc<OutgoingShard>, bool)> {
         let outgoing = self.outgoing_shards.remove(&(shard, epoch))?;
         let was_serving =
             self.shards.get(&shard).is_some_and(|it| it.phase == ShardPhase::HandedOff);

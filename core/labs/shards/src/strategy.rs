@@ -2,7 +2,7 @@
 //!
 //! All strategies copy in *rounds*. The first round scans the whole shard, and each later one scans
 //! the keys written since the previous one began. A `CopyCursor` tracks the progress: its
-//! `last_key` is `None` between rounds, and it `covers` the shard once the copy has caught up.
+//! `last_key` is `None` between rounds, and it `is_caught_up_with` the shard once the copy has caught up.
 //! Each write raises the shard's *version*; a round copies the versions from `from_version` on.
 //!
 //! Strategies differ in when the source stops serving and in what is sent first. The target is
@@ -90,12 +90,12 @@ pub struct CopySource<'d> {
 }
 
 fn lag_within(data: &ShardData, cursor: &CopyCursor, max_bytes: u64) -> bool {
-    data.next_batch(cursor, max_bytes).is_some_and(|(_, end)| end.covers(data))
+    data.next_batch(cursor, max_bytes).is_some_and(|(_, end)| end.is_caught_up_with(data))
 }
 
 /// Attaches the handoff state if this is the final batch.
 fn finish_batch(data: &ShardData, items: Vec<Item>, end: CopyCursor, stopped: bool) -> CopyBatch {
-    let is_final = stopped && end.covers(data);
+    let is_final = stopped && end.is_caught_up_with(data);
     CopyBatch { items, end, handoff: is_final.then(|| Rc::new(data.handoff())), is_final }
 }
 
@@ -226,7 +226,7 @@ impl MigrationProtocol for AtomicSlot {
         // Test whether the next batch would be empty, not whether `cursor` covers the shard,
         // because an empty shard never advances the cursor.
         let is_caught_up =
-            |(items, end): (Vec<Item>, CopyCursor)| items.is_empty() && end.covers(data);
+            |(items, end): (Vec<Item>, CopyCursor)| items.is_empty() && end.is_caught_up_with(data);
         target_ready && data.next_batch(cursor, 0).is_some_and(is_caught_up)
     }
 

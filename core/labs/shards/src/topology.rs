@@ -69,27 +69,27 @@ impl FailureDomains {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
     /// The region and rack of each node.
-    pub zones: FailureDomains,
+    pub failure_domains: FailureDomains,
     /// Nodes from which all leaders and replicas are to be moved away.
-    pub drained: Rc<[NodeId]>,
+    pub marked_for_drain: Rc<[NodeId]>,
 }
 
 impl Hash for Topology {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.zones.hash(state);
-        self.drained.iter().for_each(|it| it.hash(state));
+        self.failure_domains.hash(state);
+        self.marked_for_drain.iter().for_each(|it| it.hash(state));
     }
 }
 
 impl Topology {
     #[must_use]
-    pub fn is_drained(&self, machine: NodeId) -> bool {
-        self.drained.contains(&machine)
+    pub fn is_marked_for_drain(&self, machine: NodeId) -> bool {
+        self.marked_for_drain.contains(&machine)
     }
 
     /// Estimated encoded size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        8 * self.zones.0.len() as u64 + 4 * self.drained.len() as u64
+        8 * self.failure_domains.0.len() as u64 + 4 * self.marked_for_drain.len() as u64
     }
 }

@@ -28,26 +28,26 @@ pub fn clusters(session: &Session) -> Vec<usize> {
 /// The name of a store, if the scenario gives it one.
 #[must_use]
 pub fn name(session: &Session, cluster: usize) -> Option<String> {
-    let name = session.cluster_view::<Process>(cluster)?.cluster.name();
+    let name = session.lab_view::<Process>(cluster)?.cluster.name();
     (!name.is_empty()).then(|| name.into())
 }
 
 /// The current groups, machines and configurations of a store.
 #[must_use]
 pub fn store(session: &Session, cluster: usize) -> Option<ShardedStoreView> {
-    inspect::store(session.cluster_view::<Process>(cluster)?)
+    inspect::store(session.lab_view::<Process>(cluster)?)
 }
 
 /// The current state of every store.
 #[must_use]
 pub fn stores(session: &Session) -> Vec<ShardedStoreView> {
-    session.views::<Process>().filter_map(inspect::store).collect()
+    session.lab_views::<Process>().filter_map(inspect::store).collect()
 }
 
 /// One sample of the store's monitored metrics (`monitor::GAUGES`) for each elapsed second.
 #[must_use]
 pub fn gauge_samples(session: &Session, cluster: usize) -> Vec<GaugeSample> {
-    let view = session.cluster_view::<Process>(cluster);
+    let view = session.lab_view::<Process>(cluster);
     view.and_then(|view| Some(view.lab_metrics()?.gauge_samples(view.cluster.now()).to_vec()))
         .unwrap_or_default()
 }
@@ -60,14 +60,14 @@ pub fn heat_map(
     max_size: (usize, usize),
     zoom: Option<&HeatArea>,
 ) -> Option<HeatMap> {
-    HeatMap::build(session.cluster_view(cluster)?, max_size, zoom)
+    HeatMap::build(session.lab_view(cluster)?, max_size, zoom)
 }
 
 /// Counts the operations in `area` and lists up to `limit` of them. Scans the trace, so avoid
 /// calling this every frame.
 #[must_use]
 pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usize) -> Operations {
-    let Some(view) = session.cluster_view(cluster) else { return Operations::default() };
+    let Some(view) = session.lab_view(cluster) else { return Operations::default() };
     let mut count = 0;
     // `explain` gives access to the trace and turns the returned steps into displayable events.
     let slowest = session.explain(|history| {

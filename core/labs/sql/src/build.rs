@@ -30,7 +30,7 @@ pub struct SqlClusterHandle {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
     duration_metrics: keywords::DURATION_METRICS,
@@ -40,12 +40,12 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
     // Messages call this lab's clusters "gateways", since each cluster has exactly one.
-    plural: "gateways",
+    plural_noun: "gateways",
     max_clusters: 8,
     // The key-value statements `load` and `traffic` do not apply; SQL clients use `run`.
     holds_keys: false,
     has_clients: false,
-    traffic_hint: Some(
+    unsupported_traffic_hint: Some(
         "run YCSB or TPC-C on SQL from the command line: `cargo lab workload ycsb-a`",
     ),
     supports_join: false,
@@ -108,7 +108,7 @@ impl Setup for Spec {
             hedge: self.hedge,
             timeout: attempt_timeout,
             allow_partial: self.allow_partial,
-            hide_partial: bugs.contains(&Bug::HiddenPartialResults),
+            omit_partial_flag: bugs.contains(&Bug::HiddenPartialResults),
         };
         builder.install(gateway, Config::Gateway(Rc::new(gateway_config)));
         let early_ack = bugs.contains(&Bug::EarlyAck);

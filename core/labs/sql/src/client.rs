@@ -20,7 +20,7 @@ pub const TRANSACTION_LOST: &str =
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClientStatus {
     /// The client has sent BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
-    pub(super) in_block: bool,
+    pub(super) in_txn_block: bool,
     /// The client has set a savepoint in this or an earlier block. That block may still be open,
     /// because an error may have caused its COMMIT and every later BEGIN to be skipped. ROLLBACK TO
     /// is therefore assumed to put the session back in a block.
@@ -29,23 +29,23 @@ pub struct ClientStatus {
 
 impl ClientStatus {
     /// Accounts for one more statement sent.
-    pub(super) fn advance(&mut self, statement: &Statement) {
+    pub(super) fn record_sent(&mut self, statement: &Statement) {
         match statement {
-            Statement::Transaction(TransactionControl::Begin(_)) => self.in_block = true,
+            Statement::Transaction(TransactionControl::Begin(_)) => self.in_txn_block = true,
             Statement::Transaction(TransactionControl::Savepoint(_)) => {
-                self.has_savepoint |= self.in_block;
+                self.has_savepoint |= self.in_txn_block;
             }
             Statement::Transaction(TransactionControl::RollbackTo(_)) => {
-                self.in_block |= self.has_savepoint;
+                self.in_txn_block |= self.has_savepoint;
             }
-            _ if ends_block(statement) => self.in_block = false,
+            _ if ends_txn_block(statement) => self.in_txn_block = false,
             _ => {}
         }
     }
 }
 
 /// Whether a statement ends its transaction block, even if it fails.
-pub(super) fn ends_block(statement: &Statement) -> bool {
+pub(super) fn ends_txn_block(statement: &Statement) -> bool {
     matches!(
         statement,
         Statement::Transaction(
@@ -66,7 +66,7 @@ impl Clients {
         let status = self.0.entry(command.client.clone()).or_default();
         let before = *status;
         for (statement, _) in parse(&command.text, Dialect::Postgres).unwrap_or_default() {
-            status.advance(&statement);
+            status.record_sent(&statement);
         }
         before
     }

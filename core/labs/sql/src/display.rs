@@ -36,13 +36,13 @@ fn shard_request(shard_request: &ShardRequest) -> String {
     match shard_request {
         ShardRequest::DefineTable(table) => format!("define table {}", table.name),
         ShardRequest::DropTable(table) => format!("drop table {table}"),
-        ShardRequest::Run { .. } if shard_request.rows() == 0 => {
+        ShardRequest::Run { .. } if shard_request.row_count() == 0 => {
             String::from("execute plan fragment")
         }
         ShardRequest::Run { .. } => {
             format!(
                 "execute plan fragment with {} of input",
-                pluralize(shard_request.rows(), "row")
+                pluralize(shard_request.row_count(), "row")
             )
         }
         ShardRequest::Probe { table, keys, .. } => {
@@ -73,7 +73,10 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
             ShardResponse::Done => String::from("done"),
             ShardResponse::Rows(_) | ShardResponse::Groups(_) => {
                 let scanned = pluralize(response.rows_scanned, "row");
-                format!("{} returned, {scanned} scanned", pluralize(response.payload.rows(), "row"))
+                format!(
+                    "{} returned, {scanned} scanned",
+                    pluralize(response.payload.row_count(), "row")
+                )
             }
             ShardResponse::Failed(error) => error.to_string(),
         },

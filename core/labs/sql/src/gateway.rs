@@ -8,13 +8,13 @@
 //! A started statement's `implicit_txn` is `None` outside any transaction, `Some(true)` in a
 //! single-statement transaction, and `Some(false)` in a `BEGIN` block.
 //!
-//! A *batch* is the statements of one client request. `in_block` means that the client issued a
+//! A *batch* is the statements of one client request. `in_txn_block` means that the client issued a
 //! statement inside a `BEGIN` block, and `is_blocked` that it waits for a lock. `is_write` covers
 //! everything except queries and EXPLAIN, and `is_two_phase` means PREPARE TRANSACTION or its
 //! commit or rollback. `ctx.fence()` holds back later effects until all pending disk writes are
 //! durable.
 
-use super::client::{ClientStatus, TRANSACTION_LOST, ends_block};
+use super::client::{ClientStatus, TRANSACTION_LOST, ends_txn_block};
 use super::command::SqlCommand;
 use super::machine::{GatewayConfig, Process, SqlWalRecord};
 use super::message::{
@@ -109,7 +109,7 @@ impl Gateway {
         ctx: Ctx<'_, '_>,
     ) -> Self {
         let (shards, budget) = (config.shard_count(), config.budget);
-        let settings = Settings { shards, keep_plans: true, budget, ..Settings::default() };
+        let settings = Settings { shards, keep_explain_trees: true, budget, ..Settings::default() };
         let mut gateway = Self {
             config: config.clone(),
             engine: snapshot
@@ -187,7 +187,7 @@ impl Gateway {
                 .in_flight
                 .iter()
                 .find(|running| running.is_blocked && running.queued.session == session);
-            if waiting.is_some() || self.engine.transactions.is_open(session) {
+            if waiting.is_some() || self.engine.transactions.in_transaction_block(session) {
                 sessions.push((
                     client.clone(),
                     waiting.map_or_else(Vec::new, |running| self.blockers(running)),
@@ -216,11 +216,12 @@ impl Gateway {
         for (statement, span) in statements {
             // A full queue drops the rest of the batch. Inside a `BEGIN` block, one statement is
             // still queued as cancelled, so that it fails the transaction when its turn comes.
-            let (in_block, is_cancelled) = (status.in_block, self.queue.len() >= MAX_QUEUE_LEN);
-            if is_cancelled && !in_block {
+            let (in_txn_block, is_cancelled) =
+                (status.in_txn_block, self.queue.len() >= MAX_QUEUE_LEN);
+            if is_cancelled && !in_txn_block {
                 break;
             }
-            status.advance(&statement);
+            status.record_sent(&statement);
             let text = command.text.get(span.start as usize..span.end as usize).unwrap_or_default();
             // Reparse so that error spans are relative to the statement.
             let reparsed =
@@ -242,7 +243,7 @@ impl Gateway {
                 started_at,
                 session,
                 implicit_txn: None,
-                in_block,
+                in_txn_block,
                 is_cancelled,
             });
             if is_cancelled {
@@ -315,7 +316,7 @@ impl Gateway {
         let is_ddl =
             queued.is_write() && !is_set && !queued.takes_locks() && !queued.is_txn_control();
         // DDL from a session without a transaction waits until all transactions have ended.
-        let can_run = !is_ddl || transactions.is_open(queued.session);
+        let can_run = !is_ddl || transactions.in_transaction_block(queued.session);
         admit_if(can_run && self.in_flight.iter().all(is_compatible), Admission::BlockSession)
     }
 
@@ -327,7 +328,7 @@ impl Gateway {
         running: &RunningStatement,
     ) -> bool {
         let is_serializable = |queued: &QueuedStatement| {
-            queued.is_two_phase() || self.engine.transactions.is_serializable(queued.session)
+            queued.is_two_phase() || self.engine.transactions.is_tracked_by_ssi(queued.session)
         };
         (queued.is_txn_control() || running.queued.is_txn_control())
             && queued.id != running.queued.id
@@ -364,10 +365,10 @@ impl Gateway {
     /// Fails the transaction of a cancelled statement.
     fn abort(&mut self, queued: &QueuedStatement, ctx: Ctx<'_, '_>) {
         let transactions = &mut self.engine.transactions;
-        if !transactions.is_open(queued.session) {
+        if !transactions.in_transaction_block(queued.session) {
             return;
         }
-        let ends_block = ends_block(&queued.statement);
+        let ends_block = ends_txn_block(&queued.statement);
         // A cancelled COMMIT or ROLLBACK ends the transaction. Any other statement leaves it open
         // in the failed state, as in PostgreSQL.
         if ends_block {
@@ -385,8 +386,8 @@ impl Gateway {
 
     /// Whether a statement needs a transaction that died in a crash, or whose BEGIN never ran.
     fn has_lost_transaction(&self, queued: &QueuedStatement) -> bool {
-        queued.in_block
-            && !self.engine.transactions.is_open(queued.session)
+        queued.in_txn_block
+            && !self.engine.transactions.in_transaction_block(queued.session)
             && !matches!(*queued.statement, Statement::Transaction(TransactionControl::Rollback))
     }
 
@@ -404,8 +405,9 @@ impl Gateway {
         let transactions = &self.engine.transactions;
         let has_foreign_keys = self.engine.involves_foreign_keys(&queued.statement);
         if !transactions.is_idle() || queued.is_txn_control() || has_foreign_keys {
-            queued.implicit_txn =
-                Some(!transactions.is_open(queued.session) && !queued.is_txn_control());
+            queued.implicit_txn = Some(
+                !transactions.in_transaction_block(queued.session) && !queued.is_txn_control(),
+            );
             if !self.has_seen_transaction {
                 // Recovery must know that transactions may have been open.
                 self.has_seen_transaction = true;
@@ -559,7 +561,8 @@ impl Gateway {
     fn hedge_delay(&self) -> Option<Duration> {
         match self.config.hedge? {
             HedgePolicy::After(delay) => Some(delay),
-            HedgePolicy::Quantile(permille) => (self.read_latencies.total() >= MIN_LATENCY_SAMPLES)
+            HedgePolicy::Quantile(permille) => (self.read_latencies.sample_count()
+                >= MIN_LATENCY_SAMPLES)
                 .then(|| self.read_latencies.quantile(permille.into())),
         }
     }
@@ -689,7 +692,7 @@ impl Gateway {
                 self.queue.retain(|other| other.batch_id != queued.batch_id);
                 self.event_seq += 1;
                 self.report(&queued, StatementResult::TimedOut(unresponsive), None, ctx);
-                if queued.in_block {
+                if queued.in_txn_block {
                     self.queue.insert(index, QueuedStatement { is_cancelled: true, ..queued });
                 }
             }
@@ -720,8 +723,8 @@ impl Gateway {
             running.skipped_nodes.extend(&unresponsive);
             ctx.set_timer(Timer::Timeout(id), self.config.timeout);
         }
-        // `hide_partial` is a planted bug that returns a partial result without marking it.
-        if (self.config.allow_partial || self.config.hide_partial) && is_query {
+        // `omit_partial_flag` is a planted bug that returns a partial result without marking it.
+        if (self.config.allow_partial || self.config.omit_partial_flag) && is_query {
             self.advance(running, responses, ctx);
             return self.schedule(ctx);
         }

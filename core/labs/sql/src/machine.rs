@@ -50,7 +50,7 @@ pub struct GatewayConfig {
     /// Answer queries without unresponsive shards, and mark the result as partial.
     pub allow_partial: bool,
     /// Planted bug: return partial results without marking them.
-    pub hide_partial: bool,
+    pub omit_partial_flag: bool,
     pub budget: BudgetRef,
 }
 
@@ -215,8 +215,8 @@ impl Machine for Process {
     /// The number of rows for which the simulator charges CPU time.
     fn message_entries(message: &Message) -> u64 {
         match message {
-            Message::Request(request) => request.payload.rows(),
-            Message::Response(response) => response.payload.rows(),
+            Message::Request(request) => request.payload.row_count(),
+            Message::Response(response) => response.payload.row_count(),
             Message::Scan(ScanBatch { rows, .. }) => *rows,
             Message::Cancel(_) => 0,
         }

@@ -48,7 +48,8 @@ pub struct RequestEnvelope {
 
 impl Hash for RequestEnvelope {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.request_id, self.write_seq, self.payload.rows(), self.payload.bytes()).hash(state);
+        (self.request_id, self.write_seq, self.payload.row_count(), self.payload.bytes())
+            .hash(state);
     }
 }
 

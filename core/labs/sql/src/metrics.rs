@@ -66,8 +66,9 @@ impl StatementStats {
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
-        let latency_metric =
-            |latency: Duration| (self.query_latencies.total() > 0).then(|| Number::time(latency.0));
+        let latency_metric = |latency: Duration| {
+            (self.query_latencies.sample_count() > 0).then(|| Number::time(latency.0))
+        };
         match keyword {
             "statement-timeouts" | "failed" => Some(Number::count(self.timeouts)),
             "incomplete" => Some(Number::count(self.partial_results)),
@@ -76,7 +77,7 @@ impl StatementStats {
             "hedges" => Some(Number::count(self.hedges)),
             "hedges-won" => Some(Number::count(self.hedges_won)),
             "throughput" => {
-                let query_count = u128::from(self.query_latencies.total());
+                let query_count = u128::from(self.query_latencies.sample_count());
                 // Converts queries per microsecond to millionths of a query per second.
                 Some(Number::rate(query_count * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }

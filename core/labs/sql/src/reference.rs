@@ -43,7 +43,7 @@ impl ResultChecker {
     }
 
     fn resume_waiters(&mut self) {
-        while let Some((session, expected)) = self.reference.resume_next() {
+        while let Some((session, expected)) = self.reference.resume_next_blocked() {
             self.expected_results.insert(session, expected);
         }
     }

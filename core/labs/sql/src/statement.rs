@@ -30,7 +30,7 @@ pub(super) struct QueuedStatement {
     /// implicit single-statement transaction, `Some(false)` in a `BEGIN` block.
     pub implicit_txn: Option<bool>,
     /// The client sent it inside a `BEGIN` block, so it must never run in autocommit mode.
-    pub in_block: bool,
+    pub in_txn_block: bool,
     /// The statement will not run. It stays queued to fail its transaction after the session's
     /// earlier statements.
     pub is_cancelled: bool,
@@ -110,10 +110,10 @@ impl RequestSlot {
     /// An unanswered request is charged a latency of `round_duration`.
     pub(super) fn cost(&self, round_duration: Duration) -> RequestCost {
         let attempts = u64::from(self.attempts);
-        let (rows, bytes) = (attempts * self.payload.rows(), attempts * self.payload.bytes());
+        let (rows, bytes) = (attempts * self.payload.row_count(), attempts * self.payload.bytes());
         match &self.response {
             Some((response, rows_scanned, latency)) => RequestCost {
-                rows: rows + response.rows(),
+                rows: rows + response.row_count(),
                 bytes: bytes + response.bytes(),
                 rows_scanned: *rows_scanned,
                 latency: *latency,
@@ -123,7 +123,7 @@ impl RequestSlot {
     }
 
     pub(super) fn rows_returned(&self) -> u64 {
-        self.response.as_ref().map_or(0, |(response, ..)| response.rows())
+        self.response.as_ref().map_or(0, |(response, ..)| response.row_count())
     }
 }
 
@@ -186,7 +186,7 @@ impl RunningStatement {
         engine_backup: Option<Box<Gateway>>,
         (shards, replicas): (usize, u32),
     ) -> Self {
-        let plan = job.plan().map(|plan| Rc::new(plan.clone()));
+        let plan = job.explain_tree().map(|plan| Rc::new(plan.clone()));
         Self {
             queued,
             job,
@@ -208,7 +208,7 @@ impl RunningStatement {
     }
 
     pub(super) fn start_round(&mut self, requests: Vec<(usize, ShardRequest)>, now: Time) {
-        let (stages, replicas) = (self.job.stages(), self.hedge_stats.replicas);
+        let (stages, replicas) = (self.job.request_stages(), self.hedge_stats.replicas);
         let slot = |(index, (shard, payload)): (usize, (usize, ShardRequest))| {
             let is_skipped =
                 self.skipped_nodes.iter().any(|node| node % self.cost.shard_count == shard as u32);

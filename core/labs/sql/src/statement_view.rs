@@ -99,7 +99,7 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec
             depth,
             rejected: JoinStrategy::ALL
                 .iter()
-                .find(|(_, strategy)| strategy.is_some() && *strategy == plan.rejected)
+                .find(|(_, strategy)| strategy.is_some() && *strategy == plan.rejected_strategy)
                 .map(|(keyword, _)| *keyword),
             estimated_rows: plan.estimated_rows,
             shard_costs: plan

@@ -86,7 +86,7 @@ pub struct SchemaChange {
 /// The current nodes, tables and open transactions of a cluster.
 #[must_use]
 pub fn cluster(session: &Session, cluster: usize) -> Option<SqlClusterView> {
-    inspect::cluster_view(session.cluster_view::<Process>(cluster)?)
+    inspect::cluster_view(session.lab_view::<Process>(cluster)?)
 }
 
 /// The recently completed statements of a cluster, oldest first.
@@ -135,7 +135,7 @@ pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
     let Some(selected) = find(session, seq).filter(|it| it.is_rerunnable()) else {
         return Vec::new();
     };
-    let baselines = session.views::<Process>().flat_map(|view| {
+    let baselines = session.lab_views::<Process>().flat_map(|view| {
         let others = completed(view).iter().filter(|it| it.seq != seq && it.is_rerunnable());
         others.map(move |other| Baseline {
             seq: other.seq,
@@ -189,7 +189,7 @@ pub fn dry_run(
     budget: &'static ExecutionBudget,
 ) -> Option<String> {
     let mut error = None;
-    for view in session.views::<Process>() {
+    for view in session.lab_views::<Process>() {
         error = run_on_copy(view, (client, sql), budget).and_then(Result::err);
     }
     error.map(|error| error.render(sql))
@@ -227,9 +227,9 @@ fn completed(view: LabView<'_, Process>) -> &[CompletedStatement] {
 }
 
 fn history(session: &Session, cluster: usize) -> &[CompletedStatement] {
-    session.cluster_view(cluster).map_or(&[], completed)
+    session.lab_view(cluster).map_or(&[], completed)
 }
 
 fn find(session: &Session, seq: u32) -> Option<&CompletedStatement> {
-    session.views::<Process>().flat_map(completed).find(|statement| statement.seq == seq)
+    session.lab_views::<Process>().flat_map(completed).find(|statement| statement.seq == seq)
 }

@@ -21,7 +21,7 @@ use shardlab_runtime::lab::{Capabilities, LabInfo};
 pub struct EngineNode(NodeId);
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
     duration_metrics: keywords::DURATION_METRICS,
@@ -29,7 +29,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     examples: keywords::EXAMPLES,
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    plural: "engines",
+    plural_noun: "engines",
     max_clusters: 16,
     holds_keys: false,
     has_clients: false,

@@ -25,7 +25,7 @@ fn format_bytes(count: u64) -> String {
 /// Label-value pairs for the node inspector.
 #[must_use]
 pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
-    let (workers, busy) = process.workers();
+    let (workers, busy) = process.total_and_busy_workers();
     let line = |label: &str, value: String| (String::from(label), value);
     let mut rows = Vec::from([
         line("Busy workers", format!("{busy} of {workers}")),
@@ -206,7 +206,7 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         stalled_writes,
         versions: process
             .and_then(Process::mvcc)
-            .map(|it| (it.versions(), it.last_acked_ts() - it.watermark())),
+            .map(|it| (it.version_count(), it.last_acked_ts() - it.watermark())),
         // Amplification does not depend on the current time, so any time can be passed.
         measured: metric_names
             .map(|name| MetricsCollector::aggregate(name, &cluster_metrics, Time::ZERO)),

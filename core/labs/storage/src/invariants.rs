@@ -47,7 +47,7 @@ impl Invariant<Process> for StorageInvariant {
         if self.is_durability() {
             return (input.metrics.open_count < 2).then_some("the engine never restarted");
         }
-        (input.metrics.read_latency.total() == 0).then_some("no reads completed")
+        (input.metrics.read_latency.sample_count() == 0).then_some("no reads completed")
     }
 
     fn describe(self, clusters: &[StorageCheckInput<'_>], _: &NodeTable) -> String {

@@ -32,7 +32,7 @@ pub struct EngineDisk {
     pub files: Files,
     /// Whether the disk was ever written to. Also set after a wipe, so that the next boot counts as
     /// a recovery.
-    pub has_run: bool,
+    pub was_ever_written: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -87,7 +87,7 @@ impl Process {
 
     /// Returns the number of workers and how many have an operation in flight.
     #[must_use]
-    pub fn workers(&self) -> (usize, usize) {
+    pub fn total_and_busy_workers(&self) -> (usize, usize) {
         (self.workers.len(), self.workers.iter().flatten().count())
     }
 
@@ -112,14 +112,14 @@ impl Process {
 
     /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
     fn step_snapshot_reader(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
-        let EngineWorkload { snapshot: snapshot_period, key_count, scan_length, .. } =
+        let EngineWorkload { snapshot_interval: snapshot_period, key_count, scan_length, .. } =
             self.config.workload;
         let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot_period) else { return };
         if ctx.now < from {
             ctx.set_timer(Timer::NextOp { worker }, from.since(ctx.now));
         } else if ctx.now < until {
             if self.snapshot.is_none() {
-                self.snapshot = Some(mvcc.snapshot());
+                self.snapshot = Some(mvcc.open_snapshot());
                 ctx.trace(EngineEvent::Snapshot(self.snapshot));
             }
             self.submit(
@@ -130,7 +130,7 @@ impl Process {
             );
         } else if let Some(snapshot) = self.snapshot.take() {
             ctx.trace(EngineEvent::Snapshot(None));
-            let out = mvcc.release(&mut self.engine, snapshot);
+            let out = mvcc.release_snapshot(&mut self.engine, snapshot);
             self.apply_output(out, ctx);
         }
     }
@@ -167,7 +167,7 @@ impl Process {
             let EngineWorkload { workers: snapshot_reader_index, scan_length, .. } =
                 self.config.workload;
             let mvcc_info = MvccInfo {
-                version_count: self.mvcc().map(Mvcc::versions),
+                version_count: self.mvcc().map(Mvcc::version_count),
                 snapshot_scan_limit: (worker == snapshot_reader_index).then_some(scan_length),
             };
             let completed = CompletedStorageOp {
@@ -233,8 +233,11 @@ impl Machine for Process {
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
         let (engine, mut bytes_read) = DiskEngine::open(config.engine, config.bugs, &disk.files);
         // The recovered entries are traced, so that the checker can detect lost writes.
-        let mut entries =
-            if disk.has_run { recoverable_entries(config.engine, &disk.files) } else { Vec::new() };
+        let mut entries = if disk.was_ever_written {
+            recoverable_entries(config.engine, &disk.files)
+        } else {
+            Vec::new()
+        };
         let mvcc = config.workload.mvcc.then(|| {
             // MVCC recovery scans everything to find the last timestamp and obsolete versions.
             let (mvcc, newest) = Mvcc::open(&entries, config.bugs);
@@ -242,13 +245,14 @@ impl Machine for Process {
             Box::new(mvcc)
         });
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
-            is_restart: disk.has_run,
+            is_restart: disk.was_ever_written,
             bytes_read,
             entries: entries.into(),
         })));
         // The workers start once the simulated disk has spent the time that recovery's reads take.
         ctx.read_disk(Timer::Recovered, bytes_read);
-        let EngineWorkload { workers, key_count, distribution, snapshot, .. } = config.workload;
+        let EngineWorkload { workers, key_count, distribution, snapshot_interval, .. } =
+            config.workload;
         Self {
             config: config.clone(),
             engine,
@@ -256,7 +260,7 @@ impl Machine for Process {
             snapshot: None,
             files: disk.files.clone(),
             keys: KeyGenerator::new("", key_count, distribution),
-            workers: alloc::vec![None; workers as usize + usize::from(snapshot.is_some())],
+            workers: alloc::vec![None; workers as usize + usize::from(snapshot_interval.is_some())],
             pending_reads: Vec::new(),
             started_ops: 0,
             inserted_keys: 0,
@@ -268,7 +272,7 @@ impl Machine for Process {
     }
 
     fn apply_write(durable: &mut EngineDisk, WriteBatch(changes): WriteBatch) {
-        durable.has_run = true;
+        durable.was_ever_written = true;
         changes.into_iter().for_each(|change| durable.files.apply(change));
     }
 
@@ -310,7 +314,7 @@ impl Machine for Process {
     }
 
     fn wiped_disk(_: &Self::Config) -> EngineDisk {
-        EngineDisk { has_run: true, ..EngineDisk::default() }
+        EngineDisk { was_ever_written: true, ..EngineDisk::default() }
     }
 
     /// This lab does not simulate corruption.

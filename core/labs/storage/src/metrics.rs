@@ -112,7 +112,7 @@ impl EngineMetrics {
             (denominator > 0).then(|| Number::ratio(fraction_millionths(numerator, denominator)))
         };
         let time = |latency: Duration, samples: &Histogram| {
-            (samples.total() > 0).then(|| Number::time(latency.0))
+            (samples.sample_count() > 0).then(|| Number::time(latency.0))
         };
         // Quantiles are given in thousandths.
         match name {
@@ -134,7 +134,7 @@ impl EngineMetrics {
             "lost-writes" => Some(Number::count(self.lost_writes.count)),
             "wrong-reads" => Some(Number::count(self.wrong_reads.count)),
             "throughput" => {
-                let completed_ops = u128::from(self.latency.total());
+                let completed_ops = u128::from(self.latency.sample_count());
                 // Converts operations per microsecond to millionths of an operation per second.
                 Some(Number::rate(completed_ops * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }

@@ -61,14 +61,14 @@ impl Spec {
                     "" | "," => {}
                     _ => {
                         if let Some(token) = reader.next_token() {
-                            return reader.unknown("compaction", token, COMPACTIONS);
+                            return reader.fail_unknown_keyword("compaction", token, COMPACTIONS);
                         }
                     }
                 }
                 EngineConfig::Lsm(lsm)
             }
             "btree" => EngineConfig::Btree(DEFAULT_BTREE),
-            _ => return reader.unknown("engine", token, KINDS),
+            _ => return reader.fail_unknown_keyword("engine", token, KINDS),
         };
         Ok(Self { engine, workload })
     }

@@ -7,5 +7,5 @@ use shardlab_runtime::session::Session;
 /// The current structure and amplification of a storage engine.
 #[must_use]
 pub fn engine(session: &Session, cluster: usize) -> Option<EngineView> {
-    inspect::engine(session.cluster_view::<Process>(cluster)?)
+    inspect::engine(session.lab_view::<Process>(cluster)?)
 }

@@ -35,7 +35,7 @@ pub struct EngineWorkload {
     /// Whether each write is stored as a new version of its key.
     pub mvcc: bool,
     /// The interval during which an extra worker holds a snapshot open and scans it.
-    pub snapshot: Option<(Time, Time)>,
+    pub snapshot_interval: Option<(Time, Time)>,
 }
 
 impl Default for EngineWorkload {
@@ -52,7 +52,7 @@ impl Default for EngineWorkload {
             think_time: Duration::micros(100),
             ycsb: None,
             mvcc: false,
-            snapshot: None,
+            snapshot_interval: None,
         }
     }
 }
@@ -99,8 +99,9 @@ impl EngineWorkload {
             "zipf" => {
                 reader.next_token();
                 // Convert the parser's millionths to thousandths.
-                let exponent =
-                    reader.amount("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
+                let exponent = reader
+                    .quantity_millionths("a Zipf exponent such as `0.99`", Unit::Unitless)?
+                    / 1_000;
                 if exponent > MAX_ZIPF_EXPONENT {
                     return reader.expected("a Zipf exponent of at most 5");
                 }
@@ -141,8 +142,8 @@ impl EngineWorkload {
             u64::try_from(bound.millionths).ok().filter(|_| bound.unit == Unit::Time).map(Time)
         };
         let interval = parse_range(text).and_then(|(from, until)| time(from).zip(time(until)));
-        (self.mvcc, self.snapshot) = (true, interval.filter(|(from, until)| from < until));
-        match self.snapshot {
+        (self.mvcc, self.snapshot_interval) = (true, interval.filter(|(from, until)| from < until));
+        match self.snapshot_interval {
             Some(_) => Ok(()),
             None => reader.expected("a time interval such as `1s..3s`"),
         }

@@ -33,7 +33,7 @@ use shardlab_sim::Fault;
 const HEARTBEATS_PER_ELECTION_TIMEOUT: u64 = 5;
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: keywords::STATEMENTS,
+    cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
     events: keywords::EVENTS,
@@ -41,7 +41,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
-    plural: "databases",
+    plural_noun: "databases",
     max_clusters: 16,
     // This lab has its own rows and clients, so the generic key-value `load` (`holds_keys`) and
     // `traffic` (`has_clients`) statements do not apply.
@@ -102,7 +102,7 @@ impl Setup for Spec {
         let (rows, has_workload) = (self.rows.as_slice().into(), self.workload.is_some());
         // Read-only transactions also commit through Raft. Otherwise a deposed leader could commit
         // one that read stale data.
-        let log_read_only = self.replicas > 1;
+        let replicate_read_only = self.replicas > 1;
         let db_config = Rc::new(DatabaseConfig {
             product,
             level,
@@ -110,7 +110,7 @@ impl Setup for Spec {
             early_ack,
             rows,
             has_workload,
-            log_read_only,
+            replicate_read_only,
             deadlock_policy,
             hybrid_clock,
         });
@@ -130,10 +130,10 @@ impl Setup for Spec {
         match session_node {
             None => builder.install(nodes[0], Config::Database(db_config)),
             Some(session_node) => {
-                let members = Rc::new(Membership::from_voters(nodes.to_vec()));
+                let initial_members = Rc::new(Membership::from_voters(nodes.to_vec()));
                 let (min_election_timeout, _) = self.election_timeout;
                 let raft = Rc::new(raft::Config {
-                    members,
+                    initial_members,
                     election_timeout: self.election_timeout,
                     heartbeat_interval: Duration(
                         min_election_timeout.0 / HEARTBEATS_PER_ELECTION_TIMEOUT,

@@ -126,7 +126,7 @@ impl WorkloadClients {
 
     /// Starts a random transaction.
     fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
-        let TxnWorkload { txn_kind, secondary: secondary_kind, .. } = self.config.workload;
+        let TxnWorkload { txn_kind, secondary_kind, .. } = self.config.workload;
         let txn_kind = secondary_kind
             .filter(|(_, share)| ctx.rng.bernoulli(*share))
             .map_or(txn_kind, |(kind, _)| kind);

@@ -67,7 +67,7 @@ pub struct Database {
     pub(super) early_ack: bool,
     /// Write a commit record even for read-only transactions. Set under Raft, where the record
     /// proves that the leader had not been deposed.
-    pub(super) log_read_only: bool,
+    pub(super) log_read_only_commits: bool,
     /// If set, an unknown session is assumed to have lost its connection in the restart, so its
     /// first step fails unless it begins a transaction.
     has_restarted: bool,
@@ -96,7 +96,7 @@ impl Database {
         if db_config.hybrid_clock && durable.initialized {
             // Only the newest versions were persisted. Advance the engine's clock and its GC
             // watermark to the present, so that it rejects earlier snapshots.
-            engine.observe(Timestamp::from_wall_micros(ctx.wall.0));
+            engine.advance_clock_to(Timestamp::from_wall_micros(ctx.wall.0));
             engine.collect_garbage();
         }
         if !durable.initialized {
@@ -104,7 +104,7 @@ impl Database {
             ctx.persist(DatabaseWrite::Rows(CommitBatch(rows.collect())));
         }
         let names: Vec<Arc<str>> = rows.into_iter().map(|(name, _)| name).collect();
-        let DatabaseConfig { product, level, early_ack, log_read_only, .. } = *db_config;
+        let DatabaseConfig { product, level, early_ack, replicate_read_only, .. } = *db_config;
         let (sessions, session_names, clients) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         let (has_restarted, access_log) =
             (durable.initialized, db_config.has_workload.then(AccessLog::default));
@@ -121,11 +121,11 @@ impl Database {
             client_ids: BTreeMap::new(),
             access_log,
             early_ack,
-            log_read_only,
+            log_read_only_commits: replicate_read_only,
             has_restarted,
             hybrid_clock: db_config.hybrid_clock,
         };
-        let versions = database.engine.versions().into_iter();
+        let versions = database.engine.latest_committed_versions().into_iter();
         let written = versions.map(|(key, version, value)| WrittenVersion {
             row: database.row_name(key),
             version,
@@ -136,8 +136,8 @@ impl Database {
     }
 
     /// The committed rows.
-    pub fn rows(&self) -> impl Iterator<Item = (&Arc<str>, i64)> {
-        let rows = self.engine.rows().into_iter();
+    pub fn committed_rows(&self) -> impl Iterator<Item = (&Arc<str>, i64)> {
+        let rows = self.engine.committed_rows().into_iter();
         rows.filter_map(|(key, value)| {
             Some((self.row_names.get(usize::try_from(key).ok()?)?, value))
         })
@@ -284,7 +284,7 @@ impl Database {
 
     pub(super) fn observe_clock(&mut self, ctx: Ctx<'_, '_>) {
         if self.hybrid_clock {
-            self.engine.observe(Timestamp::from_wall_micros(ctx.wall.0));
+            self.engine.advance_clock_to(Timestamp::from_wall_micros(ctx.wall.0));
         }
     }
 
@@ -508,7 +508,7 @@ impl Database {
             }));
         }
         let needs_write = !write_set.is_empty()
-            || self.log_read_only && result == StepResult::Ended { committed: true };
+            || self.log_read_only_commits && result == StepResult::Ended { committed: true };
         let failed_txn = transaction.filter(|_| matches!(result, StepResult::Failed(_)));
         let conflict = failed_txn.and_then(|id| self.describe_conflict(id)).unwrap_or_default();
         let transaction = transaction.map(|id| id.0);

@@ -224,7 +224,7 @@ impl History {
 
     /// Records that an already deposed leader opened the database with stale versions. Returns its
     /// epoch.
-    pub(super) fn record_deposed_open(&mut self, rows: &[WrittenVersion]) -> u32 {
+    pub(super) fn record_open_by_deposed_leader(&mut self, rows: &[WrittenVersion]) -> u32 {
         self.epoch_count += 1;
         for row in rows {
             if let Some(version) =
@@ -238,7 +238,7 @@ impl History {
 
     /// Records a deposed leader's response. The session observed it, though its transaction can
     /// never commit.
-    pub(super) fn record_deposed_step(
+    pub(super) fn record_step_by_deposed_leader(
         &mut self,
         (at, seq): (Time, u32),
         epoch: u32,

@@ -55,7 +55,7 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
             return Vec::from([(String::from("Clients awaiting a response"), waiting)]);
         }
     };
-    lines.push((String::from("Committed"), format_rows(database.rows())));
+    lines.push((String::from("Committed"), format_rows(database.committed_rows())));
     for (name, is_open, blocked_step) in database.sessions() {
         let activity = match blocked_step {
             Some(step) => format!("blocked at \"{}\"", step.text()),
@@ -128,7 +128,7 @@ fn replicas(cluster: ClusterView<'_, Process>) -> Vec<DatabaseReplicaView> {
         is_replica.then(|| DatabaseReplicaView {
             name: cluster.node_table().name(node),
             role: replica.map(|it| it.raft().role()),
-            applied: replica.map_or(0, |it| it.applied()),
+            applied: replica.map_or(0, |it| it.applied_index()),
         })
     };
     cluster.nodes().filter_map(replica_view).collect()

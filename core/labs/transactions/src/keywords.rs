@@ -9,7 +9,10 @@ pub const STATEMENTS: &[KeywordDoc] =
 pub const OPTIONS: &[KeywordDoc] = &[
     ("rows", "the number of generated rows and their initial value: 100 rows = 10"),
     ("replicas", "the number of Raft replicas; commits require a majority: 3 replicas"),
-    ("election", "the Raft election timeout range, which must exceed the round-trip time: election 1s..2s"),
+    (
+        "election",
+        "the Raft election timeout range, which must exceed the round-trip time: election 1s..2s",
+    ),
     ("clients", "closed-loop clients and their workload: 32 clients increment"),
     ("deadlocks", "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait"),
     ("timestamps", "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid"),

@@ -188,7 +188,7 @@ pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
         return Ok(keyword);
     }
     match reader.next_token() {
-        Some(token) => reader.unknown("isolation level", token, LEVEL_KEYWORDS),
+        Some(token) => reader.fail_unknown_keyword("isolation level", token, LEVEL_KEYWORDS),
         None => reader.expected_next("an isolation level such as `serializable`"),
     }
 }

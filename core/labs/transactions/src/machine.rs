@@ -62,7 +62,7 @@ pub struct DatabaseConfig {
     pub has_workload: bool,
     /// Commit read-only transactions through the Raft log too. A deposed leader, whose reads may be
     /// stale, then cannot commit them.
-    pub log_read_only: bool,
+    pub replicate_read_only: bool,
     pub deadlock_policy: isolation::DeadlockPolicy,
     /// Timestamps come from a hybrid logical clock, which follows the node's wall clock.
     pub hybrid_clock: bool,

@@ -129,7 +129,7 @@ impl MetricsCollector for DatabaseMetrics {
         match event {
             // A paused leader may open the database after its successor has.
             DatabaseEvent::Opened(rows) if *term < self.term => {
-                *epoch = self.history.record_deposed_open(rows);
+                *epoch = self.history.record_open_by_deposed_leader(rows);
                 return;
             }
             DatabaseEvent::Opened(_) => {
@@ -153,7 +153,7 @@ impl MetricsCollector for DatabaseMetrics {
                 return;
             }
             DatabaseEvent::StepExecuted(outcome) if !is_primary => {
-                return self.history.record_deposed_step((at, seq), *epoch, outcome);
+                return self.history.record_step_by_deposed_leader((at, seq), *epoch, outcome);
             }
             _ => {}
         }

@@ -124,8 +124,8 @@ impl Replica {
 
     /// Index of the last applied log entry.
     #[must_use]
-    pub fn applied(&self) -> u64 {
-        self.log.applied().0
+    pub fn applied_index(&self) -> u64 {
+        self.log.applied_index().0
     }
 
     /// `None` unless this node is the serving leader.
@@ -238,7 +238,7 @@ impl Replica {
                     (leader_state.last_proposed, must_defer) = (index, true);
                 }
                 // A fence holds back later effects until all earlier writes have committed.
-                Effect::Fence => must_defer = leader_state.last_proposed > self.log.applied(),
+                Effect::Fence => must_defer = leader_state.last_proposed > self.log.applied_index(),
                 effect => {
                     let ack = leader_state.step_ack(&effect);
                     for effect in core::iter::once(effect).chain(ack) {
@@ -260,14 +260,14 @@ impl Replica {
     fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
         // Load a pending snapshot, if any, before applying entries.
         self.log.restore_from_snapshot();
-        while let Some((entry_id, commit)) = self.log.apply() {
+        while let Some((entry_id, commit)) = self.log.apply_next() {
             let is_leader = self.raft().role() == Role::Leader;
             self.applied_term = entry_id.term;
             if let Some(commit) = commit.filter(|_| is_leader && self.leader_state.is_none()) {
                 ctx.trace(DatabaseEvent::CommitRecovered(entry_id.index, commit));
             }
         }
-        let (term, applied) = (self.raft().term(), self.log.applied());
+        let (term, applied) = (self.raft().term(), self.log.applied_index());
         let is_leader = self.raft().role() == Role::Leader;
         self.leader_state.take_if(|leader_state| !is_leader || leader_state.term != term);
         if let Some(leader_state) = &mut self.leader_state {
@@ -296,7 +296,7 @@ impl Replica {
         let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
         inner.wall = ctx.wall;
         let database = Database::boot(&self.db_config, &disk, &mut inner);
-        let (term, applied_index) = (self.raft().term(), self.log.applied());
+        let (term, applied_index) = (self.raft().term(), self.log.applied_index());
         let (deferred, latest_steps) = (VecDeque::new(), BTreeMap::new());
         self.leader_state = Some(LeaderState {
             term,

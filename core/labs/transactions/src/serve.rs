@@ -171,7 +171,7 @@ impl Database {
         if let Some(access_log) = &mut self.access_log {
             access_log.accesses.extend(self.engine.take_accesses());
             access_log.ended.push((id, is_committed));
-            access_log.tracked_reads = self.engine.tracked_reads();
+            access_log.tracked_reads = self.engine.ssi_read_count();
         }
     }
 
@@ -213,7 +213,7 @@ impl Database {
             return;
         }
         // Under Raft, read-only commits are logged too, to prove that this node still leads.
-        if !write_set.is_empty() || self.log_read_only {
+        if !write_set.is_empty() || self.log_read_only_commits {
             ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
         }
         ctx.fence();

@@ -67,7 +67,7 @@ impl Spec {
             let Some((product, _)) = PRODUCTS.iter().find(|(_, (keyword, _))| *keyword == name)
             else {
                 let keywords: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-                return reader.unknown("database product", token, &keywords);
+                return reader.fail_unknown_keyword("database product", token, &keywords);
             };
             (self.product, self.level) = (*product, product.default_level());
             if reader.peek().is_none_or(|next| next.raw == ",") {

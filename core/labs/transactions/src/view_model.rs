@@ -14,13 +14,13 @@ use shardlab_runtime::session::Session;
 /// The history of one database up to the current time.
 #[must_use]
 pub fn database(session: &Session, cluster: usize) -> Option<DatabaseView> {
-    inspect::database(session.cluster_view::<Process>(cluster)?)
+    inspect::database(session.lab_view::<Process>(cluster)?)
 }
 
 /// The history of every database up to the current time.
 #[must_use]
 pub fn databases(session: &Session) -> Vec<DatabaseView> {
-    session.views::<Process>().filter_map(inspect::database).collect()
+    session.lab_views::<Process>().filter_map(inspect::database).collect()
 }
 
 /// Whether any database runs a generated workload.
@@ -31,10 +31,10 @@ pub fn has_workload(session: &Session) -> bool {
 
 /// The first Zipf exponent that the scenario specifies, in thousandths.
 #[must_use]
-pub fn zipf_exponent(session: &Session) -> Option<u32> {
+pub fn zipf_thousandths(session: &Session) -> Option<u32> {
     workloads(session).find_map(|workload| workload.zipf_thousandths)
 }
 
 fn workloads(session: &Session) -> impl Iterator<Item = TxnWorkload> {
-    session.views::<Process>().filter_map(|view| view.spec.lab_spec.get::<Process>()?.workload)
+    session.lab_views::<Process>().filter_map(|view| view.spec.lab_spec.get::<Process>()?.workload)
 }

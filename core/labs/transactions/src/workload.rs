@@ -66,7 +66,7 @@ pub struct TxnWorkload {
     pub clients: u32,
     pub txn_kind: TxnKind,
     /// A second transaction kind and its share, in millionths.
-    pub secondary: Option<(TxnKind, u32)>,
+    pub secondary_kind: Option<(TxnKind, u32)>,
     /// Whether reads lock their rows, as with `SELECT ... FOR UPDATE`.
     pub for_update: bool,
     pub key_distribution: KeyDistribution,
@@ -83,7 +83,7 @@ impl TxnWorkload {
             return reader.expected_next("a workload such as `increment`");
         };
         let mut key_distribution = KeyDistribution::Uniform;
-        let (txn_kind, secondary) = match token.raw {
+        let (txn_kind, secondary_kind) = match token.raw {
             "increment" => (TxnKind::Increment, None),
             "add" => (TxnKind::Add, None),
             "transfer" => (TxnKind::Transfer, None),
@@ -108,7 +108,7 @@ impl TxnWorkload {
                     _ => return reader.fail_not_one_of(letter, &["a", "b", "c", "d", "e", "f"]),
                 }
             }
-            _ => return reader.unknown("workload", token, WORKLOADS),
+            _ => return reader.fail_unknown_keyword("workload", token, WORKLOADS),
         };
         let for_update = reader.accept("for");
         if for_update && !reader.accept("update") {
@@ -118,7 +118,7 @@ impl TxnWorkload {
         Ok(Self {
             clients,
             txn_kind,
-            secondary,
+            secondary_kind,
             for_update,
             key_distribution,
             zipf_thousandths: None,
@@ -130,7 +130,9 @@ impl TxnWorkload {
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.accept("zipf") {
             // `amount` returns millionths; the exponent is kept in thousandths.
-            let exponent = reader.amount("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
+            let exponent = reader
+                .quantity_millionths("a Zipf exponent such as `0.99`", Unit::Unitless)?
+                / 1_000;
             if exponent > MAX_ZIPF_THOUSANDTHS {
                 return reader.expected("a Zipf exponent of at most 5");
             }

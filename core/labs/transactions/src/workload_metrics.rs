@@ -80,7 +80,7 @@ impl WorkloadMetrics {
     }
 
     fn attempts(&self) -> u64 {
-        self.latency.total() + self.aborted + self.timed_out + self.unknown
+        self.latency.sample_count() + self.aborted + self.timed_out + self.unknown
     }
 }
 
@@ -92,7 +92,7 @@ pub fn metric<'m>(
 ) -> Option<Number> {
     let sum = |field: fn(&WorkloadMetrics) -> u64| -> u64 { clusters.clone().map(field).sum() };
     let attempts = sum(WorkloadMetrics::attempts);
-    let acknowledged_commits = sum(|metrics| metrics.latency.total());
+    let acknowledged_commits = sum(|metrics| metrics.latency.sample_count());
     let max_latency = |field: &dyn Fn(&WorkloadMetrics) -> Duration| {
         (acknowledged_commits > 0).then(|| {
             Number::time(clusters.clone().map(|metrics| field(metrics).0).max().unwrap_or(0))

@@ -1,7 +1,7 @@
 //! Ranks candidate shard keys and explains the recommendation.
 //!
 //! A candidate's `imbalance` is its max/mean load. Its `single_node_share` is the fraction of
-//! queries that can be routed to one node, and its `peak_query_share` the fraction that the fullest
+//! queries that can be routed to one node, and its `busiest_node_query_share` the fraction that the fullest
 //! node serves. `hot_value_isolation` is the result of giving frequent values dedicated nodes.
 
 use alloc::format;
@@ -156,8 +156,9 @@ pub fn advise(
         } else {
             (0.0, 0.0)
         };
-        let peak_share_bucket =
-            |candidate: &Candidate| (candidate.peak_query_share / TIE_TOLERANCE + 0.5) as u32;
+        let peak_share_bucket = |candidate: &Candidate| {
+            (candidate.busiest_node_query_share / TIE_TOLERANCE + 0.5) as u32
+        };
         // A compound key is ineligible if no query specifies all its columns.
         let is_ineligible =
             |candidate: &Candidate| !is_eligible(&candidate.key, &requirements.queries);
@@ -250,9 +251,9 @@ fn reasons(
     {
         reasons.push(format!(
             "The busiest node serves {} of the queries; sharded by {}, it would serve {}.",
-            percent(best.peak_query_share),
+            percent(best.busiest_node_query_share),
             candidate_name(runner_up, column_names),
-            percent(runner_up.peak_query_share)
+            percent(runner_up.busiest_node_query_share)
         ));
     }
     let (top_value, top_value_share) = &best.top_value;
@@ -360,7 +361,7 @@ fn caveats(
     // Only queries routable by exactly one of two keys distinguish them.
     let exclusive_share = |left: &Candidate, right: &Candidate| -> f64 {
         let favors = |query: &&super::QueryPattern| {
-            query.is_routable(&left.key) && !query.is_routable(&right.key)
+            query.routes_to_one_node(&left.key) && !query.routes_to_one_node(&right.key)
         };
         requirements.queries.iter().filter(favors).map(|query| query.share).sum()
     };
@@ -393,8 +394,9 @@ fn caveats(
             )
         });
     }
-    if let Some(headroom) =
-        best.headroom.filter(|headroom| *headroom > 1.0 && *headroom < MAX_REPORTED_HEADROOM)
+    if let Some(headroom) = best
+        .top_value_headroom
+        .filter(|headroom| *headroom > 1.0 && *headroom < MAX_REPORTED_HEADROOM)
     {
         let (top_value, _) = &best.top_value;
         caveats.push(format!(

@@ -60,7 +60,7 @@ pub struct Candidate {
     pub hot_value_isolation: Option<HotValueIsolation>,
     /// Factor by which the top value can grow before its node exceeds `MAX_IMBALANCE`; `None` if
     /// unlimited.
-    pub headroom: Option<f64>,
+    pub top_value_headroom: Option<f64>,
     /// Share of rows that move when resizing to `target_nodes`.
     pub moved_share: f64,
     /// Size of the sampled rows that move.
@@ -73,7 +73,7 @@ pub struct Candidate {
     pub single_node_share: f64,
     /// Share of queries that reach the node with the most rows: all multi-node queries, plus the
     /// single-node ones in proportion to its rows. Lower is better.
-    pub peak_query_share: f64,
+    pub busiest_node_query_share: f64,
     /// Whether values mostly increase, which makes the last range a write hotspot.
     pub is_monotonic: bool,
 }
@@ -111,7 +111,7 @@ pub fn candidates(
 
 /// A pair that no query fully specifies is never recommended: every query would scatter.
 fn is_eligible(key: &ShardKey, queries: &[QueryPattern]) -> bool {
-    key.columns.len() == 1 || queries.iter().any(|query| query.is_routable(key))
+    key.columns.len() == 1 || queries.iter().any(|query| query.routes_to_one_node(key))
 }
 
 /// Returns the node of the row at sorted position `rank` of `total`, given one equal-sized range
@@ -195,8 +195,12 @@ pub fn measure(
     let max_load = f64::from(loads.iter().copied().max().unwrap_or_default());
     let (top_value_node, top_value_moves) = locate(top_rows);
     let node_load = f64::from(loads[top_value_node as usize]);
-    let single_node_share =
-        requirements.queries.iter().filter(|it| it.is_routable(key)).map(|it| it.share).sum();
+    let single_node_share = requirements
+        .queries
+        .iter()
+        .filter(|it| it.routes_to_one_node(key))
+        .map(|it| it.share)
+        .sum();
     let imbalance = max_load / mean;
     Some(Candidate {
         key: key.clone(),
@@ -207,7 +211,7 @@ pub fn measure(
         hot_value_isolation: (!key.by_range)
             .then(|| hot_values::isolate_hot_values(&rows, nodes, imbalance, format_value))
             .flatten(),
-        headroom: growth_headroom(node_load, total, top_rows.len() as f64, nodes),
+        top_value_headroom: growth_headroom(node_load, total, top_rows.len() as f64, nodes),
         moved_share: moved_rows as f64 / total,
         moved_bytes,
         top_value_moves,
@@ -217,7 +221,7 @@ pub fn measure(
             .map(|query| query.share * query.fan_out(key, nodes))
             .sum(),
         single_node_share,
-        peak_query_share: 1.0 - single_node_share * (1.0 - max_load / total),
+        busiest_node_query_share: 1.0 - single_node_share * (1.0 - max_load / total),
         is_monotonic: columns.len() == 1 && sample.is_monotonic(columns[0]),
     })
 }

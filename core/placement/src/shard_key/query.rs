@@ -21,7 +21,7 @@ impl QueryPattern {
     /// Whether the query constrains every shard key column and so reaches one node. A range filter
     /// counts only under range partitioning, where it is assumed to fall within one partition.
     #[must_use]
-    pub fn is_routable(&self, key: &ShardKey) -> bool {
+    pub fn routes_to_one_node(&self, key: &ShardKey) -> bool {
         let constrains = |column| {
             self.equality_columns.contains(column)
                 || key.by_range && self.range_columns.contains(column)
@@ -31,7 +31,7 @@ impl QueryPattern {
 
     #[must_use]
     pub fn fan_out(&self, key: &ShardKey, nodes: u32) -> f64 {
-        if self.is_routable(key) { 1.0 } else { f64::from(nodes) }
+        if self.routes_to_one_node(key) { 1.0 } else { f64::from(nodes) }
     }
 }
 
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn remaining_percentage_scatters() {
+    fn remaining_percentage_becomes_an_unfiltered_query() {
         let parse = |text| parse_queries(text, &column_names());
         let rest =
             QueryPattern { equality_columns: Vec::new(), range_columns: Vec::new(), share: 0.2 };
@@ -173,16 +173,16 @@ mod tests {
     fn routing_needs_all_key_columns() {
         let query =
             QueryPattern { equality_columns: vec![1, 0], range_columns: vec![2], share: 1.0 };
-        let is_routable = |columns: &[usize]| query.is_routable(&ShardKey::hashed(columns));
+        let is_routable = |columns: &[usize]| query.routes_to_one_node(&ShardKey::hashed(columns));
         assert!(is_routable(&[0]) && is_routable(&[0, 1]) && !is_routable(&[2]));
         assert_eq!(
             [&[1][..], &[1, 2]].map(|it| query.fan_out(&ShardKey::hashed(it), 8)),
             [1.0, 8.0]
         );
         assert!(
-            query.is_routable(&ShardKey::range_partitioned(2))
-                && query.is_routable(&ShardKey::range_partitioned(1))
-                && !query.is_routable(&ShardKey::range_partitioned(3))
+            query.routes_to_one_node(&ShardKey::range_partitioned(2))
+                && query.routes_to_one_node(&ShardKey::range_partitioned(1))
+                && !query.routes_to_one_node(&ShardKey::range_partitioned(3))
         );
     }
 

@@ -94,7 +94,7 @@ impl TableSample {
 
     /// Whether the sample holds every row, so that statistics computed from it are exact.
     #[must_use]
-    pub fn is_complete(&self) -> bool {
+    pub fn has_all_rows(&self) -> bool {
         self.total_rows == self.rows.len() as u64
     }
 
@@ -190,14 +190,14 @@ mod tests {
     }
 
     #[test]
-    fn sampling_is_uniform() {
+    fn sample_draws_evenly_from_both_halves_of_the_table() {
         let mut text = String::from("row,half\n");
         for row in 0..300_000 {
             text.push_str(&format!("{row},{}\n", if row < 150_000 { "first" } else { "second" }));
         }
         let sample = sample(&text);
         assert_eq!(
-            (sample.sampled_rows(), sample.total_rows, sample.is_complete()),
+            (sample.sampled_rows(), sample.total_rows, sample.has_all_rows()),
             (MAX_SAMPLE_ROWS, 300_000, false)
         );
         let first = sample.cells(&[1]).flatten().filter(|cell| *cell == b"first").count();

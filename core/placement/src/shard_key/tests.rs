@@ -219,7 +219,7 @@ fn isolating_hot_value_restores_balance() {
         isolation.imbalance
     );
     // The fullest node serves its share of routed queries plus all scattered ones.
-    assert!((tenant.peak_query_share - (0.8 * tenant.imbalance / 8.0 + 0.2)).abs() < 1e-9);
+    assert!((tenant.busiest_node_query_share - (0.8 * tenant.imbalance / 8.0 + 0.2)).abs() < 1e-9);
     // Isolation needs a hot value and more than one node.
     assert_eq!(
         measure(&sample, &ShardKey::hashed(&[0]), &requirements)
@@ -250,12 +250,12 @@ fn headline_flags_guessed_queries() {
 }
 
 #[test]
-fn headroom_predicts_imbalance() {
+fn growing_top_value_by_its_headroom_reaches_the_limit() {
     let sample = orders(50_000, 4);
     let requirements = requirements(&sample, "tenant");
     let headroom = |sample: &TableSample| {
         measure(sample, &ShardKey::hashed(&[1]), &requirements)
-            .and_then(|tenant| tenant.headroom)
+            .and_then(|tenant| tenant.top_value_headroom)
             .expect("headroom should be finite")
     };
     let growth_factor = headroom(&sample);

@@ -37,7 +37,7 @@ proptest! {
     }
 
     #[test]
-    fn a_query_of_every_group_reads_them_all(table in table(), split in 0..12_usize) {
+    fn scan_of_all_columns_reads_each_needed_group_in_full(table in table(), split in 0..12_usize) {
         let all: Vec<usize> = (0..table.column_bytes.len()).collect();
         let (left, right) = all.split_at(split.min(all.len()));
         let groups = vec![left.to_vec(), right.to_vec()];

@@ -243,7 +243,7 @@ proptest! {
     }
 
     #[test]
-    fn keys_have_an_owner_unless_the_cluster_is_empty(
+    fn keys_are_owned_only_by_current_members(
         strategy in any_strategy(), steps in prop::collection::vec((0..6_u32, 0..3_u32, any::<u32>()), 1..40),
     ) {
         let mut map = PlacementMap::new(&strategy);
@@ -299,11 +299,11 @@ proptest! {
     ) {
         const REGIONS: [&str; 4] = ["eu", "us", "ap", "br"];
         let texts = |values: &[&str]| values.iter().map(|value| Rc::from(*value)).collect();
-        // `part` is the column's position in a key of the form `region:month:user`.
+        // `key_part_index` is the column's position in a key of the form `region:month:user`.
         let levels: Rc<[PartitionLevel]> = Rc::from([
-            PartitionLevel { column: "region".into(), part: Some(0), method: PartitionMethod::List(texts(&REGIONS[..3])) },
-            PartitionLevel { column: "month".into(), part: Some(1), method: PartitionMethod::Range(texts(&["03", "06", "09"])) },
-            PartitionLevel { column: "user".into(), part: Some(2), method: PartitionMethod::Hash(5) },
+            PartitionLevel { column: "region".into(), key_part_index: Some(0), method: PartitionMethod::List(texts(&REGIONS[..3])) },
+            PartitionLevel { column: "month".into(), key_part_index: Some(1), method: PartitionMethod::Range(texts(&["03", "06", "09"])) },
+            PartitionLevel { column: "user".into(), key_part_index: Some(2), method: PartitionMethod::Hash(5) },
         ]);
         let queried_regions: Vec<&str> = regions.iter().map(|at| REGIONS[*at]).collect();
         let mut text = format!("month >= {low:02} and month < {high:02}");

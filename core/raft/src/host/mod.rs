@@ -212,11 +212,13 @@ impl<A: App> Host<A> {
         self.step_group(group, ctx, |_, _| {});
     }
 
-    fn group_config(&mut self, members: Rc<Membership>) -> Rc<RaftConfig> {
-        if let Some(cached) = self.config_cache.iter().find(|it| it.members == members) {
+    fn group_config(&mut self, initial_members: Rc<Membership>) -> Rc<RaftConfig> {
+        if let Some(cached) =
+            self.config_cache.iter().find(|it| it.initial_members == initial_members)
+        {
             return cached.clone();
         }
-        let config = Rc::new(RaftConfig { members, ..self.config.raft.clone() });
+        let config = Rc::new(RaftConfig { initial_members, ..self.config.raft.clone() });
         if self.config_cache.len() < MAX_CACHED_CONFIGS {
             self.config_cache.push(config.clone());
         }
@@ -266,7 +268,7 @@ impl<A: App> Host<A> {
             replica.node_mut().end_batch(node_ctx);
             result
         };
-        while let Some((read_id, index)) = replica.node_mut().next_read() {
+        while let Some((read_id, index)) = replica.node_mut().take_completed_read() {
             let reply = Reply::Group(index.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
             self.outbox.reply(RequestId(read_id as u32), reply);
         }
@@ -303,7 +305,7 @@ impl<A: App> Host<A> {
     fn destroy(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
         self.untrack_quiesced(group);
         let Some(hosted) = self.replicas.remove(&group) else { return false };
-        let tombstone = Tombstone { replica: hosted.node().replica() };
+        let tombstone = Tombstone { replica: hosted.node().replica_id() };
         self.timers.cancel_group(group);
         self.outbox.discard_deferred(group);
         self.tombstones.insert(group, tombstone);
@@ -341,7 +343,7 @@ fn apply<A: App>(
     applied: &mut VecDeque<(GroupId, EntryId, A::Output)>,
 ) {
     replica.restore_from_snapshot();
-    while let Some((entry_id, output)) = replica.apply() {
+    while let Some((entry_id, output)) = replica.apply_next() {
         if let Some(output) = output {
             applied.push_back((group, entry_id, output));
         }
@@ -366,7 +368,7 @@ fn effect_sink<A: App>(
             after_write = true;
         }
         Effect::Fence => {
-            outbox.fence = true;
+            outbox.needs_fence = true;
             after_write = true;
         }
         // `Stored` is not a timeout: it notifies the node that a write has become durable.

@@ -76,7 +76,7 @@ pub(super) struct Outbox<A: App> {
     deferred: PeerBatches<A>,
     /// Set if deferred messages must wait for an earlier write that is still in flight. A new write
     /// implies that wait; without one, `flush` issues a fence.
-    pub fence: bool,
+    pub needs_fence: bool,
     events: VecDeque<HostEvent<A>>,
     replies: VecDeque<(RequestId, Reply)>,
     /// Oldest first, each with the `write_seq` of the host's disk write that contains it.
@@ -96,7 +96,7 @@ impl<A: App> Default for Outbox<A> {
             immediate: PeerBatches::default(),
             writes: Vec::new(),
             deferred: PeerBatches::default(),
-            fence: false,
+            needs_fence: false,
             events: VecDeque::new(),
             replies: VecDeque::new(),
             inflight_writes: VecDeque::new(),
@@ -180,10 +180,10 @@ impl<A: App> Outbox<A> {
             ctx.persist(Write { parts: core::mem::take(&mut self.writes) });
             // Effects after a write are held until it is durable, so this timer signals completion.
             ctx.set_timer(Timer::Stored(self.write_seq), Duration::ZERO);
-        } else if self.fence {
+        } else if self.needs_fence {
             ctx.fence();
         }
-        self.fence = false;
+        self.needs_fence = false;
         while let Some(event) = self.events.pop_front() {
             ctx.trace(event);
         }

@@ -327,9 +327,9 @@ impl<P: Payload> Node<P> {
     /// Whether no write or incoming snapshot is pending.
     fn is_io_idle(&self) -> bool {
         let writes = &self.write_state;
-        let all_durable = writes.issued == writes.completed
+        let all_durable = writes.issued_seq == writes.durable_seq
             && !writes.hard_state_dirty
-            && writes.barrier.is_none();
+            && writes.barrier_seq.is_none();
         all_durable && self.incoming_snapshot.is_none()
     }
 
@@ -368,7 +368,7 @@ impl<P: Payload> Node<P> {
         if self.role == Role::Leader {
             // Followers were silent on purpose; that must not fail the next quorum check.
             for (_, progress) in &mut self.leader_state.progress {
-                progress.active = true;
+                progress.recently_active = true;
             }
             if self.config.check_quorum {
                 ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());

@@ -57,7 +57,7 @@ impl TestCluster {
             let mut config = Config { groups, seed: host_seed, ..Config::default() };
             configure(&mut config);
             assert_eq!(config.raft.validate(), Ok(()));
-            world.add(u64::from(host), Rc::new(config), DiskProfile::default());
+            world.add_node(u64::from(host), Rc::new(config), DiskProfile::default());
         }
         let mut events = Vec::new();
         for host in 0..hosts {
@@ -206,7 +206,7 @@ fn groups_are_independent() {
 }
 
 #[test]
-fn idle_groups_quiesce() {
+fn idle_groups_quiesce_and_cause_few_events() {
     // `quiesce_after` counts idle heartbeats; zero disables quiescence.
     let count_events = |groups, quiesce_after| {
         let mut cluster =
@@ -255,7 +255,7 @@ fn proposal_wakes_quiesced_group() {
 }
 
 #[test]
-fn quiescence_does_not_delay_failover() {
+fn quiesced_group_fails_over_within_three_election_timeouts() {
     for seed in 0..20 {
         let mut cluster = TestCluster::new(seed, 3, 10, |_| {});
         cluster.run(Duration::seconds(3));
@@ -337,7 +337,7 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
     assert_eq!(cluster.state(old_leader, 1), [1, 2]);
     let member = cluster.world.machine(old_leader).and_then(|it| it.replica(GroupId(1)));
     let node = member.expect("the replica should be recreated").node();
-    assert_ne!(node.replica(), crate::ReplicaId::FIRST);
+    assert_ne!(node.replica_id(), crate::ReplicaId::FIRST);
     assert!(!node.needs_readmission(), "the replica should be readmitted");
 }
 
@@ -356,7 +356,7 @@ fn partitioned_quiesced_leader_steps_down() {
         let leaders = cluster.leaders(group);
         assert!(leaders.len() == 1 && leaders[0] != old_leader, "group {group}: {leaders:?}");
     }
-    cluster.world.heal(&mut cluster.events);
+    cluster.world.heal_partitions(&mut cluster.events);
     cluster.run(Duration::seconds(4));
     assert_eq!(cluster.quiesced_count(6), 6);
 }
@@ -430,7 +430,7 @@ fn host_that_rejoins_group_gets_new_replica_id() {
     cluster.run(Duration::seconds(2));
     let member = cluster.world.machine(NodeId(0)).and_then(|it| it.replica(GroupId(0)));
     let node = member.expect("the replica should be recreated").node();
-    assert_ne!(node.replica(), crate::ReplicaId::FIRST);
+    assert_ne!(node.replica_id(), crate::ReplicaId::FIRST);
     assert!(node.members().is_voter(NodeId(0)) && !node.needs_readmission());
     assert_eq!(cluster.state(NodeId(0), 0), [1, 2]);
 }
@@ -457,7 +457,7 @@ fn wiped_host_does_not_vote_in_recreated_group() {
     cluster.run(Duration::seconds(1));
     let has_new_replica_id = |cluster: &TestCluster| {
         let host = cluster.world.machine(NodeId(others[1])).expect("the node should be running");
-        host.replica(GroupId(7)).expect("the replica should exist").node().replica()
+        host.replica(GroupId(7)).expect("the replica should exist").node().replica_id()
             != crate::ReplicaId::FIRST
     };
     assert!(has_new_replica_id(&cluster));

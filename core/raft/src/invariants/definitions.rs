@@ -63,7 +63,7 @@ impl RaftInvariant {
     /// Returns the explanation to show if the invariant held only vacuously, and whether the run
     /// exercised it.
     #[must_use]
-    pub fn exercised(self, coverage: &RaftCoverage) -> (&'static str, bool) {
+    pub fn vacuity_check(self, coverage: &RaftCoverage) -> (&'static str, bool) {
         match self {
             Self::ElectionSafety => ("no leader was elected", coverage.leaders_elected > 0),
             Self::OneVote => {

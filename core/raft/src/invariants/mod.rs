@@ -124,7 +124,7 @@ impl RaftChecker {
 
     /// The highest index committed by any node.
     #[must_use]
-    pub fn committed(&self) -> Index {
+    pub fn highest_commit_index(&self) -> Index {
         self.committed.last()
     }
 
@@ -164,7 +164,7 @@ impl RaftChecker {
 
     /// The last index up to which `disk` holds the committed log.
     #[must_use]
-    pub fn committed_prefix<P: Payload>(&self, disk: &Durable<P>) -> Index {
+    pub fn committed_prefix_end<P: Payload>(&self, disk: &Durable<P>) -> Index {
         let snapshot =
             disk.snapshot.as_ref().map_or(Index(0), |snapshot| snapshot.last_included.index);
         let mut index = disk.log.last().index.min(self.committed.last());

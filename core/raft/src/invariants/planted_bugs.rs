@@ -51,7 +51,7 @@ fn with_leader(count: u32, bugs: Bugs) -> TestNetwork {
 }
 
 fn add_node(net: &mut TestNetwork, bugs: Bugs) -> u32 {
-    let config = Config { members: Rc::default(), bugs, ..Config::default() };
+    let config = Config { initial_members: Rc::default(), bugs, ..Config::default() };
     let rng_stream = net.nodes.len() as u64;
     let node = net.add(rng_stream, config, Durable::default());
     net.start(node);
@@ -263,7 +263,7 @@ fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
 }
 
 #[test]
-fn read_before_first_commit_of_term_is_stale() {
+fn early_read_bug_causes_stale_read_before_first_commit_of_term() {
     let script = |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");
@@ -295,7 +295,7 @@ fn read_before_first_commit_of_term_is_stale() {
 }
 
 #[test]
-fn read_with_reused_id_is_stale() {
+fn reused_read_bug_causes_stale_read() {
     let script = |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");

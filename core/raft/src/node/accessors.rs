@@ -31,7 +31,7 @@ impl<P: Payload> Node<P> {
 
     /// Identifies the node's persistent state. A node that loses data takes a new ID.
     #[must_use]
-    pub fn replica(&self) -> ReplicaId {
+    pub fn replica_id(&self) -> ReplicaId {
         self.replica
     }
 
@@ -39,7 +39,7 @@ impl<P: Payload> Node<P> {
     /// writes.
     #[must_use]
     pub fn has_write_barrier(&self) -> bool {
-        self.write_state.barrier.is_some()
+        self.write_state.barrier_seq.is_some()
     }
 
     /// `time` is on the local clock.
@@ -65,13 +65,13 @@ impl<P: Payload> Node<P> {
 
     /// The commit index.
     #[must_use]
-    pub fn commit(&self) -> Index {
+    pub fn commit_index(&self) -> Index {
         self.commit
     }
 
     /// The last index handed to the application.
     #[must_use]
-    pub fn applied(&self) -> Index {
+    pub fn applied_index(&self) -> Index {
         self.applied
     }
 
@@ -137,7 +137,9 @@ impl<P: Payload> Node<P> {
     #[must_use]
     pub fn safe_time(&self) -> Option<Time> {
         match self.role {
-            Role::Leader => self.leader_state.confirmed_at.filter(|_| self.has_committed_in_term()),
+            Role::Leader => {
+                self.leader_state.confirmed_round_sent_at.filter(|_| self.has_committed_in_term())
+            }
             _ => self.safe_time,
         }
     }

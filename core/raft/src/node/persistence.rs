@@ -26,16 +26,16 @@ pub(crate) struct WriteState<P: Payload> {
     /// The latest write that carries the hard state or the replica id.
     pub hard_state_seq: u32,
     /// Sequence number of the last issued write.
-    pub issued: u32,
+    pub issued_seq: u32,
     /// Sequence number of the last durable write.
-    pub completed: u32,
+    pub durable_seq: u32,
     /// Queued for the next flush.
     pub writes: Vec<Write<P>>,
     /// Sent once the queued and in-flight writes are durable.
     pub deferred_messages: Vec<(NodeId, Message<P>)>,
     pub deferred_events: Vec<RaftEvent<P>>,
     /// Sequence number of a write that must complete before another is issued.
-    pub barrier: Option<u32>,
+    pub barrier_seq: Option<u32>,
     /// In-flight appends: sequence number and last entry.
     pub appends: VecDeque<(u32, EntryId)>,
     /// In-flight log writes: sequence number and first modified index.
@@ -49,13 +49,13 @@ impl<P: Payload> Default for WriteState<P> {
         Self {
             hard_state_dirty: false,
             hard_state_seq: 0,
-            barrier: None,
+            barrier_seq: None,
             batching: false,
             writes: Vec::new(),
             deferred_messages: Vec::new(),
             deferred_events: Vec::new(),
-            issued: 0,
-            completed: 0,
+            issued_seq: 0,
+            durable_seq: 0,
             appends: VecDeque::new(),
             log_changes: VecDeque::new(),
             self_vote_seq: None,
@@ -84,23 +84,23 @@ impl<P: Payload> Node<P> {
         if !core::mem::take(&mut self.write_state.hard_state_dirty) {
             return None;
         }
-        self.write_state.hard_state_seq = self.write_state.issued.wrapping_add(1);
+        self.write_state.hard_state_seq = self.write_state.issued_seq.wrapping_add(1);
         Some(self.hard_state())
     }
 
     /// Queues a write that must be durable before later writes are issued or messages sent. A crash
     /// may keep any subset of in-flight writes, so a later write could otherwise survive without
     /// this one, and a message could carry a replica id that the crash reverts.
-    pub(crate) fn save_with_barrier(&mut self, write: Write<P>) {
-        let write_seq = self.save(write);
-        self.write_state.barrier = Some(write_seq);
+    pub(crate) fn queue_barrier_write(&mut self, write: Write<P>) {
+        let write_seq = self.queue_write(write);
+        self.write_state.barrier_seq = Some(write_seq);
         self.write_state.hard_state_seq = write_seq;
     }
 
     /// Whether a crash would revert the term, vote or replica id.
     fn is_hard_state_pending(&self) -> bool {
         self.write_state.hard_state_dirty
-            || self.write_state.hard_state_seq.wrapping_sub(self.write_state.completed) as i32 > 0
+            || self.write_state.hard_state_seq.wrapping_sub(self.write_state.durable_seq) as i32 > 0
     }
 
     pub(crate) fn mark_hard_state_dirty(&mut self) {
@@ -108,8 +108,8 @@ impl<P: Payload> Node<P> {
     }
 
     /// Queues a write and returns the sequence number of its batch.
-    pub(crate) fn save(&mut self, write: Write<P>) -> u32 {
-        let write_seq = self.write_state.issued.wrapping_add(1);
+    pub(crate) fn queue_write(&mut self, write: Write<P>) -> u32 {
+        let write_seq = self.write_state.issued_seq.wrapping_add(1);
         if let Some(from) = write.first_modified_index() {
             self.write_state.log_changes.push_back((write_seq, from));
         }
@@ -172,7 +172,7 @@ impl<P: Payload> Node<P> {
     pub(crate) fn flush(&mut self, ctx: &mut NodeContext<'_, P>) {
         if !(self.write_state.batching
             || self.write_state.has_nothing_to_flush()
-            || self.write_state.barrier == Some(self.write_state.issued))
+            || self.write_state.barrier_seq == Some(self.write_state.issued_seq))
         {
             self.flush_pending(ctx);
         }
@@ -189,12 +189,12 @@ impl<P: Payload> Node<P> {
             _ => Some(Write::Batch(core::mem::take(&mut self.write_state.writes))),
         };
         if let Some(write) = write {
-            self.write_state.issued = self.write_state.issued.wrapping_add(1);
+            self.write_state.issued_seq = self.write_state.issued_seq.wrapping_add(1);
             ctx.persist(write);
             // The timer is held back by the write, so it fires when the write is durable.
-            ctx.set_timer(Timer::Stored(self.write_state.issued), Duration::ZERO);
+            ctx.set_timer(Timer::Stored(self.write_state.issued_seq), Duration::ZERO);
         } else if !self.write_state.deferred_messages.is_empty()
-            && self.write_state.issued != self.write_state.completed
+            && self.write_state.issued_seq != self.write_state.durable_seq
         {
             ctx.fence();
         }
@@ -207,8 +207,9 @@ impl<P: Payload> Node<P> {
     }
 
     pub(crate) fn on_write_completed(&mut self, write_seq: u32, ctx: &mut NodeContext<'_, P>) {
-        self.write_state.completed = write_seq;
-        self.write_state.barrier = self.write_state.barrier.filter(|barrier| *barrier != write_seq);
+        self.write_state.durable_seq = write_seq;
+        self.write_state.barrier_seq =
+            self.write_state.barrier_seq.filter(|barrier| *barrier != write_seq);
         let mut last_durable = None;
         while self
             .write_state

@@ -47,8 +47,8 @@ fn wiped_node_is_readmitted() {
     run_heartbeats(&mut net, 8);
     let members = net.node(0).members().clone();
     assert_eq!(members.voters, ids(&[0, 1, 2]));
-    assert_eq!(members.replica_of(NodeId(2)), net.node(2).replica());
-    assert_ne!(net.node(2).replica(), ReplicaId::FIRST);
+    assert_eq!(members.replica_of(NodeId(2)), net.node(2).replica_id());
+    assert_ne!(net.node(2).replica_id(), ReplicaId::FIRST);
     assert!(!net.node(2).needs_readmission() && net.node(2).is_promotable());
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
     let is_demotion = |event: &(u32, RaftEvent<TestPayload>)| matches!(&event.1, RaftEvent::Members { members, .. } if members.learners == ids(&[2]));
@@ -131,7 +131,7 @@ fn replies_from_old_replica_are_ignored() {
     let last = net.last_entry(0).index;
     wipe(&mut net, 2);
     run_heartbeats(&mut net, 1);
-    let replica = net.node(2).replica();
+    let replica = net.node(2).replica_id();
     // `inject` sends as `ReplicaId::FIRST`, the id that node 2 had before the wipe.
     net.inject(2, 0, 1, Body::Appended { upto: last });
     net.inject(2, 0, 1, Body::HeartbeatReply { round: 1 });
@@ -155,7 +155,7 @@ fn stale_rejection_is_not_data_loss() {
 #[test]
 fn corruption_covered_by_snapshot_is_harmless() {
     let mut net = three_node_cluster(20);
-    let applied = net.node(2).applied();
+    let applied = net.node(2).applied_index();
     // The snapshot's state, `[1]`, is arbitrary.
     net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
     net.propose(0, 99).expect("the leader should accept the request");
@@ -182,7 +182,7 @@ fn recovery_reconciles_memory_and_disk() {
         let mut net = three_node_cluster(rng.between(1, 12) as u32);
         // Compact in half of the runs; the probability is in parts per million.
         if rng.bernoulli(500_000) {
-            let applied = Index(rng.between(1, net.node(2).applied().0));
+            let applied = Index(rng.between(1, net.node(2).applied_index().0));
             net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
             net.propose(0, 50).expect("the leader should accept the request");
             net.deliver_all();
@@ -197,7 +197,7 @@ fn recovery_reconciles_memory_and_disk() {
         let disk = &net.nodes[2].durable;
         assert_eq!(disk.log, *net.node(2).log(), "{corruption:?}");
         assert_eq!(disk.hard_state.term, net.node(2).term());
-        assert_eq!(disk.replica, Some(net.node(2).replica()));
+        assert_eq!(disk.replica, Some(net.node(2).replica_id()));
         assert_eq!(disk.corruption, super::super::disk::Corruption::default());
         if net.node(2).needs_readmission() {
             runs_with_loss += 1;
@@ -289,7 +289,7 @@ fn wiped_new_voter_does_not_block_joint_change() {
     let members = net.node(0).members().clone();
     assert!(!members.is_joint());
     assert_eq!(members.voters, ids(&[0, 2, 3]));
-    assert_eq!(members.replica_of(NodeId(3)), net.node(3).replica());
+    assert_eq!(members.replica_of(NodeId(3)), net.node(3).replica_id());
     assert_eq!(net.nodes[3].applied, net.nodes[0].applied);
     // During a joint change, only a voter that is absent from the old (outgoing) configuration may
     // have its replica id replaced. Node 2 is in both configurations.
@@ -297,7 +297,7 @@ fn wiped_new_voter_does_not_block_joint_change() {
         members.enter_joint(&[crate::membership::MembershipChange::Remove(NodeId(0))], auto_leave);
     let joint = joint.expect("two voters should remain");
     assert_eq!(joint.with_incoming_replica(NodeId(2), ReplicaId(5)), None);
-    assert_eq!(joint.replica_of(NodeId(2)), net.node(2).replica());
+    assert_eq!(joint.replica_of(NodeId(2)), net.node(2).replica_id());
 }
 
 #[test]
@@ -305,7 +305,7 @@ fn outgoing_voter_keeps_replica_id() {
     let mut net = three_node_cluster(2);
     wipe(&mut net, 2);
     run_heartbeats(&mut net, 8);
-    let replica = net.node(2).replica();
+    let replica = net.node(2).replica_id();
     let members = net.node(0).members().clone();
     let auto_leave = true;
     let joint = members.enter_joint(
@@ -349,14 +349,14 @@ fn messages_to_old_replica_are_ignored() {
         Body::DataLost,
         Body::TimeoutNow,
     ];
-    let replica = net.node(2).replica();
+    let replica = net.node(2).replica_id();
     for body in delayed_messages {
         // `replica` is the sender's id and `to` the receiver's. Both began as `ReplicaId::FIRST`.
         let message = TestMessage { term, replica: old_replica, to: old_replica, body };
         net.deliver_message(0, 2, message);
         assert_eq!((net.last_entry(2), net.commit_index(2)), (entry_id(0, 0), 0));
         // An accepted heartbeat could set `safe_time`, the time up to which the node is current.
-        assert_eq!((net.node(2).safe_time(), net.node(2).replica()), (None, replica));
+        assert_eq!((net.node(2).safe_time(), net.node(2).replica_id()), (None, replica));
         assert_eq!(net.role(2), Role::Follower);
         assert!(net.in_flight.is_empty(), "the new replica should not reply");
     }
@@ -373,7 +373,7 @@ fn new_replica_id_is_durable_before_use() {
     net.nodes[2].durable.corruption.entries.push(Index(3));
     net.stall_writes(2);
     net.start(2);
-    let replica = net.node(2).replica();
+    let replica = net.node(2).replica_id();
     net.propose(0, 9).expect("the leader should accept the request");
     run_heartbeats(&mut net, 3);
     assert!(net.node(2).log().last().index > Index(0));
@@ -389,11 +389,11 @@ fn new_replica_id_is_durable_before_use() {
     net.crash(2);
     net.start(2);
     assert!(net.node(2).needs_readmission());
-    assert_ne!(net.node(2).replica(), replica);
+    assert_ne!(net.node(2).replica_id(), replica);
     net.resume_writes(2);
     run_heartbeats(&mut net, 8);
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
-    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica());
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica_id());
     assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
 }
@@ -423,8 +423,8 @@ fn crash_before_new_id_is_durable_does_not_hide_loss() {
     assert!(!net.node(2).needs_readmission());
     assert_eq!(known_replica_and_loss_flag(&net), Some((ReplicaId::FIRST, true)));
     run_heartbeats(&mut net, 8);
-    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica());
-    assert_ne!(net.node(2).replica(), ReplicaId::FIRST);
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica_id());
+    assert_ne!(net.node(2).replica_id(), ReplicaId::FIRST);
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
 }
 
@@ -442,7 +442,7 @@ fn follower_with_data_loss_cannot_confirm_or_take_leadership() {
     net.read(0, read_id, use_lease);
     run_heartbeats(&mut net, 1);
     assert_eq!(net.nodes[0].reads, []);
-    let result = net.step(0, |node, ctx| node.transfer(NodeId(2), ctx));
+    let result = net.step(0, |node, ctx| node.transfer_leadership(NodeId(2), ctx));
     assert_eq!(result, Err(RaftError::NotVoter));
     net.fire_timer(0, Timer::CheckQuorum);
     net.deliver_all();
@@ -503,7 +503,7 @@ fn wiped_node_with_higher_term_is_readmitted() {
     net.advance_time(Duration::seconds(1));
     net.elect(0);
     run_heartbeats(&mut net, 8);
-    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica());
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica_id());
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
 }

@@ -66,7 +66,7 @@ fn stale_term_messages_are_ignored() {
     net.propose(0, 5).expect("the leader should accept the request");
     net.deliver_all();
     net.elect(1);
-    let (term, last, commit) = (net.term(2), net.last_entry(2), net.node(2).commit());
+    let (term, last, commit) = (net.term(2), net.last_entry(2), net.node(2).commit_index());
     let append = Body::Append {
         prev: entry_id(0, 0),
         entries: Rc::new([]),
@@ -85,7 +85,7 @@ fn stale_term_messages_are_ignored() {
             let role = net.role(node);
             net.inject(0, node, 1, body.clone());
             assert_eq!((net.role(node), net.term(node)), (role, term));
-            assert_eq!((net.last_entry(node), net.node(node).commit()), (last, commit));
+            assert_eq!((net.last_entry(node), net.node(node).commit_index()), (last, commit));
         }
     }
 }
@@ -273,7 +273,7 @@ fn late_self_vote_is_ignored() {
 }
 
 #[test]
-fn write_completed_in_later_term_is_ignored() {
+fn reelection_with_earlier_writes_in_flight_keeps_log_and_disk_consistent() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.stall_writes(0);
@@ -325,7 +325,7 @@ fn non_voters_do_not_campaign() {
     net.fire_timer(3, Timer::Election);
     net.deliver_all();
     assert_eq!((net.leaders(), net.term(0), net.term(3)), ([0].to_vec(), 1, 1));
-    let config = Config { members: Rc::default(), ..Config::default() };
+    let config = Config { initial_members: Rc::default(), ..Config::default() };
     let rng_stream = 9;
     let non_member = net.add(rng_stream, config, crate::Durable::default());
     net.start(non_member);
@@ -345,7 +345,7 @@ fn unapplied_membership_blocks_campaign() {
     let test_node = &mut net.nodes[1];
     let node = test_node.node.as_mut().expect("the node should be running");
     let change_index = node.membership_index();
-    assert!(change_index > Index(0) && node.commit() >= change_index);
+    assert!(change_index > Index(0) && node.commit_index() >= change_index);
     node.applied = change_index.prev();
     net.advance_time(Duration::seconds(1));
     let mut effects = Vec::new();
@@ -355,7 +355,7 @@ fn unapplied_membership_blocks_campaign() {
     node.on_timer(Timer::Election, &mut ctx);
     assert_eq!(node.role(), Role::Follower);
     // Taking the committed entries marks them as applied.
-    while node.next_committed().is_some() {}
+    while node.take_next_committed().is_some() {}
     let mut ctx = shardlab_base::machine::Context::new(
         NodeId(1),
         net.now + Duration::seconds(1),

@@ -251,7 +251,7 @@ fn committed_entries_are_never_truncated() {
 }
 
 #[test]
-fn late_ack_receives_commit_index() {
+fn follower_that_acks_late_learns_commit_index_without_a_periodic_heartbeat() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.propose(0, 1).expect("the leader should accept the request");
@@ -290,7 +290,7 @@ fn restart_restores_persistent_state() {
         let raft = net.node(node);
         let after = (raft.term(), raft.vote(), raft.log().clone(), raft.members().clone());
         assert_eq!(after, before[node as usize]);
-        assert_eq!(raft.commit(), Index(7), "entries covered by the snapshot are committed");
+        assert_eq!(raft.commit_index(), Index(7), "entries covered by the snapshot are committed");
     }
     net.elect(1);
     net.heartbeat(1);

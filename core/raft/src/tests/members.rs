@@ -23,7 +23,7 @@ fn reconfigure(
 
 /// Starts a node that is not yet a member, and returns its number.
 fn add_node(net: &mut TestNetwork) -> u32 {
-    let config = Config { members: Rc::default(), ..Config::default() };
+    let config = Config { initial_members: Rc::default(), ..Config::default() };
     let rng_stream = net.nodes.len() as u64;
     let node = net.add(rng_stream, config, Durable::default());
     net.start(node);
@@ -109,7 +109,7 @@ fn simple_changes_add_and_remove_voter() {
 }
 
 #[test]
-fn shrinking_quorum_commits_pending_entries() {
+fn leader_commits_alone_after_removing_the_only_other_voter() {
     let mut net = TestNetwork::new(2);
     net.elect(0);
     net.isolate(1);
@@ -399,12 +399,12 @@ fn new_voters_are_promoted_after_catch_up() {
     // `target` holds the requested membership only while new voters catch up.
     assert_eq!((members.target.clone(), members.learners.len()), (None, 0));
     // The membership records the new replica id that the node took because its disk was blank.
-    assert_eq!(members.replica_of(NodeId(new_nodes[1])), net.node(new_nodes[1]).replica());
+    assert_eq!(members.replica_of(NodeId(new_nodes[1])), net.node(new_nodes[1]).replica_id());
     assert_eq!(net.nodes[4].applied.len(), 5);
 }
 
 #[test]
-fn catch_up_completes_under_load() {
+fn trailing_follower_is_caught_up_only_if_lag_is_within_timeout() {
     // A follower that always trails counts as caught up if its lag is within the timeout.
     let lag = Duration::millis(100);
     for (timeout, caught_up) in [(Duration::millis(150), true), (Duration::millis(90), false)] {

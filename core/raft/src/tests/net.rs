@@ -70,7 +70,7 @@ impl TestNetwork {
     pub(crate) fn with_config(count: u32, configure: impl Fn(&mut Config)) -> Self {
         let members = Rc::new(Membership::from_voters((0..count).map(NodeId)));
         Self::from_logs(&alloc::vec![&[][..]; count as usize], |config| {
-            config.members = members.clone();
+            config.initial_members = members.clone();
             configure(config);
         })
     }
@@ -87,8 +87,9 @@ impl TestNetwork {
             blocked_links: Vec::new(),
         };
         for (node, terms) in logs.iter().enumerate() {
-            let members = Rc::new(Membership::from_voters((0..logs.len() as u32).map(NodeId)));
-            let mut config = Config { members, ..Config::default() };
+            let initial_members =
+                Rc::new(Membership::from_voters((0..logs.len() as u32).map(NodeId)));
+            let mut config = Config { initial_members, ..Config::default() };
             configure(&mut config);
             let mut durable = Durable::default();
             let entry = |(position, term): (usize, &u32)| {
@@ -143,7 +144,7 @@ impl TestNetwork {
     }
 
     pub(crate) fn commit_index(&self, node: u32) -> u64 {
-        self.node(node).commit().0
+        self.node(node).commit_index().0
     }
 
     pub(crate) fn last_entry(&self, node: u32) -> EntryId {
@@ -267,12 +268,12 @@ impl TestNetwork {
         if let Some(snapshot) = machine.take_unapplied_snapshot() {
             test_node.applied.clone_from(&snapshot.state);
         }
-        while let Some((_, entry)) = machine.next_committed() {
+        while let Some((_, entry)) = machine.take_next_committed() {
             if let EntryData::Command(number) = entry.data {
                 test_node.applied.push(number);
             }
         }
-        while let Some(read_result) = machine.next_read() {
+        while let Some(read_result) = machine.take_completed_read() {
             test_node.reads.push(read_result);
         }
         self.apply_effects(node, effects);
@@ -299,18 +300,18 @@ impl TestNetwork {
 
     pub(crate) fn read(&mut self, node: u32, read_id: u64, use_lease: bool) {
         let client_token = read_id;
-        self.step(node, |node, ctx| node.read(read_id, client_token, use_lease, ctx));
+        self.step(node, |node, ctx| node.request_read_index(read_id, client_token, use_lease, ctx));
     }
 
     pub(crate) fn compact(&mut self, node: u32) {
         let state = self.nodes[node as usize].applied.clone();
-        self.step(node, |node, ctx| node.compact(node.applied(), state, ctx));
+        self.step(node, |node, ctx| node.compact(node.applied_index(), state, ctx));
     }
 
     /// Delivers a hand-made message at once, even across a partition. A `ReplicaId` is a node's
     /// incarnation; the sender is taken never to have lost its disk.
     pub(crate) fn inject(&mut self, from: u32, to: u32, term: u32, body: Body<TestPayload>) {
-        let (replica, receiver) = (ReplicaId::FIRST, self.node(to).replica());
+        let (replica, receiver) = (ReplicaId::FIRST, self.node(to).replica_id());
         let message = Message { term: Term(term), replica, to: receiver, body };
         self.step(to, |node, ctx| node.receive(NodeId(from), &message, ctx));
     }

@@ -31,7 +31,7 @@ fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> (TestNetwork, u
 }
 
 #[test]
-fn pre_vote_and_check_quorum_matrix() {
+fn pre_vote_and_check_quorum_prevent_different_disruptions() {
     // With pre-vote, the node rejoins in the old term.
     for check_quorum in [false, true] {
         let (net, isolated_term) = rejoin_after_partition(true, check_quorum);
@@ -126,7 +126,7 @@ fn stale_pre_vote_learns_higher_term() {
 }
 
 #[test]
-fn split_pre_vote_resolves() {
+fn simultaneous_pre_votes_elect_at_most_one_leader() {
     let mut net = TestNetwork::new(4);
     net.advance_time(Duration::seconds(1));
     net.fire_timer(0, Timer::Election);

@@ -131,7 +131,7 @@ fn stale_replies_confirm_no_later_read() {
 }
 
 #[test]
-fn reused_read_id_makes_two_reads() {
+fn reads_with_the_same_id_stay_distinct_even_across_restart() {
     let mut net = with_leader();
     net.read(1, 5, NO_LEASE);
     let first = net.in_flight_between(1, 0)[0].body.clone();
@@ -236,7 +236,7 @@ fn lease_starts_at_heartbeat_send_time() {
 #[test]
 fn timeout_now_revokes_lease() {
     let mut net = with_lease();
-    net.step(0, |node, ctx| node.transfer(NodeId(1), ctx))
+    net.step(0, |node, ctx| node.transfer_leadership(NodeId(1), ctx))
         .expect("the leader should accept the request");
     let timeout_now = net.take_message(0, 1).expect("the leader should send `TimeoutNow`");
     assert_eq!(timeout_now.body, Body::TimeoutNow);

@@ -14,12 +14,12 @@ type Cluster = World<Node<TestPayload>>;
 
 fn cluster(seed: u64, nodes: u32) -> (Cluster, Vec<Event<Node<TestPayload>>>) {
     let mut world = World::new(seed, LinkProfile::default());
-    let members = Rc::new(Membership::from_voters((0..nodes).map(NodeId)));
-    let config = Rc::new(Config { members, ..Config::default() });
+    let initial_members = Rc::new(Membership::from_voters((0..nodes).map(NodeId)));
+    let config = Rc::new(Config { initial_members, ..Config::default() });
     assert_eq!(config.validate(), Ok(()));
     let mut events = Vec::new();
     for node in 0..nodes {
-        world.add(u64::from(node), config.clone(), DiskProfile::default());
+        world.add_node(u64::from(node), config.clone(), DiskProfile::default());
     }
     for node in 0..nodes {
         world.start(NodeId(node), &mut events);
@@ -67,7 +67,7 @@ fn proposals_commit_everywhere() {
     for node in (0..5).map(NodeId) {
         let machine = world.machine(node).expect("the node should be running");
         // 100 proposals and the leader's no-op.
-        assert_eq!(machine.applied().0, 101);
+        assert_eq!(machine.applied_index().0, 101);
         assert_eq!(world.durable(node).expect("the node should have a disk").log.len(), 101);
     }
 }
@@ -92,9 +92,9 @@ fn crashed_leader_is_replaced_and_catches_up() {
         run(&mut world, Duration::seconds(1), &mut events);
         assert_eq!(leaders(&world), [new_leader], "a restarted node should not disrupt the leader");
         let (restarted, leader) = (world.machine(old_leader), world.machine(new_leader));
-        assert_eq!(restarted.map(Node::applied), leader.map(Node::applied));
+        assert_eq!(restarted.map(Node::applied_index), leader.map(Node::applied_index));
         // 51 proposals and one no-op from each of the two leaders.
-        assert_eq!(leader.map(|raft| raft.applied().0), Some(53));
+        assert_eq!(leader.map(|raft| raft.applied_index().0), Some(53));
     }
 }
 
@@ -132,7 +132,7 @@ fn each_entry_costs_one_sync_without_group_commit() {
         (245..=250).contains(&leader_writes),
         "expected one write per 40 ms, found {leader_writes} in 10 s"
     );
-    let commit = world.machine(leader).map_or(0, |node| node.commit().0);
+    let commit = world.machine(leader).map_or(0, |node| node.commit_index().0);
     assert!((240..=252).contains(&commit), "{commit} committed");
 }
 
@@ -155,7 +155,7 @@ fn isolated_leader_steps_down() {
         .iter()
         .any(|event| matches!(event.kind, SimEventKind::Traced(RaftEvent::QuorumLost { .. })));
     assert!(quorum_lost);
-    world.heal(&mut events);
+    world.heal_partitions(&mut events);
     run(&mut world, Duration::seconds(1), &mut events);
     let logs: Vec<_> = (0..5).filter_map(|n| world.machine(NodeId(n))).map(Node::log).collect();
     assert!(logs.windows(2).all(|pair| pair[0] == pair[1]));
@@ -167,7 +167,7 @@ fn replaces_all_voters() {
     let (mut world, mut events) = cluster(5, 3);
     let config = Rc::new(Config::default());
     for node in 3..6 {
-        world.add(node, config.clone(), DiskProfile::default());
+        world.add_node(node, config.clone(), DiskProfile::default());
         world.start(NodeId(node as u32), &mut events);
     }
     run(&mut world, Duration::seconds(2), &mut events);
@@ -223,7 +223,7 @@ fn seven_nodes_elect_leader_with_three_isolated() {
         let leaders = leaders(&world);
         assert_eq!(leaders.len(), 1, "round {round}");
         assert!(!isolated.contains(&leaders[0]), "round {round}");
-        world.heal(&mut events);
+        world.heal_partitions(&mut events);
         run(&mut world, Duration::seconds(1), &mut events);
         assert_eq!(self::leaders(&world), leaders, "rejoining nodes should not disrupt the leader");
     }
@@ -253,18 +253,18 @@ fn message_counts_are_bounded() {
         events.iter().filter(|event| matches!(event.kind, SimEventKind::Sent { .. })).count()
     };
     let mut world = World::new(3, LinkProfile::default());
-    let members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
+    let initial_members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
     let (heartbeat, election) =
         (Duration::millis(100), (Duration::millis(300), Duration::millis(600)));
     let config = Rc::new(Config {
-        members,
+        initial_members,
         heartbeat_interval: heartbeat,
         election_timeout: election,
         ..Config::default()
     });
     let mut events = Vec::new();
     for node in 0..3 {
-        world.add(node, config.clone(), DiskProfile::default());
+        world.add_node(node, config.clone(), DiskProfile::default());
         world.start(NodeId(node as u32), &mut events);
     }
     while leaders(&world).is_empty() {
@@ -285,7 +285,7 @@ fn message_counts_are_bounded() {
         world.request(leader, Request::Propose(alloc::vec![number]), &mut events);
     }
     run(&mut world, Duration::millis(50), &mut events);
-    let commit_index = world.machine(leader).map(|it| it.commit().0);
+    let commit_index = world.machine(leader).map(|it| it.commit_index().0);
     assert_eq!(commit_index, Some(11), "ten commands and the leader's no-op");
     // Exclude replies and periodic heartbeats, whose rounds count from 1. Round 0 marks an extra
     // heartbeat that announces a new commit index, so it counts as a cost of replication.
@@ -302,7 +302,7 @@ fn message_counts_are_bounded() {
 }
 
 #[test]
-fn survives_one_way_partition() {
+fn leader_behind_one_way_partition_is_replaced() {
     for drops_from_leader in [true, false] {
         let (mut world, mut events) = cluster(10, 3);
         run(&mut world, Duration::seconds(2), &mut events);

@@ -85,14 +85,14 @@ fn snapshot_is_sent_in_chunks_before_log() {
 #[test]
 fn active_transfer_delays_compaction() {
     let mut net = with_lagging_follower();
-    assert!(!net.node(0).is_log_needed(net.now));
+    assert!(!net.node(0).is_log_needed_for_catch_up(net.now));
     start_transfer(&mut net);
     // The follower will need the entries after the snapshot, so the leader postpones compaction. It
     // stops waiting once the follower has been silent for a few seconds.
-    assert!(net.node(0).is_log_needed(net.now + Duration::seconds(1)));
-    assert!(!net.node(0).is_log_needed(net.now + Duration::seconds(4)));
+    assert!(net.node(0).is_log_needed_for_catch_up(net.now + Duration::seconds(1)));
+    assert!(!net.node(0).is_log_needed_for_catch_up(net.now + Duration::seconds(4)));
     net.deliver_all();
-    assert!(!net.node(0).is_log_needed(net.now));
+    assert!(!net.node(0).is_log_needed_for_catch_up(net.now));
 }
 
 #[test]

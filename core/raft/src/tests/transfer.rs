@@ -10,7 +10,7 @@ use crate::{Body, Index, RaftError, RaftEvent, Role, Timer};
 use shardlab_base::NodeId;
 
 fn transfer(net: &mut TestNetwork, from: u32, to: u32) -> Result<(), RaftError> {
-    net.step(from, |node, ctx| node.transfer(NodeId(to), ctx))
+    net.step(from, |node, ctx| node.transfer_leadership(NodeId(to), ctx))
 }
 
 /// A cluster of `count` nodes in which node 0 leads term 1 and has committed the value 1.

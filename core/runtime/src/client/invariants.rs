@@ -81,18 +81,19 @@ impl ClientInvariant {
         let (reason_if_unexercised, exercised) = match self {
             Self::Available => (
                 "there were no keys and no operations",
-                ledger.keys() > 0 || cluster.client.answered_count() + cluster.client.failed > 0,
+                ledger.live_key_count() > 0
+                    || cluster.client.answered_count() + cluster.client.failed > 0,
             ),
-            Self::Durable if cluster.client.writes > 0 && !ledger.has_acknowledged() => (
+            Self::Durable if cluster.client.writes > 0 && !ledger.has_acked_writes() => (
                 "no write reached a storage node",
                 // Writes were sent but none was acknowledged. That still tests the invariant if the
                 // store had the chance to acknowledge one wrongly.
                 cluster.client.write_reached_store || cluster.client.answered_count() > 0,
             ),
-            Self::Durable => ("no key was loaded or written", ledger.has_acknowledged()),
-            Self::Replicated => ("there are no keys", ledger.keys() > 0),
+            Self::Durable => ("no key was loaded or written", ledger.has_acked_writes()),
+            Self::Replicated => ("there are no keys", ledger.live_key_count() > 0),
             // A read is checked only if its key had an acknowledged write when the read began.
-            Self::Fresh => (NO_CHECKED_READS, cluster.client.checked_reads > 0),
+            Self::Fresh => (NO_CHECKED_READS, cluster.client.staleness_checked_reads > 0),
             Self::Linearizable => return None,
         };
         (!exercised).then_some(reason_if_unexercised)

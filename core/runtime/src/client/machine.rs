@@ -36,7 +36,7 @@ pub struct InFlightOp<R: Router> {
 
 impl<R: Router> InFlightOp<R> {
     /// The first operation of the batch.
-    pub fn op(&self) -> Option<&Op> {
+    pub fn first_op(&self) -> Option<&Op> {
         self.ops.as_ref().first()
     }
 
@@ -88,13 +88,13 @@ impl<R: Router> Client<R> {
 
     /// Number of batches in flight or queued.
     #[must_use]
-    pub fn pending_count(&self) -> usize {
+    pub fn pending_batch_count(&self) -> usize {
         self.in_flight.len() + self.queue.len()
     }
 
     /// Number of individual operations in the queue. They are not yet visible in the trace.
     #[must_use]
-    pub fn queued_count(&self) -> u64 {
+    pub fn queued_op_count(&self) -> u64 {
         self.queue.iter().map(|queued| queued.ops.as_ref().len() as u64).sum()
     }
 
@@ -160,7 +160,7 @@ impl<R: Router> Client<R> {
         // `client_slot` is this client's index and the number of clients that share the workload.
         let key_number = match write_pattern {
             WritePattern::Inserts => {
-                workload.keys.insert_key_number(self.write_count, workload.client_slot)
+                workload.keys.new_key_number(self.write_count, workload.client_slot)
             }
             WritePattern::Blind | WritePattern::ReadModifyWrite => {
                 workload.keys.sample(kind, ctx.rng, self.write_count, workload.client_slot)

@@ -51,7 +51,7 @@ pub struct ClientMetrics {
     /// A storage node received a message from a client that had a write in flight.
     pub write_reached_store: bool,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
-    pub checked_reads: u64,
+    pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.
     pub stale_reads: u64,
     pub first_stale_read_seq: Option<u32>,
@@ -164,7 +164,7 @@ impl ClientMetrics {
         let is_read_result = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
         let is_checked =
             pending.kind == OpKind::Get && pending.latest_ack.is_some() && !pending.is_historical;
-        self.checked_reads += u64::from(is_checked && is_read_result);
+        self.staleness_checked_reads += u64::from(is_checked && is_read_result);
         if outcome.is_failure(pending.kind) {
             self.failed += 1;
             self.first_failed_seq.get_or_insert(seq);
@@ -177,7 +177,9 @@ impl ClientMetrics {
             });
         }
         match outcome {
-            Outcome::Written(item) => self.acknowledge(item, (pending.started_at, now), common),
+            Outcome::Written(item) => {
+                self.record_acked_write(item, (pending.started_at, now), common)
+            }
             Outcome::Found(item) => {
                 missed_write_at = self.stale_since(
                     &pending.key,
@@ -256,7 +258,8 @@ impl ClientMetrics {
         let mut keys = common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key));
         keys.retain(|key| !self.write_history.is_written_since(key, pending.started_at));
         let is_known = |key| common.ledger.latest_ack(key).is_some();
-        self.checked_reads += u64::from(!pending.is_historical && keys.iter().any(is_known));
+        self.staleness_checked_reads +=
+            u64::from(!pending.is_historical && keys.iter().any(is_known));
         let missed_write_at = |key| {
             self.stale_since(key, rows.get(key), common.ledger.latest_ack(key), pending.started_at)
         };
@@ -264,14 +267,19 @@ impl ClientMetrics {
     }
 
     /// Records an acknowledged write, against which later reads are checked.
-    pub fn acknowledge(
+    pub fn record_acked_write(
         &mut self,
         item: &Item,
         (started_at, now): (Time, Time),
         common: &mut CommonMetrics,
     ) {
-        self.write_history.acknowledge(item, common.ledger.latest_ack(&item.key), started_at, now);
-        common.ledger.acknowledge(item, started_at, now);
+        self.write_history.record_acked_write(
+            item,
+            common.ledger.latest_ack(&item.key),
+            started_at,
+            now,
+        );
+        common.ledger.record_acked_write(item, started_at, now);
     }
 
     /// Sequence numbers of the events that best explain a metric.
@@ -299,7 +307,7 @@ impl ClientMetrics {
 
     /// Counts operations pending for longer than `timeout`, plus those queued behind them.
     #[must_use]
-    pub fn overdue(
+    pub fn overdue_op_count(
         &self,
         now: Time,
         timeout: Duration,
@@ -321,7 +329,7 @@ impl ClientMetrics {
 
     #[must_use]
     pub fn answered_count(&self) -> u64 {
-        self.latency.total()
+        self.latency.sample_count()
     }
 }
 
@@ -339,8 +347,10 @@ pub fn vacuous_reason<'m>(
         "available" | "failed" => {
             (sum(|m| m.answered_count() + m.failed + m.rejected), "no operation completed")
         }
-        "stale-reads" => (sum(|m| m.checked_reads), NO_CHECKED_READS),
-        _ if is_read_metric(name) => (sum(|m| m.read_latency.total()), "no read was answered"),
+        "stale-reads" => (sum(|m| m.staleness_checked_reads), NO_CHECKED_READS),
+        _ if is_read_metric(name) => {
+            (sum(|m| m.read_latency.sample_count()), "no read was answered")
+        }
         _ => return None,
     };
     (count == 0).then_some(reason)

@@ -265,7 +265,7 @@ fn retries_until_deadline() {
     // Late responses and timers are ignored.
     assert_eq!(harness.deliver(Message::Absent(1)), "");
     assert_eq!(harness.fire_timer_at(300, Timer::Timeout(1)), "");
-    assert_eq!(harness.process.0.pending_count(), 0);
+    assert_eq!(harness.process.0.pending_batch_count(), 0);
 }
 
 #[test]
@@ -289,13 +289,13 @@ fn rejects_operations_beyond_in_flight_limit() {
 }
 
 #[test]
-fn serial_client_queues_and_backs_off_without_retry() {
+fn serial_client_queues_requests_and_does_not_count_redirects_as_retries() {
     let mut harness = Harness::<true>::new();
     harness.request(1, "x");
     assert_eq!(harness.request(2, "y"), "");
     let rejected = "reply 3 Refused, rejected get z";
     assert_eq!(
-        (harness.request(3, "z").as_str(), harness.process.0.pending_count()),
+        (harness.request(3, "z").as_str(), harness.process.0.pending_batch_count()),
         (rejected, 2)
     );
     let redirected = harness.deliver(Message::Redirect { op: 1, immediate: true });

@@ -2,7 +2,7 @@
 //! compare-and-swap. Generated text values are unique: `2.7` is the seventh write of client 2.
 //!
 //! *Filler* is a synthetic value that has a size but no stored contents. A workload
-//! `has_explicit_size` if the scenario sets the value size; otherwise text values are not padded.
+//! `has_explicit_value_size` if the scenario sets the value size; otherwise text values are not padded.
 
 use super::workload::Workload;
 use super::{MAX_APPEND_BYTES, Op, OpKind, Outcome};
@@ -58,7 +58,7 @@ impl ValueCache {
         let unique_id = format!("{}.{write_count}", client_index + 1);
         let (value, expected) = match kind {
             OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
-            OpKind::Put if workload.has_explicit_size => {
+            OpKind::Put if workload.has_explicit_value_size => {
                 (Some(sized_value(&unique_id, workload, rng)), None)
             }
             OpKind::Put if workload.value_bytes <= MAX_READABLE_BYTES => {
@@ -68,7 +68,7 @@ impl ValueCache {
             OpKind::Cas => {
                 self.apply_pending();
                 let cached = self.values.get(&key.position()).cloned();
-                let value = match workload.has_explicit_size {
+                let value = match workload.has_explicit_value_size {
                     true => sized_value(&unique_id, workload, rng),
                     false => Value::Text(unique_id.into()),
                 };
@@ -77,8 +77,11 @@ impl ValueCache {
             // An append above `MAX_APPEND_BYTES` is refused. Padding stops one byte above that
             // limit, which is enough to cause the same refusal.
             OpKind::Append => {
-                let bytes =
-                    if workload.has_explicit_size { workload.value_bytes as usize } else { 0 };
+                let bytes = if workload.has_explicit_value_size {
+                    workload.value_bytes as usize
+                } else {
+                    0
+                };
                 // One byte is reserved for the space that separates appended IDs.
                 let unique_id =
                     padded(&unique_id, bytes.min(MAX_APPEND_BYTES + 1).saturating_sub(1));
@@ -132,7 +135,7 @@ mod tests {
             write_pattern: WritePattern::Blind,
             keys: KeyGenerator::new("k{n}", 1, KeyDistribution::Uniform),
             value_bytes: explicit_size.unwrap_or(DEFAULT_VALUE_BYTES),
-            has_explicit_size: explicit_size.is_some(),
+            has_explicit_value_size: explicit_size.is_some(),
             closed_loop: false,
             client_slot: (0, 1),
         };
@@ -148,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn explicit_value_size_applies_to_all_writes() {
+    fn explicit_value_size_applies_unless_too_small_for_an_append_id() {
         for kind in [OpKind::Put, OpKind::Cas, OpKind::Append] {
             for bytes in [5, 6, 10, 100, 101, 10_000] {
                 let values = values(kind, Some(bytes));

@@ -27,7 +27,7 @@ pub struct Workload {
     pub keys: KeyGenerator,
     pub value_bytes: u32,
     /// Whether the scenario set `value_bytes`. If not, a store may write short, readable values.
-    pub has_explicit_size: bool,
+    pub has_explicit_value_size: bool,
     /// If true, each interval starts only when the previous operation completes.
     pub closed_loop: bool,
     /// This client's index, and the number of clients that share the workload.
@@ -165,7 +165,7 @@ impl KeyGenerator {
 
     /// The number of a client's next new key. Clients use disjoint numbers.
     #[must_use]
-    pub fn insert_key_number(&self, write_count: u64, client_slot: (u32, u32)) -> u64 {
+    pub fn new_key_number(&self, write_count: u64, client_slot: (u32, u32)) -> u64 {
         let (client_index, client_count) = client_slot;
         u64::from(self.count)
             + write_count * u64::from(client_count.max(1))
@@ -180,7 +180,7 @@ impl KeyGenerator {
         write_count: u64,
         client_slot: (u32, u32),
     ) -> u64 {
-        let inserted = |write_count: u64| self.insert_key_number(write_count, client_slot);
+        let inserted = |write_count: u64| self.new_key_number(write_count, client_slot);
         match self.distribution {
             KeyDistribution::Uniform => rng.below(u64::from(self.count)),
             KeyDistribution::Latest(_) if !kind.is_read() => inserted(write_count),
@@ -253,20 +253,20 @@ impl Hash for Workload {
             write_pattern,
             keys,
             value_bytes,
-            has_explicit_size,
+            has_explicit_value_size,
             closed_loop,
             client_slot,
         } = self;
         (mean_interval, get_ppm, put_ppm, append_ppm, cas_ppm, keys, value_bytes, client_slot)
             .hash(state);
-        if *has_explicit_size {
-            has_explicit_size.hash(state);
+        if *has_explicit_value_size {
+            has_explicit_value_size.hash(state);
         }
         if (*scan_ppm, *write_pattern) != (0, WritePattern::Blind) {
             (scan_ppm, write_pattern).hash(state);
         }
         if *closed_loop {
-            // The extra byte distinguishes this flag from `has_explicit_size`.
+            // The extra byte distinguishes this flag from `has_explicit_value_size`.
             (closed_loop, 0_u8).hash(state);
         }
     }

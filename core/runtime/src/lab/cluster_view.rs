@@ -86,8 +86,8 @@ impl<'w, L: Lab> ClusterView<'w, L> {
 
     /// The state that a disk with a lying fsync has acknowledged; `None` if all of it is durable.
     #[must_use]
-    pub fn acknowledged_durable(&self, node: NodeId) -> Option<L::Durable> {
-        self.world.acknowledged_state(node)?.get::<L>().cloned()
+    pub fn acked_unsynced_state(&self, node: NodeId) -> Option<L::Durable> {
+        self.world.state_with_unsynced_writes(node)?.get::<L>().cloned()
     }
 
     /// A node's monotonic clock.

@@ -118,8 +118,8 @@ pub trait Invariant<L: Lab>: Copy + Debug {
 #[derive(Debug)]
 pub struct LabInfo {
     /// Keywords that declare a cluster.
-    pub statements: &'static [KeywordDoc],
-    /// An example line for each of [`Self::statements`].
+    pub cluster_keywords: &'static [KeywordDoc],
+    /// An example line for each of [`Self::cluster_keywords`].
     pub examples: &'static [KeywordDoc],
     /// Options of the cluster statement.
     pub options: &'static [KeywordDoc],
@@ -150,11 +150,11 @@ pub struct LabInfo {
     /// Node names other than `n1`, `n2` and so on.
     pub named_nodes: &'static [&'static str],
     /// Plural noun for its clusters. Labs with the same noun share [`Self::max_clusters`].
-    pub plural: &'static str,
+    pub plural_noun: &'static str,
     /// Maximum number of this lab's clusters in one scenario.
     pub max_clusters: usize,
     /// The alternative to suggest when a scenario uses `traffic` and the lab does not support it.
-    pub traffic_hint: Option<&'static str>,
+    pub unsupported_traffic_hint: Option<&'static str>,
     /// The `load` statement can fill a cluster with keys.
     pub holds_keys: bool,
     /// Clusters accept generated `traffic` and scripted client operations.
@@ -163,14 +163,14 @@ pub struct LabInfo {
     /// keys.
     pub has_machines: bool,
     /// All keys are placed before the run starts.
-    pub is_precomputed: bool,
+    pub precomputes_placement: bool,
     /// A placement strategy assigns keys to nodes.
     pub uses_placement: bool,
     /// The nodes form one consensus group that accepts membership commands.
     pub is_consensus_group: bool,
     /// Writes are acknowledged without replicas that are down. Such a replica lacks data until it
     /// has caught up, so a nemesis counts it against the number of disks that it may destroy.
-    pub skips_down_replicas: bool,
+    pub acks_without_down_replicas: bool,
     /// Nodes can join.
     pub supports_join: bool,
     /// An event takes several times the usual real time to simulate, as with many Raft groups.
@@ -180,7 +180,7 @@ pub struct LabInfo {
 impl LabInfo {
     /// Base value for struct update syntax: simulated nodes without keys, clients or keywords.
     pub const DEFAULT: Self = Self {
-        statements: &[],
+        cluster_keywords: &[],
         examples: &[],
         options: &[],
         negatable_options: &[],
@@ -196,16 +196,16 @@ impl LabInfo {
         suggested_expectation: "",
         faults: &[],
         named_nodes: &[],
-        plural: "clusters",
+        plural_noun: "clusters",
         max_clusters: 16,
-        traffic_hint: None,
+        unsupported_traffic_hint: None,
         holds_keys: false,
         has_clients: false,
         has_machines: true,
-        is_precomputed: false,
+        precomputes_placement: false,
         uses_placement: false,
         is_consensus_group: false,
-        skips_down_replicas: false,
+        acks_without_down_replicas: false,
         supports_join: true,
         has_heavy_events: false,
     };
@@ -213,7 +213,7 @@ impl LabInfo {
     /// The keyword by which diagnostics refer to the lab.
     #[must_use]
     pub fn keyword(&self) -> &'static str {
-        self.statements.first().map_or("", |(name, _)| name)
+        self.cluster_keywords.first().map_or("", |(name, _)| name)
     }
 
     /// The invariants that `invariant` combines; empty unless it is the combined one.

@@ -21,7 +21,7 @@ use shardlab_sim::Fault;
 /// Parses, validates and documents the cluster statement and operation modes.
 pub trait ClusterSyntax: Setup {
     fn declares_cluster(keyword: &str) -> bool {
-        Self::Process::INFO.statements.iter().any(|(known, _)| *known == keyword)
+        Self::Process::INFO.cluster_keywords.iter().any(|(known, _)| *known == keyword)
     }
 
     /// Parses the cluster statement after its keyword and name.

@@ -239,7 +239,7 @@ impl ClusterMetrics {
             Fault::Crashed | Fault::Halted | Fault::Paused => {
                 self.common.ledger.set_running(node, false, now);
             }
-            Fault::Wiped => self.common.ledger.resync(node, core::iter::empty(), now),
+            Fault::Wiped => self.common.ledger.reset_from_disk(node, core::iter::empty(), now),
             _ => {}
         }
         if matches!(fault, Fault::Crashed | Fault::Halted) {
@@ -265,7 +265,7 @@ impl ClusterMetrics {
                 // its version, such as the commit of a transaction's secondary key.
                 if let Some(item) = self.common.implicit_ack.take() {
                     let started_at = at;
-                    self.client.acknowledge(&item, (started_at, at), &mut self.common);
+                    self.client.record_acked_write(&item, (started_at, at), &mut self.common);
                 }
             }
         }
@@ -276,7 +276,7 @@ impl ClusterMetrics {
             ScriptEvent::Loaded(batch) => {
                 for item in &batch.items {
                     self.common.ledger.record_replica(node, item, at);
-                    self.common.ledger.acknowledge(item, Time::ZERO, at);
+                    self.common.ledger.record_acked_write(item, Time::ZERO, at);
                 }
             }
             ScriptEvent::Explained { touched, total, .. } => {

@@ -123,7 +123,7 @@ pub struct ReadCost {
 impl ReadCost {
     /// The message count, in millionths.
     #[must_use]
-    pub fn millionths(&self) -> u64 {
+    pub fn message_millionths(&self) -> u64 {
         self.millionths
     }
 

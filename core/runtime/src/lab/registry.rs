@@ -192,7 +192,7 @@ impl Registry {
         }
         let modes: Vec<KeywordDoc> = self.keywords(|lab| lab.operation_modes).collect();
         match reader.next_token() {
-            Some(token) => reader.unknown("read mode", token, &modes),
+            Some(token) => reader.fail_unknown_keyword("read mode", token, &modes),
             None => reader.expected_next("a read mode, as in `c1: get x by lease`"),
         }
     }

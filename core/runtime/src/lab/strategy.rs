@@ -137,7 +137,7 @@ fn parse_keyword_option(
                 return reader.expected_next("a hash function, such as `murmur3`");
             };
             let Some(hash_function) = HashFunction::from_name(token.raw) else {
-                return reader.unknown("hash function", token, &known);
+                return reader.fail_unknown_keyword("hash function", token, &known);
             };
             *hash_space = match hash_space {
                 HashSpace::Hash32(_) => HashSpace::Hash32(hash_function),
@@ -238,7 +238,7 @@ fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionL
     };
     // The reserved column name `key` partitions on the whole key instead of one component.
     let is_whole_key = &*column == "key";
-    Ok(PartitionLevel { column, part: (!is_whole_key).then_some(part), method })
+    Ok(PartitionLevel { column, key_part_index: (!is_whole_key).then_some(part), method })
 }
 
 /// Effectively unbounded: each option checks its own range.

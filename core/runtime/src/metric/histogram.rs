@@ -52,7 +52,7 @@ impl Histogram {
 
     /// Number of samples.
     #[must_use]
-    pub fn total(&self) -> u64 {
+    pub fn sample_count(&self) -> u64 {
         self.total
     }
 

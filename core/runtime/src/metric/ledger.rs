@@ -242,7 +242,7 @@ impl ReplicaLedger {
     }
 
     /// Records the acknowledgement of a write invoked at `started_at`.
-    pub fn acknowledge(&mut self, item: &Item, started_at: Time, now: Time) {
+    pub fn record_acked_write(&mut self, item: &Item, started_at: Time, now: Time) {
         self.update_entry(&item.key, now, |entry, _| {
             entry.last_write_start = entry.last_write_start.max(started_at);
             if item.version >= entry.highest_acked_version {
@@ -336,7 +336,12 @@ impl ReplicaLedger {
 
     /// Resets a node's replicas to its disk contents and drops its hints, after data loss that no
     /// trace event describes.
-    pub fn resync<'i>(&mut self, node: NodeId, disk: impl Iterator<Item = &'i Item>, now: Time) {
+    pub fn reset_from_disk<'i>(
+        &mut self,
+        node: NodeId,
+        disk: impl Iterator<Item = &'i Item>,
+        now: Time,
+    ) {
         let mut on_disk: BTreeMap<&str, &Item> = BTreeMap::new();
         for item in disk {
             on_disk.insert(item.key.text(), item);
@@ -388,7 +393,7 @@ mod tests {
                 }
                 1 => {
                     disk.retain(|_, _| rng.below(2) == 0);
-                    ledger.resync(id, disk.values(), Time(0));
+                    ledger.reset_from_disk(id, disk.values(), Time(0));
                 }
                 _ => {
                     let old = disk.get(&key_number).map(|old| (old.version, old.bytes()));

@@ -53,7 +53,7 @@ pub struct WriteHistory(CowMap<KeyHistory>);
 
 impl WriteHistory {
     /// Records an acknowledged write. `previous_ack` is the key's latest one before it.
-    pub fn acknowledge(
+    pub fn record_acked_write(
         &mut self,
         item: &Item,
         previous_ack: Option<LatestAck>,
@@ -181,10 +181,10 @@ mod tests {
         let mut history = WriteHistory::default();
         let loaded =
             LatestAck { version: Version(1), is_tombstone: false, last_write_start: Time::ZERO };
-        history.acknowledge(&item(3, Some("a")), Some(loaded), Time(30), Time(30));
-        history.acknowledge(&item(7, Some("c")), None, Time(60), Time(60));
+        history.record_acked_write(&item(3, Some("a")), Some(loaded), Time(30), Time(30));
+        history.record_acked_write(&item(7, Some("c")), None, Time(60), Time(60));
         // Version 5 is acknowledged after version 7.
-        history.acknowledge(&item(5, Some("b")), None, Time(80), Time(80));
+        history.record_acked_write(&item(5, Some("b")), None, Time(80), Time(80));
         let since = |found| history.superseded_at(&Key::new("x"), Some(Version(found)), Version(7));
         assert_eq!([since(1), since(3), since(5)], [Time(30), Time(60), Time(60)]);
         // A read that misses a preloaded key is stale from time zero.
@@ -195,10 +195,10 @@ mod tests {
     #[test]
     fn absence_is_stale_after_next_write() {
         let mut history = WriteHistory::default();
-        history.acknowledge(&item(1, Some("a")), None, Time(10), Time(10));
-        history.acknowledge(&item(2, None), None, Time(20), Time(20));
-        history.acknowledge(&item(3, Some("b")), None, Time(30), Time(30));
-        history.acknowledge(&item(4, None), None, Time(40), Time(40));
+        history.record_acked_write(&item(1, Some("a")), None, Time(10), Time(10));
+        history.record_acked_write(&item(2, None), None, Time(20), Time(20));
+        history.record_acked_write(&item(3, Some("b")), None, Time(30), Time(30));
+        history.record_acked_write(&item(4, None), None, Time(40), Time(40));
         let since = |newest| history.superseded_at(&Key::new("x"), None, Version(newest));
         assert_eq!((since(3), since(1)), (Time(30), Time(10)));
         // The delete at 40 explains an absence unless another write started after it.
@@ -210,7 +210,7 @@ mod tests {
     fn history_is_bounded() {
         let mut history = WriteHistory::default();
         for version in 1..=2 * MAX_VERSIONS as u64 {
-            history.acknowledge(
+            history.record_acked_write(
                 &item(version, Some(&format!("{version}"))),
                 None,
                 Time(version),
@@ -229,8 +229,8 @@ mod tests {
     fn real_time_order_overrides_version_order() {
         // A clock that runs ahead gave the first write the newer version.
         let mut history = WriteHistory::default();
-        history.acknowledge(&item(7, Some("a")), None, Time(10), Time(20));
-        history.acknowledge(&item(3, Some("b")), None, Time(30), Time(40));
+        history.record_acked_write(&item(7, Some("a")), None, Time(10), Time(20));
+        history.record_acked_write(&item(3, Some("b")), None, Time(30), Time(40));
         let key = Key::new("x");
         let newest = |started_at| LatestAck {
             version: Version(7),
@@ -253,14 +253,14 @@ mod tests {
         assert_eq!(stale_since(7, 10, 35), None, "b was not yet acknowledged when the read began");
         // Concurrent writes are ordered by version.
         let mut history = WriteHistory::default();
-        history.acknowledge(&item(7, Some("a")), None, Time(10), Time(25));
-        history.acknowledge(&item(3, Some("b")), None, Time(20), Time(40));
+        history.record_acked_write(&item(7, Some("a")), None, Time(10), Time(25));
+        history.record_acked_write(&item(3, Some("b")), None, Time(20), Time(40));
         let stale_since = |found| history.stale_since(&key, Version(found), newest(20), Time(50));
         assert_eq!([stale_since(7), stale_since(3)], [None, Some(Time(25))]);
         // Deletes follow the same rules.
         let mut history = WriteHistory::default();
-        history.acknowledge(&item(7, None), None, Time(10), Time(20));
-        history.acknowledge(&item(3, Some("b")), None, Time(30), Time(40));
+        history.record_acked_write(&item(7, None), None, Time(10), Time(20));
+        history.record_acked_write(&item(3, Some("b")), None, Time(30), Time(40));
         let explained = |last_write_start, at| {
             history.explains_absence(&key, (Time(last_write_start), Time(at)))
         };

@@ -60,7 +60,7 @@ impl Scenario {
     /// so the trace hash.
     pub fn add_cluster(&mut self, spec: ClusterSpec) {
         let index = match spec.lab_spec.lab().holds_keys {
-            true => self.stores().count(),
+            true => self.key_holding_clusters().count(),
             false => self.clusters.len(),
         };
         self.clusters.insert(index, spec);
@@ -76,7 +76,7 @@ impl Scenario {
     }
 
     /// The clusters that hold keys; a prefix of `clusters`.
-    pub fn stores(&self) -> impl Iterator<Item = &ClusterSpec> {
+    pub fn key_holding_clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         self.clusters.iter().filter(|cluster| cluster.lab_spec.lab().holds_keys)
     }
 
@@ -114,7 +114,7 @@ impl Scenario {
         // traffic counts only if there is another kind of cluster.
         let has_traffic =
             self.statements.iter().any(|it| matches!(it.command, Command::Traffic(_)))
-                && !self.active_clusters().all(|it| it.lab_spec.lab().is_precomputed);
+                && !self.active_clusters().all(|it| it.lab_spec.lab().precomputes_placement);
         let has_builtin_workload =
             self.active_clusters().any(|it| it.lab_spec.capabilities().has_builtin_workload());
         self.vary.as_ref().is_some_and(|it| it.parameter == "vnodes")
@@ -231,7 +231,7 @@ pub struct LoadSpec {
     pub cluster: Option<String>,
     pub count: u32,
     /// The size of the full key set, if `count` is a sample.
-    pub sampled_from: Option<u64>,
+    pub full_key_count: Option<u64>,
     pub source: LoadSource,
     pub value_bytes: u32,
 }
@@ -242,7 +242,7 @@ impl LoadSpec {
     #[must_use]
     pub fn sampling_notice(&self) -> Option<String> {
         let [count, total] =
-            [self.count.into(), self.sampled_from?].map(|it| Number::count(it).format());
+            [self.count.into(), self.full_key_count?].map(|it| Number::count(it).format());
         Some(alloc::format!(
             "sampling the first {count} of {total} keys; with hash placement, percentages are \
              accurate to 0.1 %, but counts and sizes cover only the sample"
@@ -257,8 +257,8 @@ pub struct TrafficSpec {
     /// The target cluster; all clusters if `None`.
     pub cluster: Option<String>,
     /// Total operations per second, in millionths.
-    pub rate: u64,
-    /// Mean think time. If set, the loop is closed and `rate` is ignored.
+    pub rate_millionths: u64,
+    /// Mean think time. If set, the loop is closed and `rate_millionths` is ignored.
     pub think_time: Option<Duration>,
     pub gets: u32,
     pub puts: u32,
@@ -439,11 +439,11 @@ impl Command {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskChange {
     /// Write latency.
-    pub write: Option<DelayDistribution>,
+    pub write_latency: Option<DelayDistribution>,
     /// Fsync latency.
-    pub sync: Option<DelayDistribution>,
+    pub sync_latency: Option<DelayDistribution>,
     /// Queue depth: the maximum number of concurrent fsyncs.
-    pub depth: Option<u32>,
+    pub sync_depth: Option<u32>,
     /// Whether one fsync covers all writes issued before it started.
     pub group_commit: Option<bool>,
     /// Bytes per second; 0 for no limit.

@@ -33,7 +33,7 @@ const MAX_SUGGESTIONS: usize = 50;
 const MAX_SUGGESTION_CANDIDATES: usize = 3_000;
 
 /// Drops all loads if they would not fit in a browser's memory.
-pub(super) fn limit_load_size(
+pub(super) fn drop_loads_if_too_large(
     scenario: &mut Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
@@ -212,7 +212,7 @@ pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut V
         return;
     }
     for cluster in scenario.clusters.iter().filter(|it| it.lab_spec.lab().is_consensus_group) {
-        let is_only_store = scenario.stores().count() == 1;
+        let is_only_store = scenario.key_holding_clusters().count() == 1;
         let mut removed_nodes = BTreeSet::new();
         for statement in &scenario.statements {
             let Command::Leave(names) = &statement.command else { continue };

@@ -10,7 +10,7 @@ use shardlab_base::text::Diagnostic;
 
 /// Warns at the first statement that exceeds the bound. Faults from a nemesis (a random fault
 /// generator), which share its line number, are exempt.
-pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
+pub(super) fn warn_excess_drift(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let is_nemesis = |it: &&Statement| matches!(it.command, Command::Nemesis(_));
     let nemesis_lines: Vec<u32> =
         scenario.statements.iter().filter(is_nemesis).map(|it| it.line).collect();

@@ -19,9 +19,11 @@ pub(super) fn parse_cluster(
         return reader.fail(format!("unknown cluster kind `{keyword}`"));
     };
     // `plural` is the lab's noun for its clusters. Labs with the same noun share one limit.
-    let (plural, limit) = (lab.info.plural, lab.info.max_clusters);
+    let (plural, limit) = (lab.info.plural_noun, lab.info.max_clusters);
     let existing_clusters = || scenario.clusters.iter();
-    if existing_clusters().filter(|other| other.lab_spec.lab().plural == plural).count() == limit {
+    if existing_clusters().filter(|other| other.lab_spec.lab().plural_noun == plural).count()
+        == limit
+    {
         return reader.fail(format!("too many {plural} (at most {limit})"));
     }
     if scenario.cluster_names().any(|other| other == name) {

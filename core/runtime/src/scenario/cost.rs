@@ -25,7 +25,7 @@ pub const MAX_REPEATS: u64 = 10_000;
 
 /// Removes the key loads and statements that exceed `MAX_PLACEMENT_COST`, with a diagnostic for
 /// each.
-pub(super) fn check(
+pub(super) fn enforce_placement_limit(
     scenario: &mut Scenario,
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,

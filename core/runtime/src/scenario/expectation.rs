@@ -81,7 +81,7 @@ pub(super) fn parse_expectation(
                             && metric_suffixes(labs, word).next().is_some() =>
                         {
                             let suffixes: Vec<_> = metric_suffixes(labs, word).collect();
-                            return reader.unknown(
+                            return reader.fail_unknown_keyword(
                                 "metric",
                                 Token { raw: other, ..operator },
                                 &suffixes,
@@ -201,7 +201,7 @@ fn parse_metric(
     }
     let without_subject = Token { raw: word, ..token };
     let known: Vec<_> = metrics(labs).chain(invariants(labs)).collect();
-    reader.unknown("metric", without_subject, &known)
+    reader.fail_unknown_keyword("metric", without_subject, &known)
 }
 
 fn is_metric(labs: Registry, word: &str) -> bool {

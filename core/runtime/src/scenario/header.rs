@@ -25,11 +25,11 @@ pub(super) fn parse_declaration(
     match reader.peek_text() {
         "title" => {
             reader.next_token();
-            scenario.title.clone_from(&reader.line().rest);
+            scenario.title.clone_from(&reader.line().verbatim_text);
         }
         "summary" => {
             reader.next_token();
-            scenario.summary.clone_from(&reader.line().rest);
+            scenario.summary.clone_from(&reader.line().verbatim_text);
         }
         "tags" => {
             reader.next_token();
@@ -73,7 +73,7 @@ pub(super) fn parse_declaration(
             match reader.next_token() {
                 Some(token) => match scenario.labs.bug(token.raw) {
                     Some(bug) => scenario.bugs.push(bug),
-                    None => return reader.unknown("bug", token, &bugs),
+                    None => return reader.fail_unknown_keyword("bug", token, &bugs),
                 },
                 None => {
                     let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();
@@ -120,7 +120,7 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
     let mut spec = LoadSpec {
         cluster,
         count: 0,
-        sampled_from: None,
+        full_key_count: None,
         source: LoadSource::Pattern(String::from("user:{n}")),
         value_bytes: 100,
     };
@@ -155,7 +155,7 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
                 1,
                 if loaded_keys == 0 { MAX_SAMPLED_KEYS } else { remaining },
             )?;
-            (spec.count, spec.sampled_from) =
+            (spec.count, spec.full_key_count) =
                 (count.min(remaining) as u32, (count > remaining).then_some(count));
             if let Some(notice) = spec.sampling_notice() {
                 reader.warn(notice);

@@ -93,7 +93,8 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
 ];
 
 pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
-    let lab_keywords = labs.keywords(|lab| lab.statements).chain(labs.keywords(|lab| lab.commands));
+    let lab_keywords =
+        labs.keywords(|lab| lab.cluster_keywords).chain(labs.keywords(|lab| lab.commands));
     SETUP_KEYWORDS
         .iter()
         .copied()

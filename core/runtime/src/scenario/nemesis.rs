@@ -96,7 +96,7 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
                     .find(|(word, _)| *word == aliases::resolve(aliases::FAULTS, raw))
                 {
                     Some((word, _)) => spec.faults.push(word),
-                    None => return reader.unknown("fault", token, NEMESIS_FAULTS),
+                    None => return reader.fail_unknown_keyword("fault", token, NEMESIS_FAULTS),
                 }
             }
         }

@@ -96,7 +96,8 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 | Command::Traffic(_)
         )
     {
-        let hint = scenario.clusters.iter().find_map(|it| it.lab_spec.lab().traffic_hint);
+        let hint =
+            scenario.clusters.iter().find_map(|it| it.lab_spec.lab().unsupported_traffic_hint);
         let hint = match (command, hint) {
             (Command::Traffic(_), Some(text)) => format!("; {text}"),
             _ => String::new(),
@@ -268,7 +269,7 @@ fn only_tenant(scenario: &Scenario) -> Option<&str> {
 fn check_loads(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
     let message = match only_tenant(scenario) {
         _ if scenario.loads.is_empty() => return,
-        _ if scenario.stores().next().is_none() => {
+        _ if scenario.key_holding_clusters().next().is_none() => {
             format!("`load` has no effect: {}", no_store_hint(scenario))
         }
         Some(tenant) => format!(

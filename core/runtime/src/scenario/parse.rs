@@ -82,10 +82,10 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
             && diagnostics.iter().any(|it| !it.is_warning && it.line == line.number)
     });
     // Expand `nemesis` lines into randomly scheduled faults, then run the semantic checks.
-    // `limit_load_size` and `cost::check` also reduce a workload that is too large to simulate.
+    // `drop_loads_if_too_large` and `cost::check` also reduce a workload that is too large to simulate.
     super::nemesis::expand(&mut scenario);
-    check::limit_load_size(&mut scenario, &lines, &mut diagnostics);
-    super::cost::check(&mut scenario, &lines, &mut diagnostics);
+    check::drop_loads_if_too_large(&mut scenario, &lines, &mut diagnostics);
+    super::cost::enforce_placement_limit(&mut scenario, &lines, &mut diagnostics);
     check::report_misconfigurations(&scenario, &lines, &mut diagnostics);
     check::warn_duplicate_headers(&lines, &mut diagnostics);
     check::report_unsupported_commands(&scenario, &mut diagnostics);
@@ -93,7 +93,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     check::warn_fixed_membership(&scenario, &mut diagnostics);
     check::report_invalid_node_sets(&scenario, &lines, &mut diagnostics);
     super::no_effect::check(&scenario, &lines, &mut diagnostics);
-    super::clock::check(&scenario, &mut diagnostics);
+    super::clock::warn_excess_drift(&scenario, &mut diagnostics);
     super::nemesis::check_faults(&scenario, &lines, &mut diagnostics);
     if all_clusters_parsed {
         check::report_sets_used_as_nodes(&scenario, &lines, &mut diagnostics);
@@ -217,11 +217,17 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 };
                 match reader.next_token().filter(|second| !is_command(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
-                    None => return reader.unknown("event", first, &Vec::from_iter(events(labs))),
+                    None => {
+                        return reader.fail_unknown_keyword(
+                            "event",
+                            first,
+                            &Vec::from_iter(events(labs)),
+                        );
+                    }
                 }
             };
             if !is_event(event.raw) {
-                return reader.unknown("event", event, &Vec::from_iter(events(labs)));
+                return reader.fail_unknown_keyword("event", event, &Vec::from_iter(events(labs)));
             }
             let repeats = reader.accept("again");
             let delay = Duration::ZERO;
@@ -266,14 +272,16 @@ pub(super) fn unknown_keyword<T>(
                     .suggest(token.raw, &Vec::from_iter(statement_keywords(labs)))
                     .is_none() =>
         {
-            reader.unknown("operation", token, OPERATIONS)
+            reader.fail_unknown_keyword("operation", token, OPERATIONS)
         }
-        Some(token) => reader.unknown("keyword", token, &Vec::from_iter(statement_keywords(labs))),
+        Some(token) => {
+            reader.fail_unknown_keyword("keyword", token, &Vec::from_iter(statement_keywords(labs)))
+        }
         None => Err(ErrorReported),
     }
 }
 
 /// Parses a number without a unit, in millionths.
 pub(super) fn parse_unitless(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u64> {
-    reader.amount(expected, Unit::Unitless)
+    reader.quantity_millionths(expected, Unit::Unitless)
 }

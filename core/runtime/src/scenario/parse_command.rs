@@ -302,7 +302,7 @@ fn parse_clock(
             .fail(format!("expected node names, found `{kind}`; write `clock n1 {kind} …`"));
     }
     let names = qualify(reader.names("node names")?);
-    let kind = if keyword == "clock" { reader.option(&["drift", "skew"])? } else { keyword };
+    let kind = if keyword == "clock" { reader.one_of(&["drift", "skew"])? } else { keyword };
     if kind == "drift" && reader.accept("none") {
         return Ok(Command::Drift { nodes: names, drift_ppm: 0 });
     }
@@ -334,12 +334,12 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
     reader.accept(",");
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {
-            "write" => change.write = Some(parse_delay(reader, "a write latency")?),
-            "sync" => change.sync = Some(parse_delay(reader, "an fsync latency")?),
+            "write" => change.write_latency = Some(parse_delay(reader, "a write latency")?),
+            "sync" => change.sync_latency = Some(parse_delay(reader, "an fsync latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
             "depth" => {
                 let depth = reader.count("a queue depth", 1, MAX_SYNC_DEPTH.into())?;
-                change.depth = Some(depth as u32);
+                change.sync_depth = Some(depth as u32);
             }
             "group-commit" => change.group_commit = Some(true),
             "single" => change.group_commit = Some(false),
@@ -380,7 +380,7 @@ fn parse_unique_option<'t>(
             reader.next_token();
             option
         }
-        _ => reader.option(options)?,
+        _ => reader.one_of(options)?,
     };
     let property = match word {
         "single" => "group-commit",
@@ -592,7 +592,7 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
     let mut spec = TrafficSpec {
         name: String::from("c"),
         cluster: None,
-        rate: 100_000_000,
+        rate_millionths: 100_000_000,
         think_time: None,
         gets: 800_000,
         puts: 200_000,
@@ -640,8 +640,11 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
                 spec.cluster = Some(String::from(reader.word("a cluster name")?));
             }
             _ if token.kind == TokenKind::Word && token.raw.ends_with("/s") => {
-                spec.rate = reader.amount("a rate, such as `200/s`", Unit::Rate)?;
-                if spec.rate > MAX_OPS_PER_SECOND * 1_000_000 || spec.rate == 0 {
+                spec.rate_millionths =
+                    reader.quantity_millionths("a rate, such as `200/s`", Unit::Rate)?;
+                if spec.rate_millionths > MAX_OPS_PER_SECOND * 1_000_000
+                    || spec.rate_millionths == 0
+                {
                     return reader.fail(format!(
                         "rate must be greater than 0/s and at most {MAX_OPS_PER_SECOND}/s"
                     ));

@@ -31,14 +31,14 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
         };
         append_tokens(&mut text, &line.tokens[..prefix_len.min(line.tokens.len())]);
         let rest = &line.tokens[prefix_len.min(line.tokens.len())..];
-        if prefix_len > 0 && (!rest.is_empty() || is_free_text && !line.rest.is_empty()) {
+        if prefix_len > 0 && (!rest.is_empty() || is_free_text && !line.verbatim_text.is_empty()) {
             while text.chars().count() < ARGUMENT_COLUMN - 1 {
                 text.push(' ');
             }
             text.push(' ');
         }
         if is_free_text {
-            text.push_str(&line.rest);
+            text.push_str(&line.verbatim_text);
         } else {
             let mut tail = String::new();
             append_tokens(&mut tail, rest);

@@ -47,7 +47,7 @@ impl TableSpec {
     /// The declared groups, plus one for the remaining columns. The key, column 0, is implicitly in
     /// every group and is not listed.
     #[must_use]
-    pub fn effective_groups(&self) -> Vec<Vec<usize>> {
+    pub fn groups_with_remainder(&self) -> Vec<Vec<usize>> {
         let mut groups = self.groups.clone();
         let is_grouped = |column: &usize| groups.iter().any(|group| group.contains(column));
         let ungrouped: Vec<usize> =

@@ -16,8 +16,8 @@ fn period_stats(completed: &[CompletedOperation], span: Duration) -> PeriodStats
     completed.iter().filter_map(|(_, latency)| *latency).for_each(|latency| histogram.add(latency));
     PeriodStats {
         duration: span,
-        completed: histogram.total(),
-        failed: completed.len() as u64 - histogram.total(),
+        completed: histogram.sample_count(),
+        failed: completed.len() as u64 - histogram.sample_count(),
         mean: histogram.mean(),
         percentiles: percentiles(&histogram),
     }

@@ -51,7 +51,7 @@ pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
     let mut out = Vec::new();
     for node in 0..nodes {
         let config = PingConfig { neighbour: NodeId((node + 1) % nodes), interval: Duration::ZERO };
-        world.add(u64::from(node), config, DiskProfile::default());
+        world.add_node(u64::from(node), config, DiskProfile::default());
     }
     for node in 0..nodes {
         world.start(NodeId(node), &mut out);
@@ -62,7 +62,7 @@ pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
         while out.len() < EVENT_BATCH && world.step(&mut out) {}
         count += out.len() as u64;
     }
-    (count, world.hash())
+    (count, world.trace_hash())
 }
 
 #[cfg(test)]

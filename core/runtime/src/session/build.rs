@@ -95,7 +95,7 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
             apply_disk_change(&mut profile, change);
         }
     }
-    let added = run.world.add(name_hash, config, profile);
+    let added = run.world.add_node(name_hash, config, profile);
     assert!(added == node, "the world and the node table must assign the same node ID");
     run.apply_clock_overrides(node);
     let is_data_node = run.nodes.data_nodes().any(|other| other == node);
@@ -110,9 +110,9 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
 }
 
 pub(super) fn apply_disk_change(profile: &mut DiskProfile, change: &DiskChange) {
-    profile.access_latency = change.write.unwrap_or(profile.access_latency);
-    profile.sync_latency = change.sync.unwrap_or(profile.sync_latency);
-    profile.sync_depth = change.depth.unwrap_or(profile.sync_depth);
+    profile.access_latency = change.write_latency.unwrap_or(profile.access_latency);
+    profile.sync_latency = change.sync_latency.unwrap_or(profile.sync_latency);
+    profile.sync_depth = change.sync_depth.unwrap_or(profile.sync_depth);
     profile.group_commit = change.group_commit.unwrap_or(profile.group_commit);
     profile.bandwidth = change.bandwidth.unwrap_or(profile.bandwidth);
     profile.durability_lag = change.durability_lag.unwrap_or(profile.durability_lag);
@@ -154,7 +154,7 @@ impl BuildContext for ClusterBuilder<'_> {
 
     /// The real-time limit on processing one event, if any.
     fn budget(&self) -> BudgetRef {
-        self.script.budget
+        self.script.event_time_budget
     }
 
     fn find(&self, short_name: &str) -> Option<NodeId> {

@@ -53,7 +53,7 @@ pub fn tables(script: &Script) -> Vec<ColumnLayoutView> {
 }
 
 fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
-    let (before, after) = (spec.table.unpartitioned(), spec.effective_groups());
+    let (before, after) = (spec.table.unpartitioned(), spec.groups_with_remainder());
     let names = |columns: &[usize]| -> Vec<String> {
         columns.iter().filter_map(|index| spec.column_names.get(*index).cloned()).collect()
     };

@@ -28,16 +28,16 @@ impl Session {
         self.edit(&text);
     }
 
-    /// The fault list of the scenario's `nemesis` (random fault injection) statement, if any.
+    /// The fault list of the scenario's `nemesis_faults` (random fault injection) statement, if any.
     #[must_use]
-    pub fn nemesis(&self) -> Option<String> {
+    pub fn nemesis_faults(&self) -> Option<String> {
         rewrite::nemesis_faults(&self.text)
     }
 
-    /// The numeric value of `option` in the first `keyword` statement that sets it.
+    /// The numeric value of `option_value` in the first `keyword` statement that sets it.
     #[must_use]
-    pub fn option(&self, keyword: &str, option: &str) -> Option<u32> {
-        rewrite::option_value(&self.text, keyword, option)
+    pub fn option_value(&self, keyword: &str, option_value: &str) -> Option<u32> {
+        rewrite::option_value(&self.text, keyword, option_value)
     }
 
     /// The column that the scenario loads from `file`.
@@ -85,8 +85,11 @@ impl Session {
                 && self.script.scenario.statements.iter().all(|s| (s.span.0 as usize) < offset);
         text.insert_str(if expectations_are_last { offset } else { text.len() }, &line);
         // A cluster that only computes key placement simulates no machines and needs no more time.
-        let has_machines =
-            self.script.scenario.stores().any(|spec| spec.lab_spec.lab().has_machines);
+        let has_machines = self
+            .script
+            .scenario
+            .key_holding_clusters()
+            .any(|spec| spec.lab_spec.lab().has_machines);
         if has_machines && now >= self.end() {
             text = apply_edit(&text, &Edit::End(now + RUN_EXTENSION), now);
         }

@@ -15,8 +15,8 @@ use shardlab_sim::SimEventKind;
 impl Session {
     /// Hash of the trace computed so far.
     #[must_use]
-    pub fn hash(&self) -> u64 {
-        self.timeline.frontier().world.hash()
+    pub fn trace_hash(&self) -> u64 {
+        self.timeline.frontier().world.trace_hash()
     }
 
     /// Number of nodes at the playback position.

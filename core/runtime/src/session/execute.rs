@@ -259,7 +259,7 @@ fn explain(
         let pruned = prune(levels, predicates);
         let (touched, total, tree) = (pruned.touched, pruned.total, pruned.render().into());
         let node = run.clusters[cluster].coordinator();
-        run.world.record(
+        run.world.record_event(
             node,
             TraceEvent::Script(ScriptEvent::Explained { touched, total, tree }),
             out,
@@ -431,7 +431,9 @@ pub(super) fn start_traffic(
     const MAX_INTERVAL_MICROS: u128 = 1 << 50;
     let interval = match spec.think_time {
         Some(think_time) => u128::from(think_time.0),
-        None => u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate.max(1)),
+        None => {
+            u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate_millionths.max(1))
+        }
     };
     for (cluster, cluster_spec) in scenario.clusters.iter().enumerate() {
         let targets_other_cluster =
@@ -454,7 +456,7 @@ pub(super) fn start_traffic(
                 write_pattern: spec.write_pattern,
                 keys: keys.clone(),
                 value_bytes: spec.value_bytes.unwrap_or(DEFAULT_VALUE_BYTES),
-                has_explicit_size: spec.value_bytes.is_some(),
+                has_explicit_value_size: spec.value_bytes.is_some(),
                 closed_loop: spec.think_time.is_some(),
                 client_slot: (number, spec.clients),
             };

@@ -77,7 +77,7 @@ impl FaultTracker {
         });
         if let Some((from, to)) = sample.filter(|sample| !self.links.contains_key(sample)) {
             let [baseline, current] = [self.initial_rules, rule_index]
-                .map(|rule_count| network.profile_as_of(rule_count, from, to));
+                .map(|rule_count| network.profile_under_first_rules(rule_count, from, to));
             self.links.insert((from, to), (baseline.severity(), current));
         }
         for ((from, to), (_, current)) in self.links.iter_mut() {

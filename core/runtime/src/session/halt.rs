@@ -8,14 +8,14 @@ use shardlab_base::Time;
 impl Session {
     /// The simulated time of the event that exceeded the limit, if the run has halted.
     #[must_use]
-    pub fn halted(&self) -> Option<Time> {
-        self.timeline.halted()
+    pub fn halted_at(&self) -> Option<Time> {
+        self.timeline.halted_at()
     }
 
     /// Whether playback has reached the last microsecond before that event.
     #[must_use]
     pub fn is_at_halt(&self) -> bool {
-        self.halted().is_some_and(|halt| self.now().0 + 1 >= halt.0)
+        self.halted_at().is_some_and(|halt| self.now().0 + 1 >= halt.0)
     }
 
     /// Disables the time limit until the next edit and resumes a seek to a time beyond the halt.

@@ -36,12 +36,12 @@ impl Session {
     /// Opens a scenario. Never fails; errors are reported by `diagnostics`.
     #[must_use]
     pub fn open(labs: Registry, text: &str) -> Self {
-        Self::open_with(labs, text, Rc::default())
+        Self::open_with_files(labs, text, Rc::default())
     }
 
     /// Like `open`, with input files.
     #[must_use]
-    pub fn open_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
+    pub fn open_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
         let (incremental, budget) = (false, None);
         Self::create(labs, text, files, &KeyCache::default(), (incremental, budget))
     }
@@ -50,17 +50,17 @@ impl Session {
     /// key placement have no keys; see `startup_progress`.
     #[must_use]
     pub fn open_incremental(labs: Registry, text: &str) -> Self {
-        Self::open_incremental_with(labs, text, Rc::default())
+        Self::open_incremental_with_files(labs, text, Rc::default())
     }
 
     /// Like `open_incremental`, with input files.
     #[must_use]
-    pub fn open_incremental_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
+    pub fn open_incremental_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
         let (incremental, budget) = (true, None);
         Self::create(labs, text, files, &KeyCache::default(), (incremental, budget))
     }
 
-    /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted`.
+    /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted_at`.
     #[must_use]
     pub fn open_with_budget(labs: Registry, text: &str, budget: &'static ExecutionBudget) -> Self {
         let incremental = true;
@@ -70,8 +70,14 @@ impl Session {
     /// Opens another scenario that shares this session's files and key cache.
     #[must_use]
     pub fn open_sibling(&self, text: &str) -> Self {
-        let Script { files, key_cache, budget, .. } = &self.script;
-        Self::create(self.labs(), text, files.clone(), key_cache, (self.incremental, *budget))
+        let Script { files, key_cache, event_time_budget, .. } = &self.script;
+        Self::create(
+            self.labs(),
+            text,
+            files.clone(),
+            key_cache,
+            (self.incremental, *event_time_budget),
+        )
     }
 
     fn create(
@@ -79,7 +85,7 @@ impl Session {
         text: &str,
         files: Rc<Files>,
         key_cache: &KeyCache,
-        (incremental, budget): (bool, BudgetRef),
+        (incremental, event_time_budget): (bool, BudgetRef),
     ) -> Self {
         let (scenario, diagnostics) = scenario::parse(labs, text);
         let cache_builder = KeyCacheBuilder::new(&scenario, &files, key_cache);
@@ -89,7 +95,7 @@ impl Session {
         } else {
             KeyCache::build(&scenario, &files, key_cache)
         };
-        let script = Script { budget, ..Script::new(scenario, files, key_cache) };
+        let script = Script { event_time_budget, ..Script::new(scenario, files, key_cache) };
         let timeline = new_timeline(&script, incremental);
         let view = timeline.checkpoint_at(Time::ZERO).clone();
         Self {
@@ -200,8 +206,10 @@ impl Session {
         } else {
             KeyCache::build(&scenario, &files, &previous)
         };
-        let script =
-            Script { budget: self.script.budget, ..Script::new(scenario, files, key_cache) };
+        let script = Script {
+            event_time_budget: self.script.event_time_budget,
+            ..Script::new(scenario, files, key_cache)
+        };
         // Return to where the user wanted to be, even if a halt kept the old run from getting
         // there.
         let now = self.seek_beyond_halt.unwrap_or(self.seek_target());
@@ -236,10 +244,10 @@ impl Session {
         }
         if self.is_starting() {
             let mut work = u64::from(max_events).saturating_mul(WORK_PER_EVENT);
-            if self.timeline.start(&self.script, &mut work) {
+            if self.timeline.advance_startup(&self.script, &mut work) {
                 self.reset_view_to(self.seek_target());
             }
-            return self.halted().is_some();
+            return self.halted_at().is_some();
         }
         if !self.is_complete() {
             self.timeline.extend(&self.script, max_events);

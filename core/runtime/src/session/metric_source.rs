@@ -14,7 +14,7 @@ use crate::scenario::{self, MetricName, Scenario};
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::NodeTable;
-use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, imbalance};
+use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv};
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{CpuLoad, World};
@@ -53,7 +53,7 @@ impl MetricSource<'_> {
             targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
         let reports_metric = |index: &usize| {
             let lab_spec = self.scenario.cluster(*index).map(|it| &it.lab_spec);
-            match lab_spec.is_some_and(|lab_spec| lab_spec.lab().is_precomputed) {
+            match lab_spec.is_some_and(|lab_spec| lab_spec.lab().precomputes_placement) {
                 true => self.metrics.clusters().get(*index).is_some_and(|m| {
                     self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
                 }),
@@ -87,12 +87,14 @@ impl MetricSource<'_> {
                     | "unavailable-time"
             );
             let is_analysis = |index: &usize| {
-                self.scenario.cluster(*index).is_some_and(|it| it.lab_spec.lab().is_precomputed)
+                self.scenario
+                    .cluster(*index)
+                    .is_some_and(|it| it.lab_spec.lab().precomputes_placement)
             };
             let mut has_keys =
                 indexes.iter().zip(&per_cluster).map(|(index, m)| match is_analysis(index) {
                     true => m.lab.vacuous_reason(keyword).is_none(),
-                    false => m.common.ledger.has_acknowledged(),
+                    false => m.common.ledger.has_acked_writes(),
                 });
             let mut has_no_keys = || !has_keys.any(|has| has);
             (is_key_metric && has_no_keys()).then_some("no key was loaded or written")
@@ -131,7 +133,7 @@ impl MetricSource<'_> {
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
         // A metric of reads is undefined without reads; `total` is the histogram's sample count.
         if client::metrics::is_read_metric(keyword)
-            && per_cluster.iter().all(|m| m.client.read_latency.total() == 0)
+            && per_cluster.iter().all(|m| m.client.read_latency.sample_count() == 0)
         {
             return None;
         }
@@ -167,7 +169,7 @@ impl MetricSource<'_> {
             }
             _ => {}
         }
-        let overdue = || clusters.clone().map(|cluster| self.overdue(cluster)).sum();
+        let overdue = || clusters.clone().map(|cluster| self.overdue_op_count(cluster)).sum();
         client::metrics::aggregate(
             keyword,
             &per_cluster.iter().map(|m| &m.client),
@@ -178,14 +180,14 @@ impl MetricSource<'_> {
     }
 
     /// Operations pending past the cluster's timeout, plus those queued behind them.
-    pub(super) fn overdue(&self, cluster: usize) -> u64 {
+    pub(super) fn overdue_op_count(&self, cluster: usize) -> u64 {
         let queued =
             |client| self.world.machine(client).map_or(0, |process| process.queued_count());
         let spec_and_metrics =
             self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
         spec_and_metrics.map_or(0, |(spec, metrics)| {
             let (attempt_timeout, _deadline) = spec.common.timeout;
-            metrics.client.overdue(self.now, attempt_timeout, &queued)
+            metrics.client.overdue_op_count(self.now, attempt_timeout, &queued)
         })
     }
 
@@ -197,14 +199,14 @@ impl MetricSource<'_> {
         per_cluster: &[ClusterMetrics],
     ) -> Option<Number> {
         let sum = |f: fn(&ClusterMetrics) -> u64| -> u64 { per_cluster.iter().map(f).sum() };
-        let keys = || sum(|m| m.common.ledger.keys());
+        let keys = || sum(|m| m.common.ledger.live_key_count());
         Some(match keyword {
             "moved" => {
                 Number::fraction(fraction_millionths(sum(|m| m.common.ledger.moved()), keys()))
             }
             "moved-keys" => Number::count(sum(|m| m.common.ledger.moved())),
-            "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.copied().bytes)),
-            "copied" => Number::count(sum(|m| m.common.ledger.copied().keys)),
+            "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.total_transferred().bytes)),
+            "copied" => Number::count(sum(|m| m.common.ledger.total_transferred().keys)),
             "balance" => {
                 let max_to_mean =
                     clusters.map(|index| self.key_imbalance(index)).map(|(ratio, _)| ratio);
@@ -233,8 +235,8 @@ impl MetricSource<'_> {
                 Number::time(longest.max().unwrap_or(0))
             }
             "messages-per-read" => {
-                let read_message_millionths = sum(|m| m.read_cost.millionths());
-                let reads = sum(|m| m.client.read_latency.total()).max(1);
+                let read_message_millionths = sum(|m| m.read_cost.message_millionths());
+                let reads = sum(|m| m.client.read_latency.sample_count()).max(1);
                 Number::ratio(
                     i64::try_from(read_message_millionths / reads).unwrap_or(MAX_MILLIONTHS),
                 )
@@ -270,14 +272,14 @@ impl MetricSource<'_> {
         let sum = |f: &dyn Fn(&TableSpec) -> u64| {
             tables.iter().map(|table| f(table)).fold(0, u64::saturating_add)
         };
-        // `effective_groups` are the column groups into which the table is partitioned.
+        // `groups_with_remainder` are the column groups into which the table is partitioned.
         let before = || sum(&|t| t.table.mean_bytes_read(&t.table.unpartitioned(), &t.queries));
-        let after = || sum(&|t| t.table.mean_bytes_read(&t.effective_groups(), &t.queries));
+        let after = || sum(&|t| t.table.mean_bytes_read(&t.groups_with_remainder(), &t.queries));
         let bytes = match keyword {
             "read-before" => before(),
             "read-after" => after(),
             "stored-before" => sum(&|t| t.table.bytes_stored(&t.table.unpartitioned())),
-            "stored-after" => sum(&|t| t.table.bytes_stored(&t.effective_groups())),
+            "stored-after" => sum(&|t| t.table.bytes_stored(&t.groups_with_remainder())),
             // The remaining metric is `read-share`.
             _ => {
                 let millionths = fraction_millionths(after(), before());
@@ -304,7 +306,7 @@ impl MetricSource<'_> {
             keys += node_keys;
             bytes += node_bytes;
             let metrics = self.metrics.clusters().get(entry.cluster)?;
-            cluster_keys += metrics.common.ledger.keys();
+            cluster_keys += metrics.common.ledger.live_key_count();
             let node_value = metrics.lab.node_metric(keyword, node);
             lab_value = match (lab_value, node_value) {
                 (Some(total), Some(value)) => Some(Number {
@@ -387,6 +389,6 @@ impl MetricSource<'_> {
             self.storage_nodes(cluster).map(|node| (node, self.keys_and_bytes(cluster, node).0));
         let key_counts =
             key_counts.filter(|(node, keys)| *keys > 0 || is_member(*node) == Some(true));
-        imbalance(&key_counts.map(|(_, keys)| keys).collect::<Vec<u64>>())
+        peak_to_mean_and_cv(&key_counts.map(|(_, keys)| keys).collect::<Vec<u64>>())
     }
 }

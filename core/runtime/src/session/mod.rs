@@ -139,7 +139,7 @@ impl Session {
 
     /// The simulation state at the current playback position.
     #[must_use]
-    pub fn view(&self) -> &Run {
+    pub fn playback_run(&self) -> &Run {
         &self.view
     }
 
@@ -202,7 +202,7 @@ impl Session {
 
     /// Cost estimates for the scenario's vertically partitioned tables.
     #[must_use]
-    pub fn tables(&self) -> Vec<ColumnLayoutView> {
+    pub fn column_layouts(&self) -> Vec<ColumnLayoutView> {
         column::tables(&self.script)
     }
 
@@ -236,7 +236,7 @@ impl Session {
 
     /// A share link that encodes the source.
     #[must_use]
-    pub fn link(&self) -> String {
+    pub fn share_link(&self) -> String {
         encode_link(&self.text)
     }
 
@@ -275,19 +275,19 @@ impl Session {
     }
 
     /// The clusters of lab `L` with their metrics, at the playback position.
-    pub fn views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
+    pub fn lab_views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
         self.views_of(&self.view)
     }
 
-    /// Like `views`, but at the frontier, which is the final state once the run has finished.
-    pub fn final_views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
+    /// Like `lab_views`, but at the frontier, which is the final state once the run has finished.
+    pub fn final_lab_views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
         self.views_of(self.timeline.frontier())
     }
 
     /// The current state of one cluster, or `None` if it belongs to another lab.
     #[must_use]
-    pub fn cluster_view<L: Lab>(&self, cluster: usize) -> Option<LabView<'_, L>> {
-        self.views().nth(self.clusters_of::<L>().iter().position(|index| *index == cluster)?)
+    pub fn lab_view<L: Lab>(&self, cluster: usize) -> Option<LabView<'_, L>> {
+        self.lab_views().nth(self.clusters_of::<L>().iter().position(|index| *index == cluster)?)
     }
 
     fn views_of<'s, L: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = LabView<'s, L>> {
@@ -309,21 +309,21 @@ impl Session {
 
     /// Up to `limit` keys with their replicas, sampled evenly in ring order.
     #[must_use]
-    pub fn keys(&self, cluster: u32, limit: usize) -> Vec<RingKeyView> {
-        snapshot::keys(&self.view, cluster as usize, limit)
+    pub fn sample_keys(&self, cluster: u32, limit: usize) -> Vec<RingKeyView> {
+        snapshot::sample_keys(&self.view, cluster as usize, limit)
     }
 
     /// Key counts in `buckets` equal arcs of the ring.
     #[must_use]
-    pub fn density(&self, cluster: u32, buckets: usize) -> Vec<u32> {
+    pub fn keys_per_arc(&self, cluster: u32, buckets: usize) -> Vec<u32> {
         let metrics = self.view.metrics.clusters().get(cluster as usize);
         // The ledger tracks all of the cluster's keys.
-        metrics.map(|metrics| metrics.common.ledger.density(buckets)).unwrap_or_default()
+        metrics.map(|metrics| metrics.common.ledger.keys_per_arc(buckets)).unwrap_or_default()
     }
 
     /// The node's name in the scenario, such as `n1`.
     #[must_use]
-    pub fn name(&self, node: NodeId) -> String {
+    pub fn node_name(&self, node: NodeId) -> String {
         self.timeline.frontier().nodes.name(node)
     }
 

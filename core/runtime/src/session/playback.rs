@@ -41,25 +41,25 @@ impl Session {
     /// The actual end time if known, and the scheduled one otherwise.
     #[must_use]
     pub fn end(&self) -> Time {
-        self.timeline.frontier().ended.unwrap_or(self.script.end)
+        self.timeline.frontier().ended_at.unwrap_or(self.script.end)
     }
 
     /// The furthest time computed.
     #[must_use]
     pub fn frontier_time(&self) -> Time {
-        self.timeline.frontier().ended.unwrap_or_else(|| self.timeline.frontier().now())
+        self.timeline.frontier().ended_at.unwrap_or_else(|| self.timeline.frontier().now())
     }
 
     /// Whether the whole run has been computed.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        self.timeline.frontier().ended.is_some()
+        self.timeline.frontier().ended_at.is_some()
     }
 
     /// Set if a resource limit ended the run early.
     #[must_use]
-    pub fn truncated(&self) -> Option<Truncation> {
-        self.timeline.frontier().truncated
+    pub fn truncation(&self) -> Option<Truncation> {
+        self.timeline.frontier().truncation
     }
 
     /// Increases whenever a view model may have changed.
@@ -96,10 +96,12 @@ impl Session {
         // Remember a target beyond the halt, so that lifting the time limit resumes the seek. Such
         // a seek is clamped below and may stay pending; the call that continues it passes the
         // clamped target, which must not erase the remembered one.
-        if self.pending_seek != Some(target) || self.halted().is_some_and(|halt| halt <= target) {
-            self.seek_beyond_halt = self.halted().filter(|halt| *halt <= target).and(Some(target));
+        if self.pending_seek != Some(target) || self.halted_at().is_some_and(|halt| halt <= target)
+        {
+            self.seek_beyond_halt =
+                self.halted_at().filter(|halt| *halt <= target).and(Some(target));
         }
-        let target = match self.halted() {
+        let target = match self.halted_at() {
             Some(Time::ZERO) => return self.pending_seek = None,
             Some(halt) => target.min(Time(halt.0 - 1)),
             None => target,
@@ -111,10 +113,10 @@ impl Session {
             return;
         }
         self.advance_history_check();
-        let seq_before = self.view.world.seq();
+        let seq_before = self.view.world.next_event_seq();
         let checkpoint = self.timeline.checkpoint_at(target);
         // `progress` counts events, plus work converted to an equivalent number of events.
-        if checkpoint.world.seq() > seq_before
+        if checkpoint.world.next_event_seq() > seq_before
             && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD
         {
             self.view = checkpoint.clone();
@@ -133,10 +135,10 @@ impl Session {
             discarded.clear();
         }
         self.pending_seek = (!can_reach_target).then_some(target);
-        if can_reach_target && self.view.ended.is_none() && self.view.now() < target {
+        if can_reach_target && self.view.ended_at.is_none() && self.view.now() < target {
             self.view.world.advance_to(target);
         }
-        if self.view.world.seq() != seq_before {
+        if self.view.world.next_event_seq() != seq_before {
             self.revision += 1;
         }
     }
@@ -169,7 +171,7 @@ impl Session {
         let work_limit = self.view.work().saturating_add(budget.work);
         let mut events = Vec::new();
         while let Some(due) = self.view.next_event_time(&self.script) {
-            if self.halted().is_some_and(|halt| halt <= due) {
+            if self.halted_at().is_some_and(|halt| halt <= due) {
                 break;
             }
             // Over budget: fall back to an incremental seek, which includes all events at that
@@ -196,20 +198,22 @@ impl Session {
         if self.is_starting() {
             return;
         }
-        let seq = self.view.world.seq();
+        let seq = self.view.world.next_event_seq();
         let start = self.timeline.checkpoint_before(seq).clone();
         // One step may emit several events, so replay a copy to find where the last step began.
-        let mut boundary = start.world.seq();
+        let mut boundary = start.world.next_event_seq();
         let mut probe = start.clone();
         let mut discarded = Vec::new();
-        while probe.world.seq() < seq && probe.step(&self.script, &mut discarded) {
-            if probe.world.seq() < seq {
-                boundary = probe.world.seq();
+        while probe.world.next_event_seq() < seq && probe.step(&self.script, &mut discarded) {
+            if probe.world.next_event_seq() < seq {
+                boundary = probe.world.next_event_seq();
             }
             discarded.clear();
         }
         self.view = start;
-        while self.view.world.seq() < boundary && self.view.step(&self.script, &mut discarded) {
+        while self.view.world.next_event_seq() < boundary
+            && self.view.step(&self.script, &mut discarded)
+        {
             discarded.clear();
         }
         self.revision += 1;

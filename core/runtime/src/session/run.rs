@@ -121,9 +121,9 @@ pub struct Run {
     /// The start time and text of the narration set by the latest `caption` statement.
     pub caption: Option<(Time, Rc<str>)>,
     /// Set once the run has ended.
-    pub ended: Option<Time>,
+    pub ended_at: Option<Time>,
     /// Set if a limit ended the run. Expectations without a verdict then remain undecided.
-    pub truncated: Option<Truncation>,
+    pub truncation: Option<Truncation>,
     /// The keys of the latest `load` statement. Clients share them instead of allocating copies.
     pub(super) loaded_keys: Rc<[Key]>,
     /// The nodes that the scenario's node alias `leader` last resolved to.
@@ -167,8 +167,8 @@ impl Run {
             checker: ExpectationChecker::new(scenario),
             clock_overrides: Vec::new(),
             caption: None,
-            ended: None,
-            truncated: None,
+            ended_at: None,
+            truncation: None,
             loaded_keys: Rc::default(),
             resolved_leaders: Vec::new(),
             resolved_group_leaders: Vec::new(),
@@ -209,7 +209,7 @@ impl Run {
     #[must_use]
     #[inline]
     pub fn next_event_time(&self, script: &Script) -> Option<Time> {
-        if self.ended.is_some() {
+        if self.ended_at.is_some() {
             return None;
         }
         if !self.deferred_requests.is_empty() {
@@ -273,7 +273,7 @@ impl Run {
             }
         }
         self.observe_events(script, out, first_new_event);
-        if let Some(budget) = script.budget {
+        if let Some(budget) = script.event_time_budget {
             self.row_work += u64::from(budget.take_rows()) * WORK_PER_ROW;
         }
         true
@@ -304,12 +304,12 @@ impl Run {
             | Command::Split { .. }
             | Command::Merge { .. }
             | Command::Move { .. } => {
-                out[first_new_event..].iter().any(was_received) || self.is_preparing()
+                out[first_new_event..].iter().any(was_received) || self.is_preparing_request()
             }
             Command::Heal => !was_connected,
             // A nemesis (random faults) acts through the statements that it was expanded into.
             Command::Nemesis(_) => true,
-            _ => out.len() > first_new_event || self.is_preparing(),
+            _ => out.len() > first_new_event || self.is_preparing_request(),
         };
         if !changed && self.no_ops.len() < MAX_RECORDED_NO_OPS {
             self.no_ops.push(execution);
@@ -390,7 +390,7 @@ impl Run {
     }
 
     fn is_at_limit(&self) -> bool {
-        self.world.seq() >= EVENTS_MAX || self.placement_work >= MAX_PLACEMENT_COST
+        self.world.next_event_seq() >= EVENTS_MAX || self.placement_work >= MAX_PLACEMENT_COST
     }
 
     /// Work units spent so far. A placement analysis spends one per node, ring point or slot that
@@ -403,12 +403,12 @@ impl Run {
     /// Computation so far: the number of events, plus one per `WORK_PER_EVENT` work units.
     #[must_use]
     pub fn progress(&self) -> u64 {
-        u64::from(self.world.seq()) + self.work() / WORK_PER_EVENT
+        u64::from(self.world.next_event_seq()) + self.work() / WORK_PER_EVENT
     }
 
     /// Whether a machine is preparing a request. Simulated time does not advance meanwhile.
     #[must_use]
-    pub fn is_preparing(&self) -> bool {
+    pub fn is_preparing_request(&self) -> bool {
         !self.deferred_requests.is_empty()
     }
 
@@ -443,18 +443,18 @@ impl Run {
 
     #[cold]
     fn finish(&mut self, script: &Script) {
-        if self.ended.is_none() {
+        if self.ended_at.is_none() {
             let at_limit = self.is_at_limit();
             let end = if at_limit { self.now() } else { script.end.max(self.now()) };
             if !at_limit {
                 // Nothing is due before the end, so nothing is skipped.
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
-            self.ended = Some(end);
+            self.ended_at = Some(end);
             let (hit_work_limit, events) =
-                (self.placement_work >= MAX_PLACEMENT_COST, self.world.seq());
-            self.truncated = at_limit.then_some(Truncation { hit_work_limit, events, at: end });
-            self.check_expectations(script, end, self.world.seq());
+                (self.placement_work >= MAX_PLACEMENT_COST, self.world.next_event_seq());
+            self.truncation = at_limit.then_some(Truncation { hit_work_limit, events, at: end });
+            self.check_expectations(script, end, self.world.next_event_seq());
         }
     }
 
@@ -491,7 +491,7 @@ impl Run {
                 if let Some(load) = self.world.cpu_load(node) {
                     self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
                 }
-                if let Some(processed) = self.world.last_processed(node) {
+                if let Some(processed) = self.world.last_processed_message(node) {
                     self.metrics.record_processing(cluster, processed, now);
                 }
             }
@@ -562,7 +562,7 @@ impl Run {
             self.check_expectations(script, now, seq);
         }
         if stop {
-            self.ended = Some(now);
+            self.ended_at = Some(now);
             self.check_expectations(script, now, seq);
         }
         for mut pending in fired {
@@ -634,7 +634,7 @@ impl Run {
     }
 
     pub(super) fn emit_caption(&mut self, text: &str, out: &mut Vec<Event<Process>>) {
-        self.world.record(
+        self.world.record_event(
             NodeId::WORLD,
             TraceEvent::Script(ScriptEvent::Caption(text.into())),
             out,
@@ -643,6 +643,6 @@ impl Run {
 
     /// Ends the run at the current time.
     pub(super) fn stop(&mut self, out: &mut Vec<Event<Process>>) {
-        self.world.record(NodeId::WORLD, TraceEvent::Script(ScriptEvent::Stopped), out);
+        self.world.record_event(NodeId::WORLD, TraceEvent::Script(ScriptEvent::Stopped), out);
     }
 }

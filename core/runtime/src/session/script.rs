@@ -41,7 +41,7 @@ pub struct Script {
     /// Precomputed keys and their initial placements, for the placement lab.
     pub key_cache: Rc<KeyCache>,
     /// Real-time limit per event, for interactive sessions.
-    pub budget: BudgetRef,
+    pub event_time_budget: BudgetRef,
 }
 
 /// Limit on repetitions of one statement.
@@ -86,7 +86,7 @@ impl Script {
         }
         schedule.sort();
         let key_cache = Rc::new(key_cache);
-        Self { scenario, schedule, triggers, end, files, key_cache, budget: None }
+        Self { scenario, schedule, triggers, end, files, key_cache, event_time_budget: None }
     }
 
     #[must_use]

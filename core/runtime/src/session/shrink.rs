@@ -276,7 +276,7 @@ impl Shrinker {
     fn reproduces_failure(&mut self, lines: &[String]) -> bool {
         self.attempts += 1;
         let text = join_lines(lines);
-        let session = Session::open_with(self.labs, &text, self.files.clone());
+        let session = Session::open_with_files(self.labs, &text, self.files.clone());
         // Reject candidates with errors or new warnings.
         let original = self.failure.clone();
         let known = |message: &String| {
@@ -320,7 +320,7 @@ impl Shrinker {
         {
             return *holds;
         }
-        let session = run(Session::open_with(self.labs, &text, self.files.clone()));
+        let session = run(Session::open_with_files(self.labs, &text, self.files.clone()));
         let verdicts = session.verdicts();
         let mut verdicts = verdicts.iter().filter(|verdict| verdict.text == self.expectation);
         let holds = verdicts.any(|verdict| verdict.holds == Some(true));

@@ -39,7 +39,7 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
     Snapshot {
         now: run.now(),
         clusters: (0..)
-            .zip(script.scenario.stores())
+            .zip(script.scenario.key_holding_clusters())
             .map(|(index, spec)| {
                 cluster_snapshot(run, index, spec, placements.get(index).and_then(Option::as_ref))
             })
@@ -81,11 +81,11 @@ fn cluster_snapshot(
         replicas: spec.common.replicas,
         epoch: placement.map_or(0, |placement| placement.epoch),
         activity,
-        keys: ledger.keys(),
+        keys: ledger.live_key_count(),
         unavailable: ledger.unavailable(),
         lost: ledger.lost(),
         moved: ledger.moved(),
-        moved_bytes: ledger.copied().bytes,
+        moved_bytes: ledger.total_transferred().bytes,
         points: points
             .iter()
             .map(|(position, node)| RingPointView { position: *position, node: *node })
@@ -151,7 +151,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now())),
                 fault_labels: fault_labels(run, id, message_cpu_micros(id), fastest_peer_cost),
-                slowed: u64::from(run.world.network().slowdown(id)) != NO_SLOWDOWN,
+                slowed: u64::from(run.world.network().slowdown_percent(id)) != NO_SLOWDOWN,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: node_state_fields(run, id),
             }
@@ -169,7 +169,7 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
     let cost_label =
         (cost > 0 && fastest_peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
     let disk = run.world.disk(node);
-    let slowdown = u64::from(run.world.slowdown(node)).saturating_mul(relative_cost) / 100;
+    let slowdown = u64::from(run.world.slowdown_percent(node)).saturating_mul(relative_cost) / 100;
     let write_error = run.world.last_write_error(node).map(|error| match error {
         WriteError::Full => String::from("disk full"),
         WriteError::Failed => String::from("disk failed"),
@@ -180,7 +180,7 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
             rest => format!("{label} {}.{rest:02}×", slowdown / 100),
         })
     };
-    let links = format_factor(run.world.network().slowdown(node).into(), "links slow");
+    let links = format_factor(run.world.network().slowdown_percent(node).into(), "links slow");
     let slowdown = format_factor(slowdown, "slow");
     // A disk with a durability lag acknowledges writes before they are durable.
     let fsync_label = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
@@ -279,7 +279,7 @@ fn partitions(run: &Run) -> Vec<NetworkPartitionView> {
 
 /// Up to `limit` keys of a cluster, sampled evenly in ring order.
 #[must_use]
-pub fn keys(run: &Run, cluster: usize, limit: usize) -> Vec<RingKeyView> {
+pub fn sample_keys(run: &Run, cluster: usize, limit: usize) -> Vec<RingKeyView> {
     let Some(metrics) = run.metrics.clusters().get(cluster) else { return Vec::new() };
     let sample = metrics.common.ledger.sample(limit).into_iter();
     sample

@@ -173,7 +173,11 @@ impl Startup {
             run.world.start(NodeId(node as u32), out);
         }
         for (node, batch) in preloaded.iter().chain(&self.loaded) {
-            run.world.record(*node, TraceEvent::Script(ScriptEvent::Loaded(batch.clone())), out);
+            run.world.record_event(
+                *node,
+                TraceEvent::Script(ScriptEvent::Loaded(batch.clone())),
+                out,
+            );
         }
         execute_initial_statements(run, script, out);
     }

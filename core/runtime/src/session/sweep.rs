@@ -28,7 +28,7 @@ pub struct SweepPoint {
     /// The parameter value as written.
     pub value: String,
     /// The value in its base unit (microseconds for durations), if numeric.
-    pub amount: Option<f64>,
+    pub numeric_value: Option<f64>,
     /// The variant's scenario text.
     pub text: String,
     pub metrics: Vec<MetricView>,
@@ -86,12 +86,12 @@ impl ParameterSweep {
     pub fn step(&mut self, max_events: u32) -> Option<SweepPoint> {
         let (value, text) = self.scenarios.get(self.current_variant)?;
         let session = self.running.get_or_insert_with(|| {
-            Session::open_incremental_with(self.labs, text, self.files.clone())
+            Session::open_incremental_with_files(self.labs, text, self.files.clone())
         });
         if !session.compute_without_checkpoints(max_events) {
             return None;
         }
-        let amount = parse_quantity(value).map(|quantity| {
+        let numeric_value = parse_quantity(value).map(|quantity| {
             // Millionths of a second are already microseconds.
             let scale =
                 if quantity.unit == shardlab_base::text::quantity::Unit::Time { 1.0 } else { 1e6 };
@@ -99,10 +99,10 @@ impl ParameterSweep {
         });
         let point = SweepPoint {
             value: value.clone(),
-            amount,
+            numeric_value,
             text: text.clone(),
             metrics: session.final_metrics(),
-            truncation: session.truncated().map(|truncation| truncation.message()),
+            truncation: session.truncation().map(|truncation| truncation.message()),
         };
         self.running = None;
         self.current_variant += 1;

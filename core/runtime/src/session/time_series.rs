@@ -106,7 +106,7 @@ impl TimeSeries {
             }
         }
         self.next = last;
-        let until = trace.get(last).map_or(run.ended.unwrap_or(run.now()), |next| next.at);
+        let until = trace.get(last).map_or(run.ended_at.unwrap_or(run.now()), |next| next.at);
         self.complete_buckets = (until.0 / self.bucket_micros) as usize;
         last == trace.len()
     }
@@ -180,7 +180,7 @@ impl ClusterLatency {
         let is_near_timeout =
             p99 >= timeout && p99.0 <= timeout.0.saturating_add(timeout.0 / TIMEOUT_MARGIN_DIVISOR);
         // Retries can determine p99 only if at least 1% of the operations needed one.
-        (is_near_timeout && self.retried * 100 >= self.overall.total()).then_some(timeout)
+        (is_near_timeout && self.retried * 100 >= self.overall.sample_count()).then_some(timeout)
     }
 }
 
@@ -193,9 +193,9 @@ impl Session {
     ///
     /// - It has a parameter sweep (`vary`).
     /// - One of its labs asks for metrics to be shown first.
-    /// - It has several key-holding clusters (`stores`), and more of them than captions. They must
+    /// - It has several key-holding clusters (`key_holding_clusters`), and more of them than captions. They must
     ///   also yield something to compare: either they receive traffic, or they all only compute key
-    ///   placement before the run (`is_precomputed`).
+    ///   placement before the run (`precomputes_placement`).
     #[must_use]
     pub fn is_comparison(&self) -> bool {
         let scenario = &self.script.scenario;
@@ -204,8 +204,10 @@ impl Session {
         };
         let captions = count(|command| matches!(command, Command::Caption(_)));
         let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
-        let has_measurements =
-            has_traffic || scenario.stores().all(|spec| spec.lab_spec.lab().is_precomputed);
+        let has_measurements = has_traffic
+            || scenario
+                .key_holding_clusters()
+                .all(|spec| spec.lab_spec.lab().precomputes_placement);
         let is_only_cluster = scenario.clusters.len() == 1;
         let metrics_first = scenario
             .clusters
@@ -213,7 +215,7 @@ impl Session {
             .any(|spec| spec.lab_spec.capabilities().shows_metrics_first(is_only_cluster));
         scenario.vary.is_some()
             || metrics_first
-            || scenario.stores().count() > captions.max(1) && has_measurements
+            || scenario.key_holding_clusters().count() > captions.max(1) && has_measurements
     }
 
     /// Reads up to `max_events` events into the chart data. Returns true once caught up with the
@@ -232,7 +234,7 @@ impl Session {
         let timeout =
             |cluster| self.script.scenario.cluster(cluster).map(|spec| spec.common.timeout.0);
         let active = clusters.filter(|(_, (_, latency))| {
-            latency.overall.total() > 0 || !latency.failures_per_bucket.is_empty()
+            latency.overall.sample_count() > 0 || !latency.failures_per_bucket.is_empty()
         });
         let (frontier, complete_buckets) =
             (self.timeline.frontier(), self.time_series.complete_buckets);
@@ -246,12 +248,12 @@ impl Session {
                 complete_buckets,
             ),
             completed: padded(
-                latency.buckets.iter().map(|bucket| bucket.total() as u32).collect(),
+                latency.buckets.iter().map(|bucket| bucket.sample_count() as u32).collect(),
                 complete_buckets,
             ),
             failed: padded(latency.failures_per_bucket.clone(), complete_buckets),
             // Operations pending past the timeout, plus those queued behind them.
-            overdue: source.overdue(cluster),
+            overdue: source.overdue_op_count(cluster),
             cdf: latency.overall.cumulative_counts().collect(),
             client_timeout: timeout(cluster).and_then(|timeout| latency.dominant_timeout(timeout)),
             closed_loop: self.script.scenario.is_closed_loop(name),
@@ -267,7 +269,7 @@ impl Session {
 
     /// Load per storage node, as of the last `update_time_series`.
     #[must_use]
-    pub fn loads(&self) -> Vec<ClusterLoadView> {
+    pub fn node_loads(&self) -> Vec<ClusterLoadView> {
         let frontier = self.timeline.frontier();
         let nodes = &frontier.nodes;
         let names = self.script.scenario.cluster_names().enumerate();
@@ -301,5 +303,6 @@ impl Session {
 
 /// p50, p99 and p99.9; `None` for an empty histogram.
 pub(super) fn percentiles(histogram: &Histogram) -> Option<[Duration; 3]> {
-    (histogram.total() > 0).then(|| [500, 990, 999].map(|per_mille| histogram.quantile(per_mille)))
+    (histogram.sample_count() > 0)
+        .then(|| [500, 990, 999].map(|per_mille| histogram.quantile(per_mille)))
 }

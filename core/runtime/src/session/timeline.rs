@@ -105,11 +105,11 @@ impl Timeline {
     pub fn new(script: &Script) -> Self {
         let mut timeline = Self::unstarted(script);
         let mut work = u64::MAX;
-        while !timeline.start(script, &mut work) && timeline.halt == Halt::None {}
+        while !timeline.advance_startup(script, &mut work) && timeline.halt == Halt::None {}
         timeline
     }
 
-    /// Creates a timeline. Call `start` until it returns true before extending it.
+    /// Creates a timeline. Call `advance_startup` until it returns true before extending it.
     #[must_use]
     pub fn unstarted(script: &Script) -> Self {
         let mut unrecorded_events = Vec::new();
@@ -127,7 +127,7 @@ impl Timeline {
     }
 
     /// Spends about `work` units on startup. Returns true once the run has started.
-    pub fn start(&mut self, script: &Script, work: &mut u64) -> bool {
+    pub fn advance_startup(&mut self, script: &Script, work: &mut u64) -> bool {
         let budget = self.active_budget(script);
         let Some(startup) = &mut self.startup else { return true };
         if matches!(self.halt, Halt::Before(_)) {
@@ -151,12 +151,12 @@ impl Timeline {
 
     /// The budget that may interrupt the next event.
     fn active_budget(&self, script: &Script) -> BudgetRef {
-        script.budget.filter(|_| self.halt == Halt::None)
+        script.event_time_budget.filter(|_| self.halt == Halt::None)
     }
 
     /// The time of the over-budget event, if any.
     #[must_use]
-    pub fn halted(&self) -> Option<Time> {
+    pub fn halted_at(&self) -> Option<Time> {
         match self.halt {
             Halt::Interrupted(at) | Halt::Before(at) => Some(at),
             Halt::None | Halt::Disabled => None,
@@ -213,22 +213,22 @@ impl Timeline {
     /// the run has ended.
     pub fn extend(&mut self, script: &Script, max_progress: u32) -> bool {
         let goal = self.frontier.progress() + u64::from(max_progress);
-        while self.frontier.ended.is_none()
+        while self.frontier.ended_at.is_none()
             && self.frontier.progress() < goal
             && !self.is_at_halt(script)
         {
             self.extend_by_one(script);
         }
-        self.frontier.ended.is_some()
+        self.frontier.ended_at.is_some()
     }
 
     /// Advances the frontier through `time`. Returns false if `limit` or a halt stops it first.
     pub fn extend_to(&mut self, script: &Script, time: Time, limit: ExtendLimit) -> bool {
         let goal = self.frontier.work().saturating_add(limit.work);
-        let last = self.frontier.world.seq().saturating_add(limit.events);
+        let last = self.frontier.world.next_event_seq().saturating_add(limit.events);
         while self.frontier.next_event_time(script).is_some_and(|due| due <= time) {
             if self.frontier.work() >= goal
-                || self.frontier.world.seq() >= last
+                || self.frontier.world.next_event_seq() >= last
                 || self.is_at_halt(script)
             {
                 return false;
@@ -237,11 +237,11 @@ impl Timeline {
                 break;
             }
         }
-        if self.halted().is_some_and(|halt| halt <= time) {
+        if self.halted_at().is_some_and(|halt| halt <= time) {
             return false;
         }
         if time >= script.end {
-            while self.frontier.ended.is_none() {
+            while self.frontier.ended_at.is_none() {
                 self.extend_by_one(script);
             }
         }
@@ -260,7 +260,9 @@ impl Timeline {
         }
         self.record();
         // Take no checkpoint while a node is preparing (precomputing) an expensive request.
-        if !self.skip_checkpoints && !self.frontier.is_preparing() && self.should_checkpoint(script)
+        if !self.skip_checkpoints
+            && !self.frontier.is_preparing_request()
+            && self.should_checkpoint(script)
         {
             self.checkpoint(script);
         }
@@ -288,7 +290,8 @@ impl Timeline {
         if gap < MIN_CHECKPOINT_GAP {
             return false;
         }
-        let events = u64::from(frontier.world.seq().saturating_sub(last.world.seq()));
+        let events =
+            u64::from(frontier.world.next_event_seq().saturating_sub(last.world.next_event_seq()));
         let (elapsed, remaining) =
             (frontier.now().since(last.now()), script.end.since(frontier.now()));
         // Checkpoints `gap` apart can span `gap * (limit - 1)` units of progress, of which
@@ -300,7 +303,7 @@ impl Timeline {
         else {
             return false;
         };
-        headroom >= EVENTS_MAX.saturating_sub(frontier.world.seq()).into()
+        headroom >= EVENTS_MAX.saturating_sub(frontier.world.next_event_seq()).into()
             || events.saturating_mul(remaining.0) < (headroom + 1).saturating_mul(elapsed.0.max(1))
     }
 
@@ -342,7 +345,7 @@ impl Timeline {
     /// The latest checkpoint before event `seq`.
     #[must_use]
     pub fn checkpoint_before(&self, seq: u32) -> &Run {
-        let end = self.checkpoints.partition_point(|run| run.world.seq() < seq.max(1));
+        let end = self.checkpoints.partition_point(|run| run.world.next_event_seq() < seq.max(1));
         &self.checkpoints[end.saturating_sub(1)]
     }
 
@@ -352,25 +355,30 @@ impl Timeline {
     /// If `view` precedes `time`, it becomes a checkpoint, so that the events before it need no
     /// replay. Even one event can take seconds.
     pub fn invalidate_from(&mut self, time: Time, view: &Run) {
-        if self.halted().is_none_or(|halt| halt >= time) {
+        if self.halted_at().is_none_or(|halt| halt >= time) {
             self.halt = Halt::None;
         }
         let retained = self.checkpoints.partition_point(|run| run.now() < time).max(1);
         self.checkpoints.truncate(retained);
-        let is_view_valid = view.now() < time && view.world.seq() <= self.frontier.world.seq();
-        let is_further = view.world.seq() > self.checkpoints[retained - 1].world.seq();
-        if is_view_valid && is_further && view.ended.is_none() && view.prepare_progress().is_none()
+        let is_view_valid = view.now() < time
+            && view.world.next_event_seq() <= self.frontier.world.next_event_seq();
+        let is_further =
+            view.world.next_event_seq() > self.checkpoints[retained - 1].world.next_event_seq();
+        if is_view_valid
+            && is_further
+            && view.ended_at.is_none()
+            && view.prepare_progress().is_none()
         {
             if retained >= MAX_HEAVY_CHECKPOINTS {
                 self.evict_checkpoint();
             }
             self.checkpoints.push(view.clone());
         }
-        if self.frontier.now() < time && self.frontier.ended.is_none() {
+        if self.frontier.now() < time && self.frontier.ended_at.is_none() {
             return;
         }
         self.frontier = self.checkpoint_at(time).clone();
-        let len = self.frontier.world.seq();
+        let len = self.frontier.world.next_event_seq();
         self.trace.truncate(len);
         self.markers.truncate(len);
     }
@@ -409,7 +417,7 @@ impl Timeline {
 
     /// Rejected administrative commands, with reasons.
     #[must_use]
-    pub fn rejections(&self) -> &[MarkerView] {
+    pub fn rejected_commands(&self) -> &[MarkerView] {
         &self.markers.rejections
     }
 

@@ -57,7 +57,7 @@ impl Verdict {
 impl Session {
     /// The state of `run` that metrics and invariants are evaluated on.
     pub fn metric_source<'r>(&'r self, run: &'r Run) -> MetricSource<'r> {
-        let now = run.ended.unwrap_or_else(|| run.now());
+        let now = run.ended_at.unwrap_or_else(|| run.now());
         let scenario = &self.script.scenario;
         MetricSource {
             metrics: &run.metrics,
@@ -75,8 +75,8 @@ impl Session {
         let frontier = self.timeline.frontier();
         let mut verdicts = frontier.checker.verdicts(
             &self.metric_source(frontier),
-            frontier.ended.is_some(),
-            frontier.truncated,
+            frontier.ended_at.is_some(),
+            frontier.truncation,
         );
         let scenario = &self.script.scenario;
         for (verdict, expectation) in verdicts.iter_mut().zip(&scenario.expectations) {
@@ -93,7 +93,7 @@ impl Session {
     #[must_use]
     pub fn untested_conjuncts(&self, index: usize) -> Vec<(&'static str, &'static str)> {
         let frontier = self.timeline.frontier();
-        match frontier.ended {
+        match frontier.ended_at {
             Some(_) => frontier.checker.vacuous_conjuncts(&self.metric_source(frontier), index),
             None => Vec::new(),
         }
@@ -102,9 +102,9 @@ impl Session {
     /// Whether the run has ended and every expectation holds. False for a scenario with errors, or
     /// a truncated run without expectations.
     #[must_use]
-    pub fn holds(&self) -> bool {
+    pub fn all_expectations_hold(&self) -> bool {
         let verdicts = self.verdicts();
-        let decided = self.is_complete() && (self.truncated().is_none() || !verdicts.is_empty());
+        let decided = self.is_complete() && (self.truncation().is_none() || !verdicts.is_empty());
         decided
             && self.diagnostics.iter().all(|diagnostic| diagnostic.is_warning)
             && verdicts.iter().all(|verdict| verdict.holds == Some(true))
@@ -149,7 +149,7 @@ impl Session {
 
     /// Whether the run has ended and no history check is in progress.
     #[must_use]
-    pub fn is_check_complete(&self) -> bool {
+    pub fn is_history_check_complete(&self) -> bool {
         self.is_complete() && self.history_checker.is_none()
     }
 
@@ -161,7 +161,7 @@ impl Session {
             self.history_requested
                 || self.script.scenario.expectations.iter().any(history::expects_linearizability)
         };
-        if run.ended.is_some() && self.checked_histories.is_none() && is_requested() {
+        if run.ended_at.is_some() && self.checked_histories.is_none() && is_requested() {
             let scenario = &self.script.scenario;
             let mut checker =
                 self.history_checker.take().unwrap_or_else(|| HistoryChecker::new(scenario));

@@ -148,7 +148,7 @@ impl Session {
     /// Of the statements executed in the preceding second, the one that shares the most node and
     /// group names with the rejected command is blamed. If none shares any, the latest one is.
     fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
-        let rejections = self.timeline.rejections();
+        let rejections = self.timeline.rejected_commands();
         if rejections.is_empty() {
             return;
         }

@@ -114,7 +114,7 @@ impl<M: Machine> World<M> {
 
     /// The last processed message and its service time.
     #[must_use]
-    pub fn last_processed(&self, node: NodeId) -> Option<(&M::Message, Duration)> {
+    pub fn last_processed_message(&self, node: NodeId) -> Option<(&M::Message, Duration)> {
         let (message, service_time) =
             self.nodes.get(node.index())?.cpu.as_deref()?.last_processed.as_ref()?;
         Some((message, *service_time))
@@ -122,7 +122,7 @@ impl<M: Machine> World<M> {
 
     /// CPU and disk time multiplier in percent.
     #[must_use]
-    pub fn slowdown(&self, node: NodeId) -> u32 {
+    pub fn slowdown_percent(&self, node: NodeId) -> u32 {
         self.nodes.get(node.index()).map_or(100, |slot| slot.slowdown_percent)
     }
 

@@ -41,7 +41,7 @@ impl<M: Machine> World<M> {
         slot.disk.power_off(now);
         // The backlog holds the events that became due while the node was paused. All are dropped,
         // and the messages among them are traced as lost.
-        let backlog = core::mem::take(&mut slot.backlog);
+        let backlog = core::mem::take(&mut slot.pause_backlog);
         // The disk has acknowledged these writes, but they are not yet durable.
         let unsynced = core::mem::take(&mut slot.unsynced);
         let pending_io = core::mem::take(&mut slot.pending_writes);
@@ -127,7 +127,7 @@ impl<M: Machine> World<M> {
             self.record_fault(node, Fault::Resumed, out);
             let slot = &mut self.nodes[node.index()];
             slot.power = PowerState::Up;
-            for pending in slot.backlog.drain(..) {
+            for pending in slot.pause_backlog.drain(..) {
                 self.queue.push(self.now, pending);
             }
             self.resume_cpu(node);
@@ -159,7 +159,7 @@ impl<M: Machine> World<M> {
     }
 
     /// Makes the node's wall clock jump by `offset_micros`.
-    pub fn skew(&mut self, node: NodeId, offset_micros: i64, out: &mut Vec<Event<M>>) {
+    pub fn skew_clock(&mut self, node: NodeId, offset_micros: i64, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.clock.jump(offset_micros);
         self.record_fault(node, Fault::ClockSkewed { offset_micros }, out);
@@ -176,7 +176,7 @@ impl<M: Machine> World<M> {
     }
 
     /// Sets the clock drift in ppm.
-    pub fn drift(&mut self, node: NodeId, drift_ppm: i32, out: &mut Vec<Event<M>>) {
+    pub fn set_clock_drift(&mut self, node: NodeId, drift_ppm: i32, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.clock.set_drift(drift_ppm, self.now);
         self.record_fault(node, Fault::ClockDrift { drift_ppm }, out);
@@ -202,13 +202,13 @@ impl<M: Machine> World<M> {
 
     /// Records the names by which the scenario specified each side of the latest partition, so that
     /// it also covers matching nodes added later.
-    pub fn name_partition(&mut self, left: &[String], right: &[String]) {
-        self.network.name_partition(left, right);
+    pub fn name_last_partition_sides(&mut self, left: &[String], right: &[String]) {
+        self.network.name_last_partition_sides(left, right);
     }
 
-    /// Like `name_partition`, for the latest link rule.
-    pub fn name_rule(&mut self, from: &[String], to: &[String]) {
-        self.network.name_rule(from, to);
+    /// Like `name_last_partition_sides`, for the latest link rule.
+    pub fn name_last_rule_sides(&mut self, from: &[String], to: &[String]) {
+        self.network.name_last_rule_sides(from, to);
     }
 
     /// Adds a new node to the partitions and rules that name it.
@@ -217,8 +217,8 @@ impl<M: Machine> World<M> {
     }
 
     /// Removes all partitions.
-    pub fn heal(&mut self, out: &mut Vec<Event<M>>) {
-        self.network.heal();
+    pub fn heal_partitions(&mut self, out: &mut Vec<Event<M>>) {
+        self.network.heal_partitions();
         self.record_fault(NodeId::WORLD, Fault::Healed, out);
     }
 

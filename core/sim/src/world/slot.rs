@@ -75,7 +75,7 @@ impl<M: Machine> ScheduledEvent<M> {
 pub(super) struct PendingWrite<M: Machine> {
     pub(super) write: Option<M::Write>,
     /// Effects waiting for completion, in reverse order.
-    pub(super) deferred: Vec<Effect<M>>,
+    pub(super) deferred_effects: Vec<Effect<M>>,
     /// Sequence number of the trace event that caused the write.
     pub(super) cause: u32,
     pub(super) bytes: u32,
@@ -108,7 +108,7 @@ pub(super) struct NodeSlot<M: Machine> {
     pub(super) timers: Vec<(M::Timer, u32)>,
     pub(super) timer_seq: u32,
     /// Events that came due while the node was paused.
-    pub(super) backlog: Vec<ScheduledEvent<M>>,
+    pub(super) pause_backlog: Vec<ScheduledEvent<M>>,
     /// Present only if the node has a CPU cost.
     pub(super) cpu: Option<Box<CpuQueue<M>>>,
     /// CPU and disk time multiplier in percent.
@@ -118,7 +118,7 @@ pub(super) struct NodeSlot<M: Machine> {
 
 impl<M: Machine> NodeSlot<M> {
     /// Decides whether a new write fails. In-flight writes count against the capacity.
-    pub(super) fn check_write(&mut self, bytes: u64) -> Option<WriteError> {
+    pub(super) fn decide_write_error(&mut self, bytes: u64) -> Option<WriteError> {
         let DiskProfile { capacity: size, failure_ppm, .. } = self.disk.profile;
         if let Some(size) = size {
             let pending: u64 =

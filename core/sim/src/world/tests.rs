@@ -17,7 +17,7 @@ fn two_nodes(interval: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
     let mut out = Vec::new();
     for index in 0..2 {
         let config = PingConfig { neighbour: NodeId(1 - index), interval };
-        world.add(u64::from(index), config, DiskProfile::default());
+        world.add_node(u64::from(index), config, DiskProfile::default());
     }
     world.start(NodeId(0), &mut out);
     world.start(NodeId(1), &mut out);
@@ -38,11 +38,11 @@ fn runs_and_clones_are_deterministic() {
     let mut copy = world.clone();
     run(&mut world, Time(90_000), &mut out);
     run(&mut copy, Time(90_000), &mut Vec::new());
-    assert_eq!(world.hash(), copy.hash());
+    assert_eq!(world.trace_hash(), copy.trace_hash());
     let (mut rerun, mut out) = two_nodes(Duration::ZERO);
     run(&mut rerun, Time(90_000), &mut out);
-    assert_eq!(world.hash(), rerun.hash());
-    assert!(world.seq() > 100, "the run should produce over 100 events");
+    assert_eq!(world.trace_hash(), rerun.trace_hash());
+    assert!(world.next_event_seq() > 100, "the run should produce over 100 events");
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn adding_a_node_does_not_perturb_other_rng_streams() {
         let (mut world, mut out) = two_nodes(Duration::millis(10));
         if add_third_node {
             let config = PingConfig { neighbour: NodeId(2), interval: Duration::millis(3) };
-            let third = world.add(99, config, DiskProfile::default());
+            let third = world.add_node(99, config, DiskProfile::default());
             world.start(third, &mut out);
         }
         run(&mut world, Time(200_000), &mut out);
@@ -253,7 +253,7 @@ fn zero_cpu_cost_preserves_trace_hash() {
     run(&mut baseline, Time(50_000), &mut out);
     let (mut zero_cost, mut out) = two_nodes_with_cpu_cost(Duration::ZERO);
     run(&mut zero_cost, Time(50_000), &mut out);
-    assert_eq!(baseline.hash(), zero_cost.hash());
+    assert_eq!(baseline.trace_hash(), zero_cost.trace_hash());
 }
 
 #[test]

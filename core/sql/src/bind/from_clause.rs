@@ -266,7 +266,7 @@ impl Binder<'_> {
         let names = aliased_names(bound.names.iter().map(String::as_str), source)?;
         // As in PostgreSQL, a function's alias also names its column.
         let names = match (&source.kind, &alias) {
-            (TableRefKind::Function(..), Some(alias)) if source.columns.is_empty() => {
+            (TableRefKind::Function(..), Some(alias)) if source.column_aliases.is_empty() => {
                 vec![alias.clone()]
             }
             _ => names,
@@ -351,7 +351,7 @@ impl Binder<'_> {
                     }
                     binder.bind_query(&cte.query, &Scope::default(), Some(&preceding))
                 })?;
-                apply_column_aliases(&mut bound, &cte.columns)?;
+                apply_column_aliases(&mut bound, &cte.column_aliases)?;
                 return Ok(Some(bound));
             }
             level = current.parent;
@@ -373,7 +373,7 @@ impl Binder<'_> {
             });
             self.visible_statement_ctes = saved_cte_count;
             let mut bound = bound?;
-            apply_column_aliases(&mut bound, &cte.columns)?;
+            apply_column_aliases(&mut bound, &cte.column_aliases)?;
             return Ok(Some(bound));
         }
         let Some(view) = catalog.views.get(&name.text).map(Rc::clone) else {
@@ -388,7 +388,7 @@ impl Binder<'_> {
         });
         self.visible_statement_ctes = saved_cte_count;
         let mut bound = bound.map_err(|it| it.with_span(name.span))?;
-        apply_column_aliases(&mut bound, &view.columns)?;
+        apply_column_aliases(&mut bound, &view.column_aliases)?;
         Ok(Some(bound))
     }
 
@@ -432,12 +432,12 @@ fn aliased_names<'n>(
     source: &TableRef,
 ) -> SqlResult<Vec<String>> {
     let mut names: Vec<String> = names.map(String::from).collect();
-    if let Some(extra) = source.columns.get(names.len()) {
+    if let Some(extra) = source.column_aliases.get(names.len()) {
         let message =
             format!("too many column aliases specified: the table has {} column(s)", names.len());
         return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
     }
-    for (name, alias) in names.iter_mut().zip(&source.columns) {
+    for (name, alias) in names.iter_mut().zip(&source.column_aliases) {
         name.clone_from(&alias.text);
     }
     Ok(names)
@@ -544,7 +544,7 @@ fn lateral_join(
     left: LogicalPlan,
     right: LogicalPlan,
     on: Vec<PlanExpr>,
-    outer: bool,
+    preserve_unmatched: bool,
 ) -> LogicalPlan {
     let columns = left.columns.iter().chain(&right.columns).copied().collect();
     let right = if on.is_empty() {
@@ -556,7 +556,7 @@ fn lateral_join(
         }
     };
     LogicalPlan {
-        operation: LogicalOp::Lateral(LateralJoin { left, right, outer }.into()),
+        operation: LogicalOp::Lateral(LateralJoin { left, right, preserve_unmatched }.into()),
         columns,
     }
 }

@@ -31,13 +31,17 @@ impl Binder<'_> {
         }
         let local_ctes = CteScope { ctes: &query.with, recursive: None, parent: ctes };
         let ctes = if query.with.is_empty() { ctes } else { Some(&local_ctes) };
-        let mut bound = match (&query.first, query.rest.is_empty()) {
+        let mut bound = match (&query.first, query.set_operations.is_empty()) {
             (QueryTerm::Select(select), true) => {
                 self.bind_select(select, &query.order_by, outer_scope, ctes)?
             }
             _ => {
-                let bound =
-                    self.bind_set_operations(&query.first, &query.rest, outer_scope, ctes)?;
+                let bound = self.bind_set_operations(
+                    &query.first,
+                    &query.set_operations,
+                    outer_scope,
+                    ctes,
+                )?;
                 self.bind_output_order(bound, &query.order_by, outer_scope, ctes)?
             }
         };

@@ -82,7 +82,7 @@ impl Binder<'_> {
         let base_scope =
             CteScope { ctes: &[], recursive: Some(&forbidden_reference), parent: Some(preceding) };
         // `query.rest` holds each set operator with the term that follows it.
-        let Some(((operator, last), rest)) = query.rest.split_last() else {
+        let Some(((operator, last), rest)) = query.set_operations.split_last() else {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         };
         if operator.kind != SetKind::Union {
@@ -91,7 +91,7 @@ impl Binder<'_> {
         let body_scope = CteScope { ctes: &query.with, recursive: None, parent: Some(&base_scope) };
         let mut base =
             self.bind_set_operations(&query.first, rest, &outer_scope, Some(&body_scope))?;
-        apply_column_aliases(&mut base, &cte.columns)?;
+        apply_column_aliases(&mut base, &cte.column_aliases)?;
         let types = base.plan.columns.iter().map(|id| self.columns[*id as usize].data_type);
         let columns: Vec<_> = base.names.iter().cloned().zip(types).collect();
         let cte_id = self.next_recursive_id;

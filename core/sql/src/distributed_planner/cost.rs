@@ -23,12 +23,12 @@ pub(super) struct Cost {
 
 impl Cost {
     /// Sets the cost to one round trip: a request to, and a response from, each of `shards` shards.
-    pub(super) fn gathered_from(self, shards: usize) -> Self {
+    pub(super) fn with_round_trip_to(self, shards: usize) -> Self {
         Self { messages: 2 * shards as u64, round_trips: 1, ..self }
     }
 
     /// Multiplies the data volume, leaving messages and round trips unchanged.
-    pub(super) fn times(self, copies: usize) -> Self {
+    pub(super) fn scale_volume(self, copies: usize) -> Self {
         let times = |it: u64| it.saturating_mul(copies as u64);
         Self { rows: times(self.rows), bytes: times(self.bytes), ..self }
     }

@@ -16,7 +16,7 @@ pub struct ExplainNode {
     pub stage: Option<usize>,
     pub estimated_rows: u64,
     /// If the node shows a join plan that the planner rejected, the strategy that would force it.
-    pub rejected: Option<JoinStrategy>,
+    pub rejected_strategy: Option<JoinStrategy>,
 }
 
 impl ExplainNode {

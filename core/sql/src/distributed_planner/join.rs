@@ -405,8 +405,8 @@ impl Planner<'_> {
     ) -> JoinMovement {
         let gather_cost = |side: &Fragment, transfer: Cost| match &side.location {
             Location::Gateway | Location::Anywhere => Cost::default(),
-            Location::Replicated => transfer.gathered_from(1),
-            Location::Shards(shards, _) => transfer.gathered_from(shards.len()),
+            Location::Replicated => transfer.with_round_trip_to(1),
+            Location::Shards(shards, _) => transfer.with_round_trip_to(shards.len()),
         };
         let (gather_left, gather_right) =
             (gather_cost(left, left_transfer), gather_cost(right, right_transfer));
@@ -414,7 +414,9 @@ impl Planner<'_> {
         // Gather the moving input, then send `copies` of it within the join requests. The responses
         // carry the output, so sending and output share one round trip.
         let cost_on_shards = |gather: Cost, sent: Cost, copies: usize, shards: usize| {
-            gather.then(sent.times(copies).in_parallel(output_transfer.gathered_from(shards)))
+            gather.then(
+                sent.scale_volume(copies).in_parallel(output_transfer.with_round_trip_to(shards)),
+            )
         };
         // In a correlated subquery, gateway rows may differ per outer row, so they stay there.
         let is_movable = |side: &Fragment| {
@@ -508,7 +510,7 @@ impl Planner<'_> {
             }
             let others = candidates.iter().filter(|(movement, _)| *movement != best_movement);
             let explain_rejected = |(movement, cost): &(JoinMovement, Cost)| super::ExplainNode {
-                rejected: Some(movement.strategy()),
+                rejected_strategy: Some(movement.strategy()),
                 estimated_rows: 0,
                 stage: None,
                 text: format!(

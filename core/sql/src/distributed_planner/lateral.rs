@@ -51,7 +51,7 @@ impl Planner<'_> {
             input: fragment.physical_plan.into(),
             subquery: right,
             subquery_width: width,
-            preserve_unmatched: lateral.outer,
+            preserve_unmatched: lateral.preserve_unmatched,
         };
         Ok(fragment)
     }

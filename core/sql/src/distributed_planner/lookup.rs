@@ -156,7 +156,7 @@ impl Planner<'_> {
         let index = table
             .indexes
             .iter()
-            .position(|it| it.partial.is_none() && it.columns.first() == Some(column))?;
+            .position(|it| it.predicate.is_none() && it.columns.first() == Some(column))?;
         (is_scan && side.columns.get(*column) == Some(indexed)).then_some((index, *key))
     }
 

@@ -45,7 +45,7 @@ pub(super) fn implies_index_predicate(
 ) -> bool {
     let conjuncts =
         || conditions.iter().filter_map(|it| compile_scalar(it, columns).ok()).collect();
-    index.partial.as_ref().is_none_or(|it| it.is_implied_by(&Expr::And(conjuncts())))
+    index.predicate.as_ref().is_none_or(|it| it.is_implied_by(&Expr::And(conjuncts())))
 }
 
 /// Whether one column is equated with two different constants.
@@ -154,7 +154,7 @@ impl Planner<'_> {
         for (pos, index) in table.indexes.iter().enumerate() {
             let (score, ranges) = self.index_ranges(index, columns, conditions);
             // A partial index is selective even without key bounds.
-            let score = score + u32::from(index.partial.is_some());
+            let score = score + u32::from(index.predicate.is_some());
             if score > best_score && implies_index_predicate(index, columns, conditions) {
                 (best_score, best_index, best_ranges) = (score, pos, ranges);
             }
@@ -346,7 +346,7 @@ impl Planner<'_> {
             self.row_counts.get(&table.name).map_or(0, |it| it.iter().sum()) / copies;
         let analyzed_count =
             self.statistics.get(&table.name).and_then(|it| it.distinct_count(*column));
-        if table.is_unique(*column) {
+        if table.is_unique_column(*column) {
             total_rows
         } else {
             analyzed_count.unwrap_or(total_rows / DEFAULT_ROWS_PER_VALUE).min(total_rows)

@@ -185,9 +185,9 @@ pub(super) fn aggregate_columns(aggregate: &HashAggregate) -> Vec<usize> {
 
 /// The columns to require of `plan` in order to turn its batches into whole rows: all for a join,
 /// and none for a table scan, whose chunks already store whole rows.
-pub(super) fn materialized_columns(plan: &PhysicalPlan) -> Vec<usize> {
+pub(super) fn columns_for_whole_rows(plan: &PhysicalPlan) -> Vec<usize> {
     match plan {
-        PhysicalPlan::Filter(input, _) => materialized_columns(input),
+        PhysicalPlan::Filter(input, _) => columns_for_whole_rows(input),
         PhysicalPlan::Join(join) => (0..join.left_width + join.right_width).collect(),
         _ => Vec::new(),
     }
@@ -295,9 +295,9 @@ impl Executor<'_> {
     }
 
     /// The chunks of a full table scan.
-    pub(super) fn chunks(&self, plan: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
+    pub(super) fn full_scan_chunks(&self, plan: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
         let PhysicalPlan::Scan(table, AccessPath::FullScan) = plan else { return None };
-        self.store.and_then(|store| store.partition(table))?.chunks()
+        self.store.and_then(|store| store.table_partition(table))?.chunks()
     }
 
     pub(super) fn is_vectorizable(&self, plan: &PhysicalPlan) -> bool {
@@ -309,7 +309,7 @@ impl Executor<'_> {
                 join.is_vectorizable()
                     && (self.is_vectorizable(&join.left) || self.is_vectorizable(&join.right))
             }
-            plan => self.chunks(plan).is_some(),
+            plan => self.full_scan_chunks(plan).is_some(),
         }
     }
 
@@ -359,7 +359,7 @@ impl Executor<'_> {
             }
             PhysicalPlan::Join(join) => self.join_batches(join, required, visit),
             _ => {
-                for chunk in self.chunks(plan).unwrap_or_default() {
+                for chunk in self.full_scan_chunks(plan).unwrap_or_default() {
                     self.charge_rows(chunk.rows.len())?;
                     visit(&Batch::from_chunk(chunk))?;
                 }

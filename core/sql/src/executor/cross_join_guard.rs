@@ -39,7 +39,7 @@ impl Executor<'_> {
                 self.stage_output(*stage).ok().map(|it| it.rows().len())
             }
             PhysicalPlan::Scan(table, AccessPath::FullScan) => {
-                self.store.and_then(|it| it.partition(table)).map(|it| it.min_row_count())
+                self.store.and_then(|it| it.table_partition(table)).map(|it| it.min_row_count())
             }
             _ => None,
         };

@@ -187,12 +187,12 @@ pub struct ResourceMeter {
 impl ResourceMeter {
     #[must_use]
     pub fn new(max_rows: u64) -> Self {
-        Self::resume(max_rows, 0, 0)
+        Self::with_prior_usage(max_rows, 0, 0)
     }
 
     /// Continues from earlier usage.
     #[must_use]
-    pub fn resume(max_rows: u64, rows_processed: u64, buffered_values: u64) -> Self {
+    pub fn with_prior_usage(max_rows: u64, rows_processed: u64, buffered_values: u64) -> Self {
         Self {
             remaining_rows: Cell::new(max_rows.saturating_sub(rows_processed)),
             max_rows,
@@ -280,7 +280,7 @@ impl Executor<'_> {
         let mut rows = Vec::new();
         let mut collect_batches = || {
             let mut scratch = Vec::new();
-            self.for_each_batch(plan, &batch::materialized_columns(plan), &mut |batch| {
+            self.for_each_batch(plan, &batch::columns_for_whole_rows(plan), &mut |batch| {
                 self.charge_memory(batch.len * batch.width())?;
                 rows.extend((0..batch.len).map(|pos| batch.row(pos, &mut scratch).materialize()));
                 Ok(())
@@ -327,7 +327,7 @@ impl Executor<'_> {
                     }
                 }
                 // Partial aggregates are stored in blocks, apart from ordinary rows.
-                for block in &stage_output.blocks {
+                for block in &stage_output.partial_aggregate_blocks {
                     for row in block.rows() {
                         self.charge_rows(1)?;
                         if sink(RowRef::transient(row))? == RowFlow::Stop {
@@ -454,7 +454,7 @@ impl Executor<'_> {
     }
 
     fn scan(&self, table: &str, access: &AccessPath, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
-        let partition = self.store.and_then(|store| store.partition(table));
+        let partition = self.store.and_then(|store| store.table_partition(table));
         let Some(partition) = partition else {
             return Err(SqlError::new(
                 SqlState::UndefinedTable,

@@ -80,7 +80,7 @@ impl Executor<'_> {
                 index.first_matches(&vectors, key_count)[0]
             }
         };
-        let chunks = self.chunks(&probe.input).unwrap_or_default();
+        let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();
         while pos != NO_ENTRY {
             self.charge_rows(1)?;
             // Release the borrow before emitting: the sink may build another table.
@@ -114,7 +114,7 @@ impl Executor<'_> {
             return Ok(pos);
         }
         let mut table = None;
-        if let Some(chunks) = self.chunks(&probe.input) {
+        if let Some(chunks) = self.full_scan_chunks(&probe.input) {
             self.try_vectorized(&mut || {
                 let mut offsets = vec![0];
                 chunks

@@ -23,7 +23,7 @@ impl RowBlock {
 pub struct StageOutput {
     rows: Vec<Row>,
     /// Partial aggregates, read only by the final aggregate.
-    pub(super) blocks: Vec<RowBlock>,
+    pub(super) partial_aggregate_blocks: Vec<RowBlock>,
     /// Distinct values of the first column, and whether it contains NULL.
     hash_set: Option<(KeyInterner, bool)>,
 }
@@ -43,12 +43,12 @@ impl StageOutput {
             }
             (keys, has_null)
         });
-        Self { rows, blocks: Vec::new(), hash_set }
+        Self { rows, partial_aggregate_blocks: Vec::new(), hash_set }
     }
 
     #[must_use]
     pub fn with_blocks(mut self, blocks: Vec<RowBlock>) -> Self {
-        self.blocks = blocks;
+        self.partial_aggregate_blocks = blocks;
         self
     }
 

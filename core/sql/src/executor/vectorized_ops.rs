@@ -7,7 +7,7 @@
 //! against the statement's work limit.
 
 use super::aggregate::{Accumulator, GroupStates};
-use super::batch::{Batch, aggregate_columns, has_correlated_subquery, materialized_columns};
+use super::batch::{Batch, aggregate_columns, columns_for_whole_rows, has_correlated_subquery};
 use super::batch_interner::BatchInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
 use super::sort::TopK;
@@ -219,7 +219,7 @@ impl Executor<'_> {
         input: &PhysicalPlan,
         conditions: &[PhysicalExpr],
     ) -> Option<&[Rc<Chunk>]> {
-        self.chunks(input)
+        self.full_scan_chunks(input)
             .filter(|_| self.outer.is_none() && !conditions.iter().any(has_correlated_subquery))
     }
 
@@ -268,7 +268,7 @@ impl Executor<'_> {
         top_k: &mut TopK<'_>,
     ) -> SqlResult<()> {
         let mut scratch = Vec::new();
-        self.for_each_batch(input, &materialized_columns(input), &mut |batch| {
+        self.for_each_batch(input, &columns_for_whole_rows(input), &mut |batch| {
             let sort_keys = key.and_then(|key| batch.primitives(key.position)).unwrap_or_default();
             let (values, nulls) = (&sort_keys.values[..], &sort_keys.nulls[..]);
             let candidate_range = |top_k: &TopK<'_>| {

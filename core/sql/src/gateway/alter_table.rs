@@ -93,7 +93,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlRes
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);
         dropped.shift(&mut index.included);
-        if let Some(partial) = &mut index.partial {
+        if let Some(partial) = &mut index.predicate {
             dropped.shift(&mut partial.columns);
             partial.condition = partial.condition.rewrite(&mut dropped)?;
         }
@@ -106,7 +106,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlRes
     for key in
         others.flat_map(|it| &mut Rc::make_mut(it).foreign_keys).chain(&mut table.foreign_keys)
     {
-        if key.table == table.name && !dropped.shift(&mut key.referenced_columns) {
+        if key.referenced_table == table.name && !dropped.shift(&mut key.referenced_columns) {
             return Err(error(
                 SqlState::DependentObjectsStillExist,
                 &format!("foreign key \"{}\" depends on it", key.name),
@@ -222,7 +222,7 @@ impl Gateway {
             }
             let new_shards = self.shards_holding(&new, row);
             for shard in old_shards.clone().filter(|it| !new_shards.contains(it)) {
-                shard_writes[shard].deleted.extend(row.last().map(as_row_id));
+                shard_writes[shard].deleted_row_ids.extend(row.last().map(as_row_id));
             }
             for shard in new_shards {
                 rows_per_shard[shard] += 1;
@@ -239,13 +239,14 @@ impl Gateway {
         let mut rounds: Vec<_> =
             old.indexes.iter().filter_map(|it| self.drop_global_index(it)).collect();
         rounds.extend(
-            rewrites_table.then(|| self.broadcast(&ShardRequest::DropTable(old.name.clone()))),
+            rewrites_table
+                .then(|| self.requests_for_all_shards(&ShardRequest::DropTable(old.name.clone()))),
         );
         rounds.extend([
-            self.broadcast(&ShardRequest::DefineTable(Rc::clone(&new))),
+            self.requests_for_all_shards(&ShardRequest::DefineTable(Rc::clone(&new))),
             write_round(&new, shard_writes),
         ]);
-        rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
+        rounds.extend(new.indexes.iter().flat_map(|it| self.backfill_rounds(&new, it, &rows)));
         if new.rowid_alias.is_none() {
             // The alias column may just have been dropped. An earlier UPDATE of it may have set a
             // row ID ahead of the sequence, which must skip that ID to avoid a collision.

@@ -97,7 +97,7 @@ impl Cluster {
 
     /// Retries blocked statements in order and returns the session and result of the first to
     /// finish.
-    pub fn resume_next(&mut self) -> Option<(u32, SqlResult<Reply>)> {
+    pub fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)> {
         for index in 0..self.waiting.len() {
             let (session, job) = self.waiting.remove(index);
             match self.drive(session, job) {

@@ -19,8 +19,9 @@ pub(super) fn expand_values<'q>(
     positions: &[usize],
 ) -> Cow<'q, Query> {
     let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
-    // `rest` holds further operands of UNION and other set operations; only plain VALUES qualifies.
-    let (QueryTerm::Values(rows, span), true) = (&query.first, query.rest.is_empty()) else {
+    // `set_operations` holds further operands of UNION and other set operations; only plain VALUES qualifies.
+    let (QueryTerm::Values(rows, span), true) = (&query.first, query.set_operations.is_empty())
+    else {
         return Cow::Borrowed(query);
     };
     if !rows.iter().flatten().any(is_default) {

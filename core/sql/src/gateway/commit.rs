@@ -21,7 +21,7 @@ impl Gateway {
     /// Starts the prepare phase, unless serializable snapshot isolation (`ssi`) rejects the
     /// transaction. A transaction without writes commits immediately.
     pub(super) fn begin_commit(&mut self, txn_id: TxnId, reply: Reply) -> SqlResult<JobState> {
-        self.transactions.ssi.check(txn_id)?;
+        self.transactions.ssi.check_serializable(txn_id)?;
         let requests = self.prepare_requests(txn_id);
         if requests.is_empty() {
             self.transactions.commit_read_only(txn_id);
@@ -48,7 +48,7 @@ impl Gateway {
             ));
         }
         transactions.ssi.prepare(txn_id)?;
-        transactions.sessions.retain(|_, txn| *txn != txn_id);
+        transactions.txn_by_session.retain(|_, txn| *txn != txn_id);
         if let Some(txn) = transactions.open.get_mut(&txn_id) {
             (txn.prepared_name, txn.snapshot) = (Some(name), None);
         }
@@ -63,15 +63,15 @@ impl Gateway {
         is_commit: bool,
     ) -> SqlResult<(JobState, Option<StatementTxn>)> {
         let mut open = self.transactions.open.iter_mut();
-        let found =
-            open.find(|(_, it)| it.prepared_name.as_deref() == Some(name) && !it.is_finishing);
+        let found = open
+            .find(|(_, it)| it.prepared_name.as_deref() == Some(name) && !it.is_finishing_prepared);
         let Some((&txn_id, txn)) = found else {
             return Err(SqlError::new(
                 SqlState::UndefinedObject,
                 format!("prepared transaction with identifier \"{name}\" does not exist"),
             ));
         };
-        txn.is_finishing = true;
+        txn.is_finishing_prepared = true;
         let state = if is_commit {
             JobState::Decide(Reply { command_tag: "COMMIT PREPARED".into(), ..Reply::default() })
         } else {
@@ -88,7 +88,7 @@ impl Gateway {
     /// Records the commit decision and returns the second-phase requests.
     pub(super) fn decide_commit(&mut self) -> SqlResult<Vec<(usize, ShardRequest)>> {
         let Some(txn_id) = self.current_txn else { return Ok(Vec::new()) };
-        self.transactions.ssi.check(txn_id)?;
+        self.transactions.ssi.check_serializable(txn_id)?;
         let txn = self.transactions.open.get(&txn_id);
         let shards = txn.map(super::transaction::Transaction::participants).unwrap_or_default();
         Ok(self.transactions.decide_commit(txn_id, &shards))

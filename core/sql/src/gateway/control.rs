@@ -44,7 +44,7 @@ impl Gateway {
         control: &TransactionControl,
     ) -> SqlResult<(JobState, Option<StatementTxn>)> {
         let shards = self.settings.shards;
-        let open_txn_id = self.transactions.sessions.get(&session).copied();
+        let open_txn_id = self.transactions.txn_by_session.get(&session).copied();
         let txn = open_txn_id.and_then(|txn_id| self.transactions.open.get_mut(&txn_id));
         let failed = txn.as_ref().is_some_and(|txn| txn.failed);
         let allowed_after_failure = matches!(
@@ -60,7 +60,7 @@ impl Gateway {
         let state = match (control, open_txn_id) {
             (TransactionControl::Begin(modes), None) => {
                 let txn_id = self.transactions.begin(*modes, shards);
-                self.transactions.sessions.insert(session, txn_id);
+                self.transactions.txn_by_session.insert(session, txn_id);
                 command_complete("BEGIN")
             }
             // PostgreSQL only warns in these two cases.
@@ -144,12 +144,12 @@ impl Gateway {
             }
             (TransactionControl::Release(name), Some(txn_id)) => {
                 let roll_back = false;
-                self.transactions.unwind_savepoint(txn_id, &name.text, roll_back)?;
+                self.transactions.release_or_roll_back_savepoint(txn_id, &name.text, roll_back)?;
                 command_complete("RELEASE")
             }
             (TransactionControl::RollbackTo(name), Some(txn_id)) => {
                 let roll_back = true;
-                self.transactions.unwind_savepoint(txn_id, &name.text, roll_back)?;
+                self.transactions.release_or_roll_back_savepoint(txn_id, &name.text, roll_back)?;
                 command_complete("ROLLBACK")
             }
         };
@@ -188,7 +188,7 @@ impl Gateway {
             ));
         };
         let is_grouped = !select.group_by.is_empty() || select.having.is_some() || select.distinct;
-        if is_grouped || !select.distinct_on.is_empty() || !query.rest.is_empty() {
+        if is_grouped || !select.distinct_on.is_empty() || !query.set_operations.is_empty() {
             let message = "FOR UPDATE and FOR SHARE are not allowed with GROUP BY, HAVING, \
              DISTINCT or set operations";
             return Err(SqlError::at(SqlState::FeatureNotSupported, first_clause.span, message));

@@ -50,7 +50,10 @@ pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> S
 
 impl Gateway {
     /// Pairs a copy of the request with every shard index; the caller sends them.
-    pub(super) fn broadcast(&self, request: &ShardRequest) -> Vec<(usize, ShardRequest)> {
+    pub(super) fn requests_for_all_shards(
+        &self,
+        request: &ShardRequest,
+    ) -> Vec<(usize, ShardRequest)> {
         (0..self.settings.shards).map(|shard| (shard, request.clone())).collect()
     }
 
@@ -82,14 +85,15 @@ impl Gateway {
         }
         // Bind the query now to reject an invalid view at creation.
         let bound = Binder::new(&self.catalog, self.settings.dialect).bind(&create.query)?;
-        if let Some(extra) = create.columns.get(bound.names.len()) {
+        if let Some(extra) = create.column_aliases.get(bound.names.len()) {
             return Err(SqlError::at(
                 SqlState::SyntaxError,
                 extra.span,
                 "CREATE VIEW specifies more column names than columns",
             ));
         }
-        let view = View { columns: create.columns.clone(), query: create.query.clone() };
+        let view =
+            View { column_aliases: create.column_aliases.clone(), query: create.query.clone() };
         self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
         Ok(command_complete("CREATE VIEW"))
     }
@@ -173,7 +177,7 @@ impl Gateway {
             }
         };
         Ok(JobState::Send {
-            requests: self.broadcast(&ShardRequest::DefineTable(table)),
+            requests: self.requests_for_all_shards(&ShardRequest::DefineTable(table)),
             next: Box::new(next_state),
         })
     }
@@ -263,7 +267,7 @@ impl Gateway {
                 primary,
                 scope: IndexScope::Local,
                 backing_table: None,
-                partial: None,
+                predicate: None,
             });
         }
         Ok(())
@@ -327,7 +331,7 @@ impl Gateway {
             primary: false,
             scope: create.scope,
             backing_table: None,
-            partial: self.bind_index_predicate(&table, None, create.filter.as_ref())?,
+            predicate: self.bind_index_predicate(&table, None, create.filter.as_ref())?,
         };
         if create.scope != IndexScope::Local {
             // A global index is stored as a table of the same name.
@@ -347,7 +351,7 @@ impl Gateway {
             }
         }
         index.backing_table = self.global_index_table(&table, &index);
-        let needs_rows = index.backing_table.is_some() || index.partial.is_some();
+        let needs_rows = index.backing_table.is_some() || index.predicate.is_some();
         new_table.indexes.push(index);
         if needs_rows {
             return Ok(JobState::Read(
@@ -396,16 +400,18 @@ impl Gateway {
         rows: &[Row],
     ) -> SqlResult<JobState> {
         let index = table.indexes.iter().find(|it| it.name == name);
-        let mut rounds = vec![self.broadcast(&ShardRequest::DefineTable(Rc::clone(&table)))];
-        if let Some(index) = index.filter(|it| it.backing_table.is_some() || it.partial.is_some()) {
-            if let Some(partial) = &index.partial {
+        let mut rounds =
+            vec![self.requests_for_all_shards(&ShardRequest::DefineTable(Rc::clone(&table)))];
+        if let Some(index) = index.filter(|it| it.backing_table.is_some() || it.predicate.is_some())
+        {
+            if let Some(partial) = &index.predicate {
                 // Fail now if evaluating the predicate raises an error on an existing row.
                 for row in rows {
                     partial.matches_row(row)?;
                 }
             }
             table.check_unique(index, rows)?;
-            rounds.append(&mut self.backfill(&table, index, rows));
+            rounds.append(&mut self.backfill_rounds(&table, index, rows));
         } else if let (Some(row), Some(index)) = (rows.first(), index) {
             return Err(table.index_build_violation(index, row));
         }
@@ -437,7 +443,8 @@ impl Gateway {
                     self.statistics.remove(name);
                     // Sequences are keyed by "{table}" or "{table}\0{column}".
                     self.sequences.retain(|it, _| it.split('\0').next() != Some(name));
-                    let mut rounds = vec![self.broadcast(&ShardRequest::DropTable(name.clone()))];
+                    let mut rounds =
+                        vec![self.requests_for_all_shards(&ShardRequest::DropTable(name.clone()))];
                     rounds.extend(table.indexes.iter().filter_map(|it| self.drop_global_index(it)));
                     return Ok(send_rounds(rounds, "DROP TABLE"));
                 }
@@ -465,7 +472,8 @@ impl Gateway {
                     new_table.indexes.retain(|it| it.name != *name);
                     let new_table = Rc::new(new_table);
                     self.catalog.tables.insert(new_table.name.clone(), Rc::clone(&new_table));
-                    rounds.push(self.broadcast(&ShardRequest::DefineTable(new_table)));
+                    rounds
+                        .push(self.requests_for_all_shards(&ShardRequest::DefineTable(new_table)));
                     return Ok(send_rounds(rounds, "DROP INDEX"));
                 }
                 ("index", None)

@@ -60,7 +60,7 @@ pub(super) enum Continuation {
         positions: Vec<usize>,
         options: WriteOptions,
     },
-    /// Each row holds the shard key and row ID, or the whole row if `WriteOptions::full_rows`.
+    /// Each row holds the shard key and row ID, or the whole row if `WriteOptions::reads_full_rows`.
     Delete(Rc<Table>, WriteOptions),
     /// Resume a write that was evaluating ON CONFLICT or RETURNING.
     Write(Box<WriteExecution>),
@@ -83,7 +83,7 @@ impl Gateway {
     ) -> SqlResult<QueryExecution> {
         let plan = push_down_filters(plan, Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
-        let keep_plan = is_explain || self.settings.keep_plans;
+        let keep_plan = is_explain || self.settings.keep_explain_trees;
         let mut planner = Planner::new(
             shards,
             (&self.row_counts, &self.statistics),
@@ -92,7 +92,7 @@ impl Gateway {
             keep_plan,
         );
         (planner.forced_join, planner.rewrites) =
-            (self.options().forced_join, self.options().rewrites);
+            (self.current_options().forced_join, self.current_options().rewrites);
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings);
         if self.is_serializable() {
@@ -160,12 +160,12 @@ impl Gateway {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (plan, scope) = binder.bind_dml_target(&table, alias, &[])?;
         let options = WriteOptions {
-            conflict: insert.conflict,
+            default_resolution: insert.default_resolution,
             on_conflict: on_conflict
                 .map(|it| self.bind_on_conflict(&table, alias, it))
                 .transpose()?,
             returning: binder.bind_returning(&scope, &plan.columns, &insert.returning)?,
-            full_rows: false,
+            reads_full_rows: false,
         };
         let positions = if insert.columns.is_empty() {
             (0..table.columns.len()).collect()
@@ -219,7 +219,7 @@ impl Gateway {
         positions: &[usize],
         copy_data: &CopyData,
     ) -> SqlResult<Vec<Row>> {
-        let (mut rows, mut skip_header) = (Vec::new(), copy_data.header);
+        let (mut rows, mut skip_header) = (Vec::new(), copy_data.has_header);
         csv::read(&copy_data.text, &mut |cells| {
             if cells.len() != positions.len() {
                 return Err(SqlError::new(
@@ -292,7 +292,9 @@ impl Gateway {
                     || table.has_index_tables();
                 for row in &rows {
                     change.writes_unique_keys |= changes_unique_key(&table, &positions, row);
-                    change.deleted.push((self.shard_of(&table, row), as_row_id(&row[width])));
+                    change
+                        .deleted_locations
+                        .push((self.shard_of(&table, row), as_row_id(&row[width])));
                     let mut new = row[..=width].to_vec();
                     for (position, value) in positions.iter().zip(&row[width + 1..]) {
                         new[*position] = value.clone();
@@ -310,7 +312,7 @@ impl Gateway {
             Continuation::Delete(table, options) => {
                 let (shard_key_width, rule) = (table.sharding.columns.len(), &table.sharding.rule);
                 for row in &rows {
-                    change.deleted.push(match options.full_rows {
+                    change.deleted_locations.push(match options.reads_full_rows {
                         true => (self.shard_of(&table, row), as_row_id(&row[table.columns.len()])),
                         false => (
                             rule.shard(&row[..shard_key_width], self.settings.shards),
@@ -318,7 +320,7 @@ impl Gateway {
                         ),
                     });
                 }
-                if options.full_rows {
+                if options.reads_full_rows {
                     change.deleted_rows = rows;
                 }
                 (table, options, "DELETE")
@@ -420,7 +422,7 @@ impl Gateway {
             }
         }
         // Evaluate partial index predicates only to raise their errors before anything is written.
-        for partial in table.indexes.iter().filter_map(|it| it.partial.as_ref()) {
+        for partial in table.indexes.iter().filter_map(|it| it.predicate.as_ref()) {
             partial.matches_row(&row)?;
         }
         Ok(row.into())

@@ -26,7 +26,7 @@ use alloc::vec::Vec;
 pub(super) struct ForeignKeyAction {
     pub(super) statement: Statement,
     /// For a check: the required row count, and the error to raise otherwise.
-    pub(super) expected_rows: Option<(usize, SqlError)>,
+    pub(super) row_count_check: Option<(usize, SqlError)>,
 }
 
 impl Catalog {
@@ -38,14 +38,14 @@ impl Catalog {
     ) -> impl Iterator<Item = (&'c Rc<Table>, &'c ForeignKeyConstraint)> {
         let foreign_keys =
             self.tables.values().flat_map(|it| it.foreign_keys.iter().map(move |key| (it, key)));
-        foreign_keys.filter(move |(_, key)| key.table == table)
+        foreign_keys.filter(move |(_, key)| key.referenced_table == table)
     }
 
     /// Whether the table is the parent or child of any foreign key.
     #[must_use]
     pub fn has_foreign_key_links(&self, table: &str) -> bool {
         self.tables.values().any(|child| {
-            let is_referenced = child.foreign_keys.iter().any(|key| key.table == table);
+            let is_referenced = child.foreign_keys.iter().any(|key| key.referenced_table == table);
             is_referenced || child.name == table && !child.foreign_keys.is_empty()
         })
     }
@@ -94,7 +94,7 @@ fn select_for_key_share(
 ) -> Statement {
     let span = Span::default();
     let kind = TableRefKind::Named(ident(&table.name));
-    let source = TableRef { kind, alias: None, columns: Vec::new(), lateral: false, span };
+    let source = TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span };
     let select = Select {
         distinct: false,
         distinct_on: Vec::new(),
@@ -113,7 +113,7 @@ fn select_for_key_share(
     Statement::Query(Query {
         with: Vec::new(),
         first: QueryTerm::Select(select.into()),
-        rest: Vec::new(),
+        set_operations: Vec::new(),
         order_by: Vec::new(),
         limit: limit.map(|limit| expr(ExprKind::Literal(Value::Integer(limit)))),
         offset: None,
@@ -178,7 +178,9 @@ impl Gateway {
         // `change.inserted` also holds the new images of updated rows.
         let old_rows = || change.before_update.iter().chain(&change.deleted_rows);
         for foreign_key in &table.foreign_keys {
-            let Some(parent) = self.catalog.tables.get(&foreign_key.table) else { continue };
+            let Some(parent) = self.catalog.tables.get(&foreign_key.referenced_table) else {
+                continue;
+            };
             // A key that the old rows also had is known to exist in the parent.
             let (_, old_keys) = distinct_keys(old_rows(), &foreign_key.columns);
             let (mut new_keys, _) = distinct_keys(change.inserted.iter(), &foreign_key.columns);
@@ -189,13 +191,13 @@ impl Gateway {
                     table.name, foreign_key.name
                 );
                 let hint = format!("the key is not present in table \"{}\"", parent.name);
-                let expected_rows = Some((
+                let row_count_check = Some((
                     new_keys.len(),
                     SqlError::new(SqlState::ForeignKeyViolation, message).hint(hint),
                 ));
                 let statement =
                     select_for_key_share(parent, &foreign_key.referenced_columns, &new_keys, None);
-                actions.push(ForeignKeyAction { statement, expected_rows });
+                actions.push(ForeignKeyAction { statement, row_count_check });
             }
         }
         for (child, foreign_key) in self.catalog.referencing(&table.name) {
@@ -228,7 +230,7 @@ impl Gateway {
                         select_for_key_share(child, &foreign_key.columns, &removed_keys, Some(1));
                     actions.push(ForeignKeyAction {
                         statement,
-                        expected_rows: Some((
+                        row_count_check: Some((
                             0,
                             SqlError::new(SqlState::ForeignKeyViolation, message),
                         )),
@@ -243,17 +245,17 @@ impl Gateway {
                     });
                     let filter = key_predicate(child, &foreign_key.columns, &removed_keys);
                     let statement = update(child, assignments.collect(), filter);
-                    actions.push(ForeignKeyAction { statement, expected_rows: None });
+                    actions.push(ForeignKeyAction { statement, row_count_check: None });
                 }
                 ReferentialAction::Cascade if is_delete => {
                     let filter = Some(key_predicate(child, &foreign_key.columns, &removed_keys));
                     let table = ident(&child.name);
-                    let (from, returning) = (Vec::new(), Vec::new());
+                    let (using, returning) = (Vec::new(), Vec::new());
                     let delete =
-                        Delete { with: Vec::new(), table, alias: None, from, filter, returning };
+                        Delete { with: Vec::new(), table, alias: None, using, filter, returning };
                     actions.push(ForeignKeyAction {
                         statement: Statement::Delete(delete),
-                        expected_rows: None,
+                        row_count_check: None,
                     });
                 }
                 ReferentialAction::Cascade => {
@@ -279,7 +281,7 @@ impl Gateway {
                             .collect();
                         let filter = key_predicate(child, &foreign_key.columns, &[old]);
                         let statement = update(child, assignments.collect(), filter);
-                        actions.push(ForeignKeyAction { statement, expected_rows: None });
+                        actions.push(ForeignKeyAction { statement, row_count_check: None });
                     }
                 }
             }
@@ -295,11 +297,11 @@ impl Gateway {
     ) -> SqlResult<Vec<ForeignKeyConstraint>> {
         let mut constraints = Vec::with_capacity(create.foreign_keys.len());
         for spec in &create.foreign_keys {
-            let is_self_reference = spec.table.text == table.name;
+            let is_self_reference = spec.referenced_table.text == table.name;
             let parent = if is_self_reference {
                 Rc::new(table.clone())
             } else {
-                self.resolve_table(&spec.table)?
+                self.resolve_table(&spec.referenced_table)?
             };
             let columns = spec.columns.iter().map(|it| super::dml::column_position(table, it));
             let columns = columns.collect::<SqlResult<Vec<usize>>>()?;
@@ -324,17 +326,21 @@ impl Gateway {
                  referenced table \"{}\"",
                     parent.name
                 );
-                return Err(SqlError::at(SqlState::InvalidForeignKey, spec.table.span, message)
-                    .hint("a foreign key must reference a primary key or unique columns"));
+                return Err(SqlError::at(
+                    SqlState::InvalidForeignKey,
+                    spec.referenced_table.span,
+                    message,
+                )
+                .hint("a foreign key must reference a primary key or unique columns"));
             }
             let names: Vec<&str> = spec.columns.iter().map(|it| it.text.as_str()).collect();
             let name = format!("{}_{}_fkey", table.name, names.join("_"));
             let (on_delete, on_update) = (spec.on_delete, spec.on_update);
-            let table = parent.name.clone();
+            let referenced_table = parent.name.clone();
             constraints.push(ForeignKeyConstraint {
                 name,
                 columns,
-                table,
+                referenced_table,
                 referenced_columns: targets,
                 on_delete,
                 on_update,

@@ -38,7 +38,7 @@ pub(super) type AsyncIndexDeltas = Vec<(String, IndexDelta)>;
 #[derive(Clone, Debug, Default)]
 pub(super) struct ShardWrite {
     /// IDs of the rows to delete.
-    pub(super) deleted: Vec<i64>,
+    pub(super) deleted_row_ids: Vec<i64>,
     pub(super) inserted: Vec<Row>,
 }
 
@@ -71,12 +71,19 @@ pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> 
 
 pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestRound {
     let per_shard = per_shard.into_iter().enumerate();
-    let per_shard = per_shard.filter(|(_, ShardWrite { deleted, inserted })| {
-        !deleted.is_empty() || !inserted.is_empty()
+    let per_shard = per_shard.filter(|(_, ShardWrite { deleted_row_ids, inserted })| {
+        !deleted_row_ids.is_empty() || !inserted.is_empty()
     });
     per_shard
-        .map(|(shard, ShardWrite { deleted, inserted })| {
-            (shard, ShardRequest::Write { table: table.name.clone(), deleted, inserted })
+        .map(|(shard, ShardWrite { deleted_row_ids, inserted })| {
+            (
+                shard,
+                ShardRequest::Write {
+                    table: table.name.clone(),
+                    deleted: deleted_row_ids,
+                    inserted,
+                },
+            )
         })
         .collect()
 }
@@ -119,14 +126,19 @@ impl Gateway {
         let mut per_shard = vec![ShardWrite::default(); self.settings.shards];
         let shard = |entry: &Row| self.shard_of(index_table, entry);
         for (row_id, (old, new)) in delta.iter().filter(|(_, (old, new))| old != new) {
-            old.iter().for_each(|it| per_shard[shard(it)].deleted.push(*row_id));
+            old.iter().for_each(|it| per_shard[shard(it)].deleted_row_ids.push(*row_id));
             new.iter().for_each(|it| per_shard[shard(it)].inserted.push(Rc::clone(it)));
         }
         write_round(index_table, per_shard)
     }
 
     /// The rounds that build a global index from all rows of its table.
-    pub(super) fn backfill(&self, table: &Table, index: &Index, rows: &[Row]) -> Vec<RequestRound> {
+    pub(super) fn backfill_rounds(
+        &self,
+        table: &Table,
+        index: &Index,
+        rows: &[Row],
+    ) -> Vec<RequestRound> {
         let Some(index_table) = &index.backing_table else { return Vec::new() };
         let delta = index_delta(
             table,
@@ -134,7 +146,7 @@ impl Gateway {
             &RowChanges { inserted: rows.to_vec(), ..RowChanges::default() },
         );
         vec![
-            self.broadcast(&ShardRequest::DefineTable(Rc::clone(index_table))),
+            self.requests_for_all_shards(&ShardRequest::DefineTable(Rc::clone(index_table))),
             self.index_write_round(index_table, &delta),
         ]
     }
@@ -142,7 +154,7 @@ impl Gateway {
     pub(super) fn drop_global_index(&mut self, index: &Index) -> Option<RequestRound> {
         let name = &index.backing_table.as_ref()?.name;
         self.outbox.remove(name);
-        Some(self.broadcast(&ShardRequest::DropTable(name.clone())))
+        Some(self.requests_for_all_shards(&ShardRequest::DropTable(name.clone())))
     }
 
     /// Under READ COMMITTED, a statement rereads concurrently changed rows at their latest version.

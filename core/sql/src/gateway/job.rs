@@ -115,7 +115,7 @@ impl StatementJob {
             let (state, txn) = gateway.run_transaction_control(session, control)?;
             return Ok(job(state, txn));
         }
-        let open_txn_id = gateway.transactions.sessions.get(&session).copied();
+        let open_txn_id = gateway.transactions.txn_by_session.get(&session).copied();
         // If no session has an open transaction, there are no locks or snapshots to respect. The
         // statement then runs without a transaction, unless a foreign key check may have to undo
         // it.
@@ -183,14 +183,14 @@ impl StatementJob {
 
     /// The EXPLAIN tree of the running query. Empty unless the gateway records plans for display.
     #[must_use]
-    pub fn plan(&self) -> Option<&ExplainNode> {
+    pub fn explain_tree(&self) -> Option<&ExplainNode> {
         if let JobState::Read(read, _) = &self.state { Some(read.explain_tree()) } else { None }
     }
 
     /// For each request of the last round, the index of the plan stage (a fragment that runs on
     /// shards) that issued it. Empty for writes.
     #[must_use]
-    pub fn stages(&self) -> Vec<usize> {
+    pub fn request_stages(&self) -> Vec<usize> {
         match &self.state {
             // ON CONFLICT and RETURNING queries are not part of the displayed plan.
             JobState::Read(_, Continuation::Write(_)) => Vec::new(),
@@ -342,7 +342,7 @@ impl StatementJob {
                     let reply = self.pending_reply.take().unwrap_or(reply);
                     if let (Some(action), Some(txn)) = (self.foreign_key_actions.pop(), self.txn) {
                         (self.pending_reply, self.expected_rows) =
-                            (Some(reply), action.expected_rows);
+                            (Some(reply), action.row_count_check);
                         // A check that requires rows is looking for the referenced parent rows.
                         let checks_parent =
                             self.expected_rows.as_ref().is_some_and(|(count, _)| *count > 0);
@@ -428,7 +428,7 @@ impl Gateway {
             Statement::Reindex(name) => self.reindex(name.as_ref()),
             Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
             Statement::RefreshIndex(name) => self.refresh_index(name),
-            Statement::Set { name, value } => self.set(name, value.as_ref()),
+            Statement::Set { name, value } => self.set_option(name, value.as_ref()),
             Statement::Transaction(_) => Err(SqlError::new(
                 SqlState::InternalError,
                 "transaction control statements cannot be planned",

@@ -78,9 +78,9 @@ impl WriteExecution {
     /// Releases the key locks of rows skipped by DO NOTHING, by relocking only the remaining rows.
     pub(super) fn unlock_keys_of_skipped_rows(&mut self, gateway: &mut Gateway) {
         if let (Some(txn_id), ConflictResolution::Ignore) =
-            (gateway.current_txn, self.options.conflict)
+            (gateway.current_txn, self.options.default_resolution)
         {
-            gateway.transactions.locks.release(txn_id, self.first_lock_sequence);
+            gateway.transactions.locks.release_since(txn_id, self.first_lock_sequence);
             self.lock_unique_keys(gateway);
         }
     }
@@ -101,12 +101,12 @@ impl WriteExecution {
             locks.stop_waiting(txn_id);
             return Ok(true);
         }
-        locks.release(txn_id, self.first_lock_sequence);
+        locks.release_since(txn_id, self.first_lock_sequence);
         let table_name: Rc<str> = self.table.name.as_str().into();
         // Relock what row-by-row insertion would hold by now: all keys of earlier rows, and the
         // blocked row's keys in earlier indexes unless conflict handling may yet skip that row.
-        let tolerates_conflict =
-            self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
+        let tolerates_conflict = self.options.on_conflict.is_some()
+            || self.options.default_resolution != ConflictResolution::Fail;
         for (row_index, row) in self.changes.inserted.iter().enumerate().take(blocked_at.row + 1) {
             let index_limit = if row_index < blocked_at.row {
                 usize::MAX
@@ -131,14 +131,14 @@ impl WriteExecution {
             }
         }
         self.phase = WritePhase::Begin;
-        gateway.wait(txn_id, blockers)?;
+        gateway.record_lock_wait(txn_id, blockers)?;
         Ok(false)
     }
 
     /// Collects the probed rows that this statement does not delete.
     fn existing_rows(&self, probes: &[Probe], responses: &[ShardResponse]) -> ExistingRows {
         let mut deleted = BTreeSet::new();
-        for (_, row_id) in &self.changes.deleted {
+        for (_, row_id) in &self.changes.deleted_locations {
             deleted.insert(*row_id);
         }
         let mut existing = ExistingRows::new();
@@ -169,8 +169,8 @@ impl WriteExecution {
         if existing.is_empty() && self.contended_keys.is_empty() {
             return Ok(Default::default());
         }
-        let tolerates_conflict =
-            self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
+        let tolerates_conflict = self.options.on_conflict.is_some()
+            || self.options.default_resolution != ConflictResolution::Fail;
         let is_probed =
             |index_position: &usize| probes.iter().any(|probe| probe.index == *index_position);
         let indexes: Vec<usize> = (0..self.table.indexes.len()).filter(is_probed).collect();
@@ -221,10 +221,10 @@ impl WriteExecution {
         let table_name: Rc<str> = self.table.name.as_str().into();
         let modifies_row =
             self.options.on_conflict.as_ref().is_some_and(|on_conflict| on_conflict.is_do_update())
-                || self.options.conflict == ConflictResolution::Replace;
+                || self.options.default_resolution == ConflictResolution::Replace;
         let target = LockTarget::Row { table: Rc::clone(&table_name), row_id };
         let locks = &mut gateway.transactions.locks;
-        if let Some(writer) = locks.writer(txn_id, &target) {
+        if let Some(writer) = locks.other_writer(txn_id, &target) {
             // Join the row's wait queue, so that later writers cannot overtake this write's retry.
             locks.record_denied(txn_id, target, LockStrength::Share);
             return Ok(vec![writer]);

@@ -127,7 +127,7 @@ impl LockTable {
     }
 
     /// Returns another transaction that is modifying the target.
-    pub(super) fn writer(&self, txn_id: TxnId, target: &LockTarget) -> Option<TxnId> {
+    pub(super) fn other_writer(&self, txn_id: TxnId, target: &LockTarget) -> Option<TxnId> {
         let granted = self.granted.get(target)?;
         granted.iter().find(|it| it.txn_id != txn_id && it.modifies_row).map(|it| it.txn_id)
     }
@@ -137,7 +137,7 @@ impl LockTable {
     }
 
     /// Releases the transaction's locks with sequence numbers of at least `first_sequence`.
-    pub(super) fn release(&mut self, txn_id: TxnId, first_sequence: u64) {
+    pub(super) fn release_since(&mut self, txn_id: TxnId, first_sequence: u64) {
         self.stop_waiting(txn_id);
         self.granted.retain(|_, granted| {
             granted.retain(|it| it.txn_id != txn_id || it.sequence < first_sequence);
@@ -227,7 +227,7 @@ mod tests {
             assert_eq!(locks.try_acquire(T1, row(), strength, MODIFY), Ok(()));
         }
         assert_eq!(locks.try_acquire(T2, row(), KeyShare, LOCK_ONLY), Err(vec![T1]));
-        locks.release(T1, ALL_LOCKS);
+        locks.release_since(T1, ALL_LOCKS);
         assert_eq!(locks.try_acquire(T2, row(), Update, LOCK_ONLY), Ok(()));
     }
 
@@ -240,8 +240,8 @@ mod tests {
         assert!(locks.try_wait(T2, vec![T1]));
         // Transaction 2 is still blocked, so the lock is not yet reserved.
         assert_eq!(locks.try_acquire(T3, row(), Share, LOCK_ONLY), Ok(()));
-        locks.release(T3, ALL_LOCKS);
-        locks.release(T1, ALL_LOCKS);
+        locks.release_since(T3, ALL_LOCKS);
+        locks.release_since(T1, ALL_LOCKS);
         assert_eq!(locks.try_acquire(T4, row(), Share, LOCK_ONLY), Err(vec![T2]));
         assert_eq!(locks.try_acquire(T2, row(), Update, MODIFY), Ok(()));
     }
@@ -252,7 +252,7 @@ mod tests {
         assert!(locks.try_wait(T1, vec![T2]));
         assert!(locks.try_wait(T2, vec![T3, T4]));
         assert!(!locks.try_wait(T4, vec![T1]));
-        locks.release(T2, ALL_LOCKS);
+        locks.release_since(T2, ALL_LOCKS);
         assert!(locks.try_wait(T4, vec![T1]));
     }
 }

@@ -104,7 +104,7 @@ fn arbiters(
         |partial: &IndexPredicate| predicate.is_some_and(|it| partial.is_implied_by(&it.condition));
     let indexes = || table.indexes.iter().enumerate();
     let unique =
-        || indexes().filter(|(_, it)| it.unique && it.partial.as_ref().is_none_or(is_implied));
+        || indexes().filter(|(_, it)| it.unique && it.predicate.as_ref().is_none_or(is_implied));
     let found: Vec<usize> = match &on_conflict.target {
         ConflictTarget::Constraint(name) => {
             unique().filter(|(_, it)| it.name == name.text).map(|(position, _)| position).collect()
@@ -271,7 +271,7 @@ impl WriteExecution {
                     }
                     updated_row_ids.intern(&row_id_of(old));
                     self.changes.before_update.push(Rc::clone(old));
-                    self.changes.deleted.push((*shard, old.last().map_or(0, as_row_id)));
+                    self.changes.deleted_locations.push((*shard, old.last().map_or(0, as_row_id)));
                     let new = gateway.coerce_and_validate(&table, updated_row)?;
                     self.changes.after_update.push(Rc::clone(&new));
                     new

@@ -22,7 +22,7 @@ pub(super) struct SessionOptions {
 
 impl Gateway {
     /// Returns the current session's options.
-    pub(super) fn options(&self) -> SessionOptions {
+    pub(super) fn current_options(&self) -> SessionOptions {
         self.options_by_session.get(&self.session).copied().unwrap_or_default()
     }
 
@@ -32,7 +32,11 @@ impl Gateway {
     }
 
     /// SET; without a value, RESET.
-    pub(super) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<JobState> {
+    pub(super) fn set_option(
+        &mut self,
+        name: &Ident,
+        value: Option<&Ident>,
+    ) -> SqlResult<JobState> {
         let options = self.options_by_session.entry(self.session).or_default();
         let is_on = |default| {
             value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
@@ -64,7 +68,7 @@ impl Gateway {
 
     /// Enforces `SET scatter = off` before any request is sent.
     pub(super) fn check_scatter(&self, state: JobState) -> SqlResult<JobState> {
-        if self.options().rejects_scatter && self.scatters(&state) {
+        if self.current_options().rejects_scatter && self.scatters(&state) {
             let hint = "filter on the shard key, create a GLOBAL index, or SET scatter = on";
             return Err(SqlError::new(
                 SqlState::ProhibitedSqlStatementAttempted,

@@ -45,7 +45,7 @@ impl<'q> PointLookup<'q> {
     pub(super) fn from_query(query: &'q Query) -> Option<Self> {
         let QueryTerm::Select(select) = &query.first else { return None };
         let has_no_other_clauses = query.with.is_empty()
-            && query.rest.is_empty()
+            && query.set_operations.is_empty()
             && query.order_by.is_empty()
             && query.limit.is_none()
             && query.offset.is_none()
@@ -80,7 +80,7 @@ impl<'q> PointLookup<'q> {
         let source = &self.select.from[0].first;
         append('t', Some(self.table));
         append('a', source.alias.as_ref());
-        source.columns.iter().for_each(|it| append('r', Some(it)));
+        source.column_aliases.iter().for_each(|it| append('r', Some(it)));
         append('=', Some(self.column));
         for item in &self.select.items {
             match item {
@@ -146,7 +146,7 @@ impl CachedPlan {
             return None;
         };
         // A partial index may cover one parameter value but not another.
-        if self.table.indexes.get(*index_position)?.partial.is_some() {
+        if self.table.indexes.get(*index_position)?.predicate.is_some() {
             return None;
         }
         let ([Expr::Compare(Comparison::Equal, operands)], [range]) =
@@ -183,11 +183,11 @@ impl CachedPlan {
 }
 
 impl Gateway {
-    /// Starts `query` from a cached plan, if there is one. The cache is bypassed if `keep_plans`
+    /// Starts `query` from a cached plan, if there is one. The cache is bypassed if `keep_explain_trees`
     /// asks for EXPLAIN trees, under SERIALIZABLE (planning derives the predicate locks), and if
     /// the enclosing statement has CTEs, which could shadow the table.
     pub(super) fn start_from_cached_plan(&mut self, query: &Query) -> Option<JobState> {
-        if self.settings.keep_plans
+        if self.settings.keep_explain_trees
             || self.is_serializable()
             || !self.catalog.statement_ctes.is_empty()
         {
@@ -215,7 +215,7 @@ impl Gateway {
         read: &QueryExecution,
         column_names: &[String],
     ) {
-        if self.settings.keep_plans
+        if self.settings.keep_explain_trees
             || self.is_serializable()
             || !self.catalog.statement_ctes.is_empty()
         {

@@ -54,7 +54,7 @@ impl Cluster {
                 let index = table.indexes.iter().position(|index| {
                     index.columns.first() == Some(&column)
                         && index.backing_table.is_none()
-                        && index.partial.is_none()
+                        && index.predicate.is_none()
                 })?;
                 let mut projection = Vec::new();
                 for item in &lookup.select.items {
@@ -70,7 +70,7 @@ impl Cluster {
                     }
                 }
                 let is_shard_key = table.sharding.columns == [column];
-                let has_column_aliases = !lookup.select.from[0].first.columns.is_empty();
+                let has_column_aliases = !lookup.select.from[0].first.column_aliases.is_empty();
                 let is_eligible =
                     table.columns[column].data_type.is_integer() && !has_column_aliases;
                 is_eligible.then(|| FastPath {
@@ -107,7 +107,7 @@ impl Cluster {
         };
         let mut rows = Vec::new();
         for store in stores {
-            store.look_up(&table.name, *index, &value, &mut |row| {
+            store.look_up_in_index(&table.name, *index, &value, &mut |row| {
                 rows.push(projection.iter().map(|position| row[*position].clone()).collect());
             })?;
         }

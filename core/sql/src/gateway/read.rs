@@ -184,7 +184,7 @@ impl QueryExecution {
                 stage_stats.push(StageStats {
                     stage,
                     shard,
-                    rows: response.rows(),
+                    rows: response.row_count(),
                     bytes: response.bytes(),
                 });
             }

@@ -34,7 +34,7 @@ impl RecursionState {
 
     /// Returns a meter for the next iteration. All iterations share `work_limit`.
     pub(super) fn meter(&self, work_limit: u64) -> ResourceMeter {
-        ResourceMeter::resume(work_limit, self.rows_processed, self.buffered_values)
+        ResourceMeter::with_prior_usage(work_limit, self.rows_processed, self.buffered_values)
     }
 
     /// Records an iteration's output and cost, leaving only the new rows in `rows`.

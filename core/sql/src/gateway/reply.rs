@@ -35,13 +35,13 @@ impl Traffic {
     pub fn record_requests(&mut self, requests: &[(usize, ShardRequest)]) {
         self.rounds += 1;
         self.messages += requests.len() as u64;
-        self.rows += requests.iter().map(|(_, it)| it.rows()).sum::<u64>();
+        self.rows += requests.iter().map(|(_, it)| it.row_count()).sum::<u64>();
         self.bytes += requests.iter().map(|(_, it)| it.bytes()).sum::<u64>();
     }
 
     pub fn record_responses(&mut self, responses: &[ShardResponse]) {
         self.messages += responses.len() as u64;
-        self.rows += responses.iter().map(ShardResponse::rows).sum::<u64>();
+        self.rows += responses.iter().map(ShardResponse::row_count).sum::<u64>();
         self.bytes += responses.iter().map(ShardResponse::bytes).sum::<u64>();
     }
 

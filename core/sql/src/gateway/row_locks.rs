@@ -102,7 +102,7 @@ impl RowLocker {
             }
             Continuation::Delete(table, options) => {
                 // The row ID follows the columns that were read: all of them, or the shard key.
-                let position = if options.full_rows {
+                let position = if options.reads_full_rows {
                     table.columns.len()
                 } else {
                     table.sharding.columns.len()
@@ -215,7 +215,7 @@ impl RowLocker {
                 {
                     match self.wait_policy {
                         LockWaitPolicy::Wait => {
-                            gateway.wait(txn_id, blockers)?;
+                            gateway.record_lock_wait(txn_id, blockers)?;
                             return Ok(LockProgress::Blocked);
                         }
                         LockWaitPolicy::NoWait => {
@@ -281,7 +281,11 @@ impl super::TransactionManager {
 
 impl Gateway {
     /// Records a lock wait, or fails if it would deadlock.
-    pub(super) fn wait(&mut self, txn_id: TxnId, blockers: Vec<TxnId>) -> SqlResult<()> {
+    pub(super) fn record_lock_wait(
+        &mut self,
+        txn_id: TxnId,
+        blockers: Vec<TxnId>,
+    ) -> SqlResult<()> {
         if self.transactions.locks.try_wait(txn_id, blockers) {
             Ok(())
         } else {

@@ -12,7 +12,7 @@ pub struct Settings {
     /// Maximum number of rows a node may process for one statement.
     pub work_limit: u64,
     /// Keep the EXPLAIN tree of every query for display.
-    pub keep_plans: bool,
+    pub keep_explain_trees: bool,
     /// Execution budget: a callback that is told of a statement's progress and may cancel it.
     pub budget: BudgetRef,
 }
@@ -42,7 +42,7 @@ impl Default for Settings {
             dialect: Dialect::default(),
             default_sharding: DefaultSharding::default(),
             work_limit: limits::DEFAULT_WORK_LIMIT,
-            keep_plans: false,
+            keep_explain_trees: false,
             budget: None,
         }
     }

@@ -133,12 +133,12 @@ impl SsiTracker {
     /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
     /// instead.
     pub(super) fn prepare(&mut self, txn_id: TxnId) -> SqlResult<()> {
-        self.check(txn_id)?;
+        self.check_serializable(txn_id)?;
         if let Some(txn) = self.0.get_mut(&txn_id) {
             txn.prepared = true;
         }
         // Check again: now that this transaction cannot be the victim, another may have to be.
-        self.check(txn_id)
+        self.check_serializable(txn_id)
     }
 
     pub(super) fn is_tracked(&self, txn_id: TxnId) -> bool {
@@ -179,7 +179,7 @@ impl SsiTracker {
         if let Some(txn) = self.0.get_mut(&txn_id) {
             txn.predicate_locks.extend(predicate_locks);
         }
-        self.check(txn_id)
+        self.check_serializable(txn_id)
     }
 
     fn record_writes(&mut self, txn_id: TxnId, writes: Vec<WrittenRow>) -> SqlResult<()> {
@@ -192,7 +192,7 @@ impl SsiTracker {
         if let Some(txn) = self.0.get_mut(&txn_id) {
             txn.writes.extend(writes);
         }
-        self.check(txn_id)
+        self.check_serializable(txn_id)
     }
 
     /// Dooms a victim in every dangerous structure.
@@ -205,7 +205,7 @@ impl SsiTracker {
     }
 
     /// Dooms victims, and fails if this transaction is one of them.
-    pub(super) fn check(&mut self, txn_id: TxnId) -> SqlResult<()> {
+    pub(super) fn check_serializable(&mut self, txn_id: TxnId) -> SqlResult<()> {
         self.doom_victims();
         match self.0.get(&txn_id) {
             Some(txn) if txn.doomed => {

@@ -48,7 +48,7 @@ pub(super) struct Transaction {
     /// The identifier given to PREPARE TRANSACTION.
     pub(super) prepared_name: Option<String>,
     /// COMMIT PREPARED or ROLLBACK PREPARED is in progress.
-    pub(super) is_finishing: bool,
+    pub(super) is_finishing_prepared: bool,
     /// For a DEFERRABLE transaction, the concurrent writers that must end before it may read. See
     /// `awaits_safe_snapshot`.
     awaited_writers: Vec<TxnId>,
@@ -97,7 +97,7 @@ pub struct TransactionManager {
     committing: Vec<PendingCommit>,
     pub(super) open: BTreeMap<TxnId, Transaction>,
     /// The open transaction of each session.
-    pub(super) sessions: BTreeMap<u32, TxnId>,
+    pub(super) txn_by_session: BTreeMap<u32, TxnId>,
     pub(super) locks: LockTable,
     pub(super) ssi: SsiTracker,
     /// Rows written since the oldest snapshot: (table, row ID) to (commit sequence number, whether
@@ -169,14 +169,14 @@ impl TransactionManager {
 
     /// Whether the session is in an explicit transaction block.
     #[must_use]
-    pub fn is_open(&self, session: u32) -> bool {
-        self.sessions.contains_key(&session)
+    pub fn in_transaction_block(&self, session: u32) -> bool {
+        self.txn_by_session.contains_key(&session)
     }
 
     /// Whether SSI tracks the session's transaction, which starts with its first snapshot.
     #[must_use]
-    pub fn is_serializable(&self, session: u32) -> bool {
-        self.sessions.get(&session).is_some_and(|txn_id| self.ssi.is_tracked(*txn_id))
+    pub fn is_tracked_by_ssi(&self, session: u32) -> bool {
+        self.txn_by_session.get(&session).is_some_and(|txn_id| self.ssi.is_tracked(*txn_id))
     }
 
     pub(super) fn begin(&mut self, modes: TransactionModes, shards: usize) -> TxnId {
@@ -344,7 +344,7 @@ impl TransactionManager {
     }
 
     /// ROLLBACK TO SAVEPOINT if `roll_back`, otherwise RELEASE SAVEPOINT.
-    pub(super) fn unwind_savepoint(
+    pub(super) fn release_or_roll_back_savepoint(
         &mut self,
         txn_id: TxnId,
         name: &str,
@@ -367,7 +367,7 @@ impl TransactionManager {
         txn.failed = false;
         let Savepoint { first_write_id, lock_sequence, .. } = txn.savepoints[position];
         txn.discard_writes_from(first_write_id);
-        self.locks.release(txn_id, lock_sequence);
+        self.locks.release_since(txn_id, lock_sequence);
         Ok(())
     }
 
@@ -379,7 +379,7 @@ impl TransactionManager {
             txn.savepoints.last().map_or((0, 0), |it| (it.first_write_id, it.lock_sequence));
         txn.discard_writes_from(write_id);
         let is_unrecoverable = txn.savepoints.is_empty();
-        self.locks.release(txn_id, lock_sequence);
+        self.locks.release_since(txn_id, lock_sequence);
         if is_unrecoverable {
             self.ssi.abort(txn_id);
         }
@@ -388,8 +388,8 @@ impl TransactionManager {
     /// Removes a transaction and releases its locks. Shards discard its intents lazily.
     pub(super) fn abort(&mut self, txn_id: TxnId) {
         self.open.remove(&txn_id);
-        self.sessions.retain(|_, txn| *txn != txn_id);
-        self.locks.release(txn_id, /* first_sequence */ 0);
+        self.txn_by_session.retain(|_, txn| *txn != txn_id);
+        self.locks.release_since(txn_id, /* first_sequence */ 0);
         self.ssi.abort(txn_id);
     }
 
@@ -456,7 +456,7 @@ impl TransactionManager {
     pub fn blocking_sessions(&self, transaction: Option<TxnId>) -> Vec<u32> {
         let Some(txn_id) = transaction else { return Vec::new() };
         let blockers = self.locks.waits_for(txn_id);
-        let others = self.sessions.iter().filter(|(_, other)| blockers.contains(other));
+        let others = self.txn_by_session.iter().filter(|(_, other)| blockers.contains(other));
         others.map(|(session, _)| *session).collect()
     }
 
@@ -472,13 +472,13 @@ impl TransactionManager {
     }
 
     pub fn abort_session(&mut self, session: u32) {
-        if let Some(txn_id) = self.sessions.get(&session).copied() {
+        if let Some(txn_id) = self.txn_by_session.get(&session).copied() {
             self.abort(txn_id);
         }
     }
 
     pub fn fail_session(&mut self, session: u32) {
-        if let Some(txn_id) = self.sessions.get(&session).copied() {
+        if let Some(txn_id) = self.txn_by_session.get(&session).copied() {
             self.fail(txn_id);
         }
     }

@@ -46,8 +46,11 @@ impl Gateway {
             binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &update.returning)?;
-        let options =
-            WriteOptions { conflict: update.conflict, returning, ..WriteOptions::default() };
+        let options = WriteOptions {
+            default_resolution: update.conflict,
+            returning,
+            ..WriteOptions::default()
+        };
         if let Some(filter) = &update.filter {
             plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }
@@ -96,21 +99,21 @@ impl Gateway {
         let table = self.resolve_table(&delete.table)?;
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (mut plan, scope) =
-            binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.from)?;
+            binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.using)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &delete.returning)?;
         // Only the shard key and row ID are read, unless RETURNING, SSI, foreign keys or global
         // indexes need the whole deleted row.
         let tracks_old_rows =
             self.is_serializable() || self.catalog.has_foreign_key_links(&table.name);
-        let full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();
-        let options = WriteOptions { returning, full_rows, ..WriteOptions::default() };
+        let reads_full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();
+        let options = WriteOptions { returning, reads_full_rows, ..WriteOptions::default() };
         if let Some(filter) = &delete.filter {
             plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }
         let row_id_position = table.columns.len();
-        plan = dedup_target_rows(plan, input_columns[row_id_position], delete.from.is_empty());
-        if !options.full_rows {
+        plan = dedup_target_rows(plan, input_columns[row_id_position], delete.using.is_empty());
+        if !options.reads_full_rows {
             let mut columns = table.sharding.key_column_ids(&input_columns);
             columns.push(input_columns[row_id_position]);
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();

@@ -28,7 +28,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowChanges {
     /// Shard and row ID of each deleted row.
-    pub(super) deleted: Vec<(usize, i64)>,
+    pub(super) deleted_locations: Vec<(usize, i64)>,
     pub(super) inserted: Vec<Row>,
     /// For each inserted row, the `UPDATE ... FROM` values that RETURNING may reference.
     pub(super) joined_values: Vec<Row>,
@@ -47,12 +47,12 @@ pub(super) struct RowChanges {
 #[derive(Clone, Debug, Default)]
 pub(super) struct WriteOptions {
     /// The default handling of a unique violation.
-    pub(super) conflict: ConflictResolution,
+    pub(super) default_resolution: ConflictResolution,
     /// An ON CONFLICT clause with a conflict target.
     pub(super) on_conflict: Option<Rc<BoundOnConflict>>,
     pub(super) returning: Option<Rc<RowProjection>>,
     /// Whether a DELETE reads whole rows instead of only shard keys and row IDs.
-    pub(super) full_rows: bool,
+    pub(super) reads_full_rows: bool,
 }
 
 pub(super) enum WriteStep {
@@ -120,7 +120,7 @@ impl WriteExecution {
         options: WriteOptions,
         command: &'static str,
     ) -> Self {
-        let affected_rows = changes.inserted.len().max(changes.deleted.len());
+        let affected_rows = changes.inserted.len().max(changes.deleted_locations.len());
         Self {
             table,
             changes,
@@ -150,13 +150,13 @@ impl WriteExecution {
     ) -> SqlResult<WriteStep> {
         match core::mem::replace(&mut self.phase, WritePhase::Begin) {
             WritePhase::Begin => {
-                if self.changes.inserted.is_empty() && self.changes.deleted.is_empty() {
+                if self.changes.inserted.is_empty() && self.changes.deleted_locations.is_empty() {
                     return Ok(WriteStep::Done);
                 }
-                let RowChanges { deleted, inserted, before_update, deleted_rows, .. } =
+                let RowChanges { deleted_locations, inserted, before_update, deleted_rows, .. } =
                     &self.changes;
                 let lacks_before_images =
-                    deleted.len() > before_update.len().max(deleted_rows.len());
+                    deleted_locations.len() > before_update.len().max(deleted_rows.len());
                 // Serializable snapshot isolation matches these rows against concurrent reads.
                 gateway.track_ssi_writes(
                     &self.table.name,
@@ -305,7 +305,7 @@ impl WriteExecution {
     fn can_skip_probes(&self, gateway: &Gateway) -> bool {
         let unique = self.table.indexes.iter().filter(|it| it.unique);
         let mut unique = unique.peekable();
-        if self.options.conflict != ConflictResolution::Fail {
+        if self.options.default_resolution != ConflictResolution::Fail {
             return false;
         }
         if gateway.current_txn.is_some() {
@@ -314,7 +314,8 @@ impl WriteExecution {
             return !self.changes.writes_unique_keys;
         }
         let inserted = self.changes.inserted.iter().map(|row| self.shard(gateway, row));
-        let mut shards = inserted.chain(self.changes.deleted.iter().map(|(shard, _)| *shard));
+        let mut shards =
+            inserted.chain(self.changes.deleted_locations.iter().map(|(shard, _)| *shard));
         let first = shards.next();
         let is_single_shard = self.is_reference() || shards.all(|it| Some(it) == first);
         unique.peek().is_none()
@@ -332,7 +333,7 @@ impl WriteExecution {
         for index_position in indexes.iter().copied() {
             let index = &self.table.indexes[index_position];
             // A global index entry proves a conflict, but updating or replacing needs the base row.
-            let needs_rows = self.options.conflict == ConflictResolution::Replace
+            let needs_rows = self.options.default_resolution == ConflictResolution::Replace
                 || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update());
             let index_table = index.backing_table.as_ref().filter(|_| !needs_rows);
             let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
@@ -380,7 +381,7 @@ impl WriteExecution {
         let mut existing_keys: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
         let mut deleted_ids = KeyInterner::default();
-        for (_, row_id) in &self.changes.deleted {
+        for (_, row_id) in &self.changes.deleted_locations {
             deleted_ids.intern(&[Value::Integer(*row_id)]);
         }
         for (Probe { shard, index: index_position }, response) in probes.iter().zip(responses) {
@@ -399,10 +400,10 @@ impl WriteExecution {
                 if deleted_ids.find(row_id).is_some() {
                     continue;
                 }
-                if self.options.conflict == ConflictResolution::Replace {
+                if self.options.default_resolution == ConflictResolution::Replace {
                     deleted_ids.intern(row_id);
                     if let Value::Integer(row_id) = row[row_id_position] {
-                        self.changes.deleted.push((*shard, row_id));
+                        self.changes.deleted_locations.push((*shard, row_id));
                         self.changes.replaced.push(row);
                     }
                 } else {
@@ -428,7 +429,7 @@ impl WriteExecution {
                 if existing_keys[*index_position].find(key).is_none() && earlier.is_none() {
                     continue;
                 }
-                match self.options.conflict {
+                match self.options.default_resolution {
                     ConflictResolution::Fail => {
                         return Err(table.unique_violation(&table.indexes[*index_position], key));
                     }
@@ -472,7 +473,7 @@ impl WriteExecution {
         }
         if let Some(txn) = gateway.current_transaction_mut() {
             // Pair each row ID, which is a row's last value, with whether the row is deleted.
-            let deleted = self.changes.deleted.iter().map(|(_, row_id)| (*row_id, true));
+            let deleted = self.changes.deleted_locations.iter().map(|(_, row_id)| (*row_id, true));
             let inserted = self.changes.inserted.iter().filter_map(|row| row.last());
             let inserted = inserted.map(|it| (super::dml::as_row_id(it), false));
             txn.record_written_rows(&self.table.name, deleted.chain(inserted));
@@ -492,11 +493,12 @@ impl WriteExecution {
         }
         rounds.retain(|it| !it.is_empty());
         if self.is_reference() {
-            let deleted: Vec<i64> = change.deleted.iter().map(|(_, row_id)| *row_id).collect();
-            per_shard = vec![ShardWrite { deleted, inserted: change.inserted }; shards];
+            let deleted_row_ids: Vec<i64> =
+                change.deleted_locations.iter().map(|(_, row_id)| *row_id).collect();
+            per_shard = vec![ShardWrite { deleted_row_ids, inserted: change.inserted }; shards];
         } else {
-            for (shard, row_id) in change.deleted {
-                per_shard[shard].deleted.push(row_id);
+            for (shard, row_id) in change.deleted_locations {
+                per_shard[shard].deleted_row_ids.push(row_id);
             }
             for row in change.inserted {
                 per_shard[self.shard(gateway, &row)].inserted.push(row);
@@ -504,7 +506,9 @@ impl WriteExecution {
         }
         let row_count_deltas = per_shard
             .iter()
-            .map(|ShardWrite { deleted, inserted }| inserted.len() as i64 - deleted.len() as i64)
+            .map(|ShardWrite { deleted_row_ids, inserted }| {
+                inserted.len() as i64 - deleted_row_ids.len() as i64
+            })
             .collect();
         self.phase =
             WritePhase::Apply { row_count_deltas, index_rounds: rounds, async_index_deltas };

@@ -23,7 +23,7 @@ fn is_infallible(term: &PlanExpr) -> bool {
 }
 
 /// Appends the common conjuncts to `conditions`. The ORs themselves stay unchanged.
-pub(super) fn extract_common_conjuncts(conditions: &mut Vec<PlanExpr>) {
+pub(super) fn append_common_conjuncts(conditions: &mut Vec<PlanExpr>) {
     let mut common = Vec::new();
     for condition in conditions.iter() {
         let Expr::Or(branches) = condition else { continue };

@@ -3,7 +3,7 @@
 //! *Retained* predicates cannot be pushed into an operator and stay in a filter above it. The
 //! helpers that return an operator and a list of predicates return the retained ones.
 
-use super::common_conjuncts::extract_common_conjuncts;
+use super::common_conjuncts::append_common_conjuncts;
 use super::constant_propagation::propagate_constants;
 use crate::error::SqlResult;
 use crate::plan::{
@@ -135,7 +135,7 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
 fn push_into_inner_join(inputs: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> LogicalOp {
     // Derive more predicates to push: terms that all branches of an OR share, and `b = 1` from
     // `a = b AND a = 1`.
-    extract_common_conjuncts(&mut on);
+    append_common_conjuncts(&mut on);
     propagate_constants(&mut on);
     let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
     let mut join_filters = Vec::new();
@@ -202,7 +202,7 @@ fn push_into_lateral(
     lateral: LateralJoin,
     conditions: Vec<PlanExpr>,
 ) -> (LogicalOp, Vec<PlanExpr>) {
-    let LateralJoin { left, right, outer } = lateral;
+    let LateralJoin { left, right, preserve_unmatched } = lateral;
     let (mut to_left, mut to_right, mut retained) = (Vec::new(), Vec::new(), Vec::new());
     for condition in conditions {
         let is_left_only = !ColumnSet::from_expr(&condition).contains_any(&right.columns);
@@ -210,13 +210,13 @@ fn push_into_lateral(
             true => &mut retained,
             false if is_left_only => &mut to_left,
             // A LEFT JOIN LATERAL would pad the left row with NULLs instead of dropping it.
-            false if outer => &mut retained,
+            false if preserve_unmatched => &mut retained,
             false => &mut to_right,
         };
         target.push(condition);
     }
     let (left, right) = (push_down_filters(left, to_left), push_down_filters(right, to_right));
-    (LogicalOp::Lateral(LateralJoin { left, right, outer }.into()), retained)
+    (LogicalOp::Lateral(LateralJoin { left, right, preserve_unmatched }.into()), retained)
 }
 
 /// Whether `condition` cannot be true when all `columns` are NULL.

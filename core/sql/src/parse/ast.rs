@@ -163,7 +163,7 @@ pub struct Query {
     pub with: Vec<Cte>,
     pub first: QueryTerm,
     /// The set operators that follow `first`, each with its right operand, in source order.
-    pub rest: Vec<(SetOperator, QueryTerm)>,
+    pub set_operations: Vec<(SetOperator, QueryTerm)>,
     pub order_by: Vec<OrderByExpr>,
     pub limit: Option<Expr>,
     pub offset: Option<Expr>,
@@ -207,7 +207,7 @@ pub enum LockWaitPolicy {
 pub struct Cte {
     pub name: Ident,
     /// Column aliases; may be empty.
-    pub columns: Vec<Ident>,
+    pub column_aliases: Vec<Ident>,
     pub query: Query,
     /// Declared under WITH RECURSIVE.
     pub recursive: bool,
@@ -295,7 +295,7 @@ pub struct TableRef {
     pub kind: TableRefKind,
     pub alias: Option<Ident>,
     /// Column aliases.
-    pub columns: Vec<Ident>,
+    pub column_aliases: Vec<Ident>,
     pub lateral: bool,
     pub span: Span,
 }

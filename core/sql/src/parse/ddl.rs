@@ -56,11 +56,17 @@ impl Parser<'_> {
     fn parse_create_view(&mut self, or_replace: bool) -> SqlResult<Statement> {
         let if_not_exists = self.parse_if_not_exists()?;
         let name = self.parse_ident("the view")?;
-        let columns =
+        let column_aliases =
             if self.at_symbol("(") { self.parse_ident_list("a column")? } else { Vec::new() };
         self.expect_keyword("as")?;
         let query = self.parse_query()?;
-        Ok(Statement::CreateView(CreateView { name, if_not_exists, or_replace, columns, query }))
+        Ok(Statement::CreateView(CreateView {
+            name,
+            if_not_exists,
+            or_replace,
+            column_aliases,
+            query,
+        }))
     }
 
     fn parse_create_index(&mut self, unique: bool) -> SqlResult<Statement> {
@@ -169,7 +175,7 @@ impl Parser<'_> {
     }
 
     fn parse_references(&mut self, columns: Vec<Ident>) -> SqlResult<ForeignKey> {
-        let table = self.parse_table_name()?;
+        let referenced_table = self.parse_table_name()?;
         let referenced_columns =
             if self.at_symbol("(") { self.parse_ident_list("a column")? } else { Vec::new() };
         let (mut on_delete, mut on_update) =
@@ -180,7 +186,13 @@ impl Parser<'_> {
             } else if self.eat_keywords(&["on", "update"]) {
                 on_update = self.parse_referential_action()?;
             } else if !self.eat_keywords(&["not", "deferrable"]) {
-                return Ok(ForeignKey { columns, table, referenced_columns, on_delete, on_update });
+                return Ok(ForeignKey {
+                    columns,
+                    referenced_table,
+                    referenced_columns,
+                    on_delete,
+                    on_update,
+                });
             }
         }
     }

@@ -14,13 +14,13 @@ use alloc::vec::Vec;
 impl Parser<'_> {
     /// INSERT or REPLACE.
     pub(super) fn parse_insert(&mut self) -> SqlResult<Statement> {
-        let mut conflict = ConflictResolution::Fail;
+        let mut default_resolution = ConflictResolution::Fail;
         if self.eat_keyword("replace") {
-            conflict = ConflictResolution::Replace;
+            default_resolution = ConflictResolution::Replace;
         } else {
             self.expect_keyword("insert")?;
             if self.dialect.is_sqlite() && self.eat_keyword("or") {
-                conflict = self.parse_conflict_resolution()?;
+                default_resolution = self.parse_conflict_resolution()?;
             }
         }
         self.expect_keyword("into")?;
@@ -42,7 +42,7 @@ impl Parser<'_> {
             on_conflict = self.parse_on_conflict()?;
             // A bare ON CONFLICT DO NOTHING is represented like SQLite's INSERT OR IGNORE.
             if on_conflict.is_none() {
-                conflict = ConflictResolution::Ignore;
+                default_resolution = ConflictResolution::Ignore;
             }
         }
         let returning = self.parse_returning()?;
@@ -53,7 +53,7 @@ impl Parser<'_> {
             alias,
             columns,
             rows,
-            conflict,
+            default_resolution,
             on_conflict,
             returning,
         }))
@@ -204,9 +204,9 @@ impl Parser<'_> {
         self.expect_keyword("from")?;
         let table = self.parse_table_name()?;
         let alias = self.parse_target_alias()?;
-        let from = if self.eat_keyword("using") { self.parse_from_list()? } else { Vec::new() };
+        let using = if self.eat_keyword("using") { self.parse_from_list()? } else { Vec::new() };
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
         let returning = self.parse_returning()?;
-        Ok(Statement::Delete(Delete { with: Vec::new(), table, alias, from, filter, returning }))
+        Ok(Statement::Delete(Delete { with: Vec::new(), table, alias, using, filter, returning }))
     }
 }

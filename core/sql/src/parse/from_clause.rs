@@ -128,7 +128,7 @@ impl Parser<'_> {
             self.eat_ident()
         };
         let has_column_aliases = alias.is_some() && self.at_symbol("(");
-        let columns =
+        let column_aliases =
             if has_column_aliases { self.parse_ident_list("a column")? } else { Vec::new() };
         // SQLite's index hints are ignored.
         if self.dialect.is_sqlite()
@@ -138,7 +138,7 @@ impl Parser<'_> {
             self.expect_keyword("by")?;
             self.parse_ident("an index")?;
         }
-        Ok(TableRef { kind, alias, columns, lateral, span: span.through(self.prev_span()) })
+        Ok(TableRef { kind, alias, column_aliases, lateral, span: span.through(self.prev_span()) })
     }
 
     /// Distinguishes a parenthesized query from a parenthesized join that starts with a subquery.

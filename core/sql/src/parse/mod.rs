@@ -186,13 +186,13 @@ impl<'t> Parser<'t> {
                 // TRUNCATE is treated as an unconditional DELETE.
                 self.pos += 1;
                 self.eat_keyword("table");
-                let (with, from, returning) = (Vec::new(), Vec::new(), Vec::new());
+                let (with, using, returning) = (Vec::new(), Vec::new(), Vec::new());
                 let (table, alias, filter) = (self.parse_table_name()?, None, None);
                 Ok(Statement::Delete(statement::Delete {
                     with,
                     table,
                     alias,
-                    from,
+                    using,
                     filter,
                     returning,
                 }))

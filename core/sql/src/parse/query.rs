@@ -48,9 +48,9 @@ impl Parser<'_> {
     /// Parses the query after its WITH clause, and undoes the caller's `enter_query`.
     fn parse_query_body(&mut self, with: Vec<Cte>) -> SqlResult<Query> {
         let first = self.parse_query_term()?;
-        let mut rest = Vec::new();
+        let mut set_operations = Vec::new();
         while let Some(operator) = self.parse_set_operator() {
-            if rest.len() + 1 >= limits::MAX_SET_OPERANDS {
+            if set_operations.len() + 1 >= limits::MAX_SET_OPERANDS {
                 let message =
                     format!("set operation has more than {} operands", limits::MAX_SET_OPERANDS);
                 return Err(SqlError::at(
@@ -59,7 +59,7 @@ impl Parser<'_> {
                     message,
                 ));
             }
-            rest.push((operator, self.parse_query_term()?));
+            set_operations.push((operator, self.parse_query_term()?));
         }
         let order_by = if self.eat_keywords(&["order", "by"]) {
             self.parse_comma_separated(Self::parse_order_by_expr)?
@@ -102,7 +102,7 @@ impl Parser<'_> {
             }
         }
         self.query_depth -= 1;
-        Ok(Query { with, first, rest, order_by, limit, offset, locks })
+        Ok(Query { with, first, set_operations, order_by, limit, offset, locks })
     }
 
     fn parse_ctes(&mut self) -> SqlResult<Vec<Cte>> {
@@ -112,7 +112,7 @@ impl Parser<'_> {
         let recursive = self.eat_keyword("recursive");
         self.parse_comma_separated(|parser| {
             let name = parser.parse_ident("a WITH query")?;
-            let columns = if parser.at_symbol("(") {
+            let column_aliases = if parser.at_symbol("(") {
                 parser.parse_ident_list("a column")?
             } else {
                 Vec::new()
@@ -134,7 +134,7 @@ impl Parser<'_> {
                 )
                 .hint("track the path in a column to order rows or detect cycles"));
             }
-            Ok(Cte { name, columns, query, recursive })
+            Ok(Cte { name, column_aliases, query, recursive })
         })
     }
 
@@ -273,7 +273,8 @@ impl Parser<'_> {
         let name = self.parse_table_name()?;
         let span = name.span;
         let kind = TableRefKind::Named(name);
-        let source = TableRef { kind, alias: None, columns: Vec::new(), lateral: false, span };
+        let source =
+            TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span };
         let select = Select {
             distinct: false,
             distinct_on: Vec::new(),
@@ -288,7 +289,7 @@ impl Parser<'_> {
         Ok(Query {
             with: Vec::new(),
             first: QueryTerm::Select(select.into()),
-            rest: Vec::new(),
+            set_operations: Vec::new(),
             order_by: Vec::new(),
             limit: None::<Expr>,
             offset: None,

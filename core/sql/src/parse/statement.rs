@@ -57,7 +57,7 @@ pub enum IndexScope {
 pub struct CopyData {
     pub text: String,
     /// Whether to skip the first record.
-    pub header: bool,
+    pub has_header: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -142,7 +142,7 @@ impl CreateTable {
 pub struct ForeignKey {
     pub columns: Vec<Ident>,
     /// The referenced table.
-    pub table: Ident,
+    pub referenced_table: Ident,
     /// Empty means the primary key.
     pub referenced_columns: Vec<Ident>,
     pub on_delete: ReferentialAction,
@@ -219,7 +219,7 @@ pub struct CreateView {
     pub if_not_exists: bool,
     pub or_replace: bool,
     /// Column aliases; may be empty.
-    pub columns: Vec<Ident>,
+    pub column_aliases: Vec<Ident>,
     pub query: Query,
 }
 
@@ -249,7 +249,7 @@ pub struct Insert {
     /// Set for COPY.
     pub csv: Option<CopyData>,
     /// Applies to unique violations that `on_conflict` does not handle. REPLACE sets it too.
-    pub conflict: ConflictResolution,
+    pub default_resolution: ConflictResolution,
     /// ON CONFLICT with a target. ON CONFLICT without a target sets `conflict` to `Ignore` instead.
     pub on_conflict: Option<Box<OnConflictClause>>,
     pub returning: Vec<SelectItem>,
@@ -258,7 +258,7 @@ pub struct Insert {
 impl Insert {
     /// Represents COPY as an INSERT. Empty `columns` means all.
     #[must_use]
-    pub fn copy(table: Ident, columns: Vec<Ident>, csv: CopyData) -> Self {
+    pub fn from_copy(table: Ident, columns: Vec<Ident>, csv: CopyData) -> Self {
         Self {
             with: Vec::new(),
             table,
@@ -266,7 +266,7 @@ impl Insert {
             columns,
             rows: None,
             csv: Some(csv),
-            conflict: ConflictResolution::Fail,
+            default_resolution: ConflictResolution::Fail,
             on_conflict: None,
             returning: Vec::new(),
         }
@@ -323,7 +323,7 @@ pub struct Delete {
     pub table: Ident,
     pub alias: Option<Ident>,
     /// The USING clause.
-    pub from: Vec<TableWithJoins>,
+    pub using: Vec<TableWithJoins>,
     /// WHERE.
     pub filter: Option<Expr>,
     pub returning: Vec<SelectItem>,

@@ -64,13 +64,13 @@ impl Parser<'_> {
         self.expect_keyword("csv").map_err(|it| {
             it.hint("COPY only reads inline data, as in COPY t FROM CSV $$1,ann$$")
         })?;
-        let header = self.eat_keyword("header");
+        let has_header = self.eat_keyword("header");
         let TokenKind::StringLiteral(text) = &self.peek().kind else {
             return Err(self.unexpected("a string literal containing CSV data"));
         };
         // Ignore a newline after the opening quote.
         let text = text.strip_prefix('\n').unwrap_or(text).into();
         self.pos += 1;
-        Ok(Statement::Insert(Insert::copy(table, columns, CopyData { text, header })))
+        Ok(Statement::Insert(Insert::from_copy(table, columns, CopyData { text, has_header })))
     }
 }

@@ -69,7 +69,7 @@ pub struct LateralJoin {
     /// May reference columns of `left`.
     pub right: LogicalPlan,
     /// Preserves left rows without a match.
-    pub outer: bool,
+    pub preserve_unmatched: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, Default)]
 pub(super) struct TableDraft {
     /// The name as written in the dump, with its schema if any.
-    pub(super) path: QualifiedName,
+    pub(super) source_name: QualifiedName,
     /// The imported name, disambiguated across schemas.
     pub(super) name: String,
     pub(super) line: u32,
@@ -48,7 +48,7 @@ pub(super) struct ForeignKeyDraft {
     pub(super) referenced_table: QualifiedName,
     pub(super) referenced_columns: Vec<String>,
     /// SQL for ON DELETE and ON UPDATE.
-    pub(super) actions: String,
+    pub(super) actions_sql: String,
     pub(super) line: u32,
 }
 
@@ -57,7 +57,7 @@ pub(super) struct IndexDraft {
     pub(super) name: String,
     pub(super) unique: bool,
     /// SQL for GLOBAL or GLOBAL ASYNC, with a leading space; empty for a local index.
-    pub(super) scope: &'static str,
+    pub(super) scope_sql: &'static str,
     /// INCLUDE columns.
     pub(super) included: Vec<String>,
     /// The partial index predicate; empty for a full index.

@@ -29,7 +29,7 @@ impl SchemaImporter {
         let mut imported = ImportedSchema::default();
         for position in self.creation_order() {
             let Some(text) = self.emit_table(position, &mut cluster) else { continue };
-            imported.tables += 1;
+            imported.table_count += 1;
             imported.max_partitions =
                 imported.max_partitions.max(self.drafts[position].partitions.len());
             imported.sql += &text;
@@ -143,7 +143,7 @@ impl SchemaImporter {
         }
         for index in &draft.indexes {
             let unique = if index.unique { "unique " } else { "" };
-            let scope = index.scope;
+            let scope = index.scope_sql;
             let included = match &*index.included {
                 [] => String::new(),
                 included => format!(" include ({})", identifier_list(included)),
@@ -251,7 +251,7 @@ impl SchemaImporter {
             "foreign key ({}) references {}{targets}{}",
             identifier_list(&foreign_key.columns),
             quote_identifier(table),
-            foreign_key.actions
+            foreign_key.actions_sql
         );
         let object = format!("foreign key on {}", draft.name);
         OptionalConstraint { sql, object, line: foreign_key.line }

@@ -147,7 +147,7 @@ impl SchemaImporter {
                             || self
                                 .drafts
                                 .iter()
-                                .any(|table| table.path.schema.as_deref() == Some(it))
+                                .any(|table| table.source_name.schema.as_deref() == Some(it))
                     };
                     if qualified.schema.as_deref().is_some_and(is_known_schema) {
                         *reader = lookahead;

@@ -33,7 +33,7 @@ use types::MappedType;
 pub struct ImportedSchema {
     pub sql: String,
     /// Number of tables created.
-    pub tables: usize,
+    pub table_count: usize,
     /// The largest partition count of any table: the shards needed to give each partition its own.
     pub max_partitions: usize,
     pub warnings: Vec<ImportWarning>,
@@ -364,7 +364,7 @@ impl SchemaImporter {
         tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
         // `mysqldump` first defines each view as a placeholder view or table, which this definition
         // replaces.
-        self.drafts.retain(|it| it.path != path);
+        self.drafts.retain(|it| it.source_name != path);
         self.deferred.retain(|it| it.view_name.as_ref() != Some(&path));
         self.deferred.push(DeferredStatement { view_name: Some(path), line, tokens });
     }
@@ -375,9 +375,9 @@ impl SchemaImporter {
     }
 
     fn draft_index(&self, path: &QualifiedName) -> Option<usize> {
-        let has_name = |it: &TableDraft| it.path.name == path.name;
+        let has_name = |it: &TableDraft| it.source_name.name == path.name;
         let exact = self.drafts.iter().position(|it| {
-            has_name(it) && (path.schema.is_none() || it.path.schema == path.schema)
+            has_name(it) && (path.schema.is_none() || it.source_name.schema == path.schema)
         });
         exact.or_else(|| self.drafts.iter().position(has_name))
     }

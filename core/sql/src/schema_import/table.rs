@@ -84,11 +84,12 @@ impl SchemaImporter {
             Some(schema) if schema != "public" => Some(format!("{schema}_{}", path.name)),
             _ => None,
         };
-        let existing = self.drafts.iter_mut().find(|it| it.name == path.name && it.path != *path);
+        let existing =
+            self.drafts.iter_mut().find(|it| it.name == path.name && it.source_name != *path);
         match (existing, prefixed(path)) {
             (Some(_), Some(name)) => return name,
             (Some(existing), None) => {
-                if let Some(prefixed_name) = prefixed(&existing.path) {
+                if let Some(prefixed_name) = prefixed(&existing.source_name) {
                     existing.name = prefixed_name;
                 }
             }
@@ -99,12 +100,16 @@ impl SchemaImporter {
 
     pub(super) fn create_table(&mut self, mut reader: TokenReader<'_>, line: u32) {
         reader.eat(&["if", "not", "exists"]);
-        let Some(path) = reader.qualified_name() else {
+        let Some(source_name) = reader.qualified_name() else {
             self.warn(line, "CREATE TABLE", "missing table name");
             return;
         };
-        let mut draft =
-            TableDraft { name: self.unique_table_name(&path), path, line, ..TableDraft::default() };
+        let mut draft = TableDraft {
+            name: self.unique_table_name(&source_name),
+            source_name,
+            line,
+            ..TableDraft::default()
+        };
         if reader.eat(&["partition", "of"]) {
             draft.is_partition = true;
             self.drafts.push(draft);
@@ -217,15 +222,15 @@ impl SchemaImporter {
     ) {
         let Some(referenced_table) = reader.qualified_name() else { return };
         let referenced_columns = reader.column_list().unwrap_or_default();
-        let mut actions = String::new();
+        let mut actions_sql = String::new();
         loop {
             if reader.at(&["on", "delete"]) || reader.at(&["on", "update"]) {
                 reader.next();
                 let event = reader.next().map_or("", |it| it.text.as_str());
                 if reader.eat(&["cascade"]) {
-                    actions += &format!(" on {event} cascade");
+                    actions_sql += &format!(" on {event} cascade");
                 } else if reader.eat(&["set", "null"]) {
-                    actions += &format!(" on {event} set null");
+                    actions_sql += &format!(" on {event} set null");
                 } else if reader.eat(&["set", "default"]) {
                     let reason = "SET DEFAULT is not supported; using RESTRICT";
                     self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
@@ -249,7 +254,7 @@ impl SchemaImporter {
             columns,
             referenced_table,
             referenced_columns,
-            actions,
+            actions_sql,
             line,
         });
     }
@@ -376,7 +381,7 @@ impl SchemaImporter {
         let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
         let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
-        let (included, scope) =
+        let (included, scope_sql) =
             (scope.and(included).unwrap_or_default(), scope.unwrap_or_default());
         reader.eat_suffix(&["local"]);
         let mut filter = Vec::new();
@@ -389,7 +394,7 @@ impl SchemaImporter {
             object = format!("{}_{}_idx", draft.name, columns.join("_"));
         }
         draft.indexes.push(IndexDraft {
-            scope,
+            scope_sql,
             included,
             name: object,
             unique,

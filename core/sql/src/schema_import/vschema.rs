@@ -110,7 +110,7 @@ impl SchemaImporter {
                     name,
                     unique,
                     // Spliced into the generated SQL, hence the leading space.
-                    scope: " global",
+                    scope_sql: " global",
                     included: Vec::new(),
                     columns,
                     filter: Vec::new(),
@@ -149,7 +149,7 @@ impl SchemaImporter {
     /// Creates a table that has no CREATE TABLE from the VSchema's column list.
     fn draft_from_vschema(
         &mut self,
-        path: QualifiedName,
+        source_name: QualifiedName,
         table: &[Token],
         line: u32,
     ) -> Option<usize> {
@@ -170,8 +170,8 @@ impl SchemaImporter {
         if columns.is_empty() {
             return None;
         }
-        let name: String = path.name.clone();
-        self.drafts.push(TableDraft { path, name, line, columns, ..TableDraft::default() });
+        let name: String = source_name.name.clone();
+        self.drafts.push(TableDraft { source_name, name, line, columns, ..TableDraft::default() });
         Some(self.drafts.len() - 1)
     }
 }

@@ -142,7 +142,7 @@ impl ShardStore {
             // Build the cached column vectors that the plan's vectorized scans will read.
             self.materialize_chunks(fragment);
         }
-        let (mut rows_processed, transactions) = (request.rows(), &self.transactions);
+        let (mut rows_processed, transactions) = (request.row_count(), &self.transactions);
         let result = if transactions.is_finished(context.txn_id) {
             Err(SqlError::new(SqlState::NoActiveSqlTransaction, "transaction has already finished"))
         } else {
@@ -273,8 +273,11 @@ impl ShardStore {
         }
         let mut overlays = Overlays::default();
         overlays.insert(&table, &overrides);
-        for (index_position, index) in
-            table.indexes.iter().enumerate().filter(|(_, index)| index.is_checked_locally())
+        for (index_position, index) in table
+            .indexes
+            .iter()
+            .enumerate()
+            .filter(|(_, index)| index.enforces_uniqueness_locally())
         {
             for (position, row) in inserted.iter().enumerate() {
                 super::store::report_write_progress(self.budget, position)?;

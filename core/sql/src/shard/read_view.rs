@@ -28,10 +28,8 @@ pub(super) struct Overlays(BTreeMap<String, Overlay>);
 
 impl Overlays {
     pub(super) fn insert(&mut self, table: &Rc<Table>, overrides: &RowOverrides) {
-        let mut overlay = Overlay {
-            hidden: BTreeSet::new(),
-            partition: TablePartition::with_indexes(Rc::clone(table)),
-        };
+        let mut overlay =
+            Overlay { hidden: BTreeSet::new(), partition: TablePartition::empty(Rc::clone(table)) };
         for (row_id, row) in overrides.iter() {
             overlay.hidden.insert(*row_id);
             if let Some(row) = row {
@@ -59,7 +57,7 @@ pub struct TableReadView<'s> {
 impl<'s> ReadView<'s> {
     /// The rows of `table` that this shard stores.
     #[must_use]
-    pub fn partition(self, table: &str) -> Option<TableReadView<'s>> {
+    pub fn table_partition(self, table: &str) -> Option<TableReadView<'s>> {
         let partition = self.store.partition(table)?;
         let overlays = self.overlays.into_iter().flat_map(|overlays| overlays.0.iter());
         let mut overlays = overlays.filter(|(name, _)| name.as_str() == table);

@@ -78,7 +78,7 @@ impl ShardStore {
 
     /// Handles a request and also returns the number of rows processed.
     pub fn handle_metered(&mut self, request: &ShardRequest) -> (ShardResponse, u64) {
-        let (mut rows_processed, budget) = (request.rows(), self.budget);
+        let (mut rows_processed, budget) = (request.row_count(), self.budget);
         let result = match request {
             ShardRequest::DefineTable(table) => {
                 let partition = self
@@ -172,7 +172,7 @@ impl ShardStore {
         (index, keys): (usize, &[Row]),
         overlays: Option<&Overlays>,
     ) -> SqlResult<Vec<Row>> {
-        let Some(partition) = (ReadView { store: self, overlays }).partition(table) else {
+        let Some(partition) = (ReadView { store: self, overlays }).table_partition(table) else {
             return Err(unknown_table(table));
         };
         let mut found = Vec::new();
@@ -186,7 +186,7 @@ impl ShardStore {
     }
 
     /// Visits the latest committed rows whose first index column equals `value`.
-    pub fn look_up(
+    pub fn look_up_in_index(
         &self,
         table: &str,
         index: usize,
@@ -260,7 +260,7 @@ impl TablePartition {
     }
 
     /// An empty partition with one empty B-tree for each of the table's indexes.
-    pub(super) fn with_indexes(table: Rc<Table>) -> Self {
+    pub(super) fn empty(table: Rc<Table>) -> Self {
         let indexes = table.indexes.iter().map(|_| BTreeMap::new()).collect();
         Self { table, rows: BTreeMap::new(), indexes, chunks: ChunkCache::default(), bytes: 0 }
     }
@@ -392,7 +392,7 @@ impl TablePartition {
         }
         // Check the unique indexes, except global ones, which are stored in tables of their own.
         for (position, index) in
-            self.table.indexes.iter().enumerate().filter(|(_, it)| it.is_checked_locally())
+            self.table.indexes.iter().enumerate().filter(|(_, it)| it.enforces_uniqueness_locally())
         {
             let mut key = index_key(index, row);
             key.pop(); // Removes the row ID.

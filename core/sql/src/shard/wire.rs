@@ -149,13 +149,13 @@ fn total_row_bytes(rows: &[Row]) -> u64 {
 impl ShardRequest {
     /// The number of rows in the payload.
     #[must_use]
-    pub fn rows(&self) -> u64 {
+    pub fn row_count(&self) -> u64 {
         match self {
             Self::Run { inputs, .. } => inputs.iter().map(|(_, it)| it.rows().len() as u64).sum(),
             Self::Probe { keys: rows, .. } | Self::Write { inserted: rows, .. } => {
                 rows.len() as u64
             }
-            Self::InTransaction(_, request) => request.rows(),
+            Self::InTransaction(_, request) => request.row_count(),
             Self::DefineTable(_)
             | Self::DropTable(_)
             | Self::Prepare { .. }
@@ -198,7 +198,7 @@ impl ShardRequest {
 impl ShardResponse {
     /// The number of rows in the payload.
     #[must_use]
-    pub fn rows(&self) -> u64 {
+    pub fn row_count(&self) -> u64 {
         match self {
             Self::Rows(rows) => rows.len() as u64,
             Self::Groups(block) => block.rows().len() as u64,

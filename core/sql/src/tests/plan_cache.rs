@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 fn cached_plan_matches_fresh_plan() {
     for shards in [1, 3] {
         let settings = Settings { shards, ..Settings::default() };
-        // `keep_plans` retains each query's EXPLAIN tree, and therefore bypasses the plan cache.
-        let uncached = Settings { keep_plans: true, ..settings };
+        // `keep_explain_trees` retains each query's EXPLAIN tree, and therefore bypasses the plan cache.
+        let uncached = Settings { keep_explain_trees: true, ..settings };
         let mut clusters = [Cluster::new(settings), Cluster::new(uncached)];
         let mut run = |sql: &str| {
             let [cached_result, uncached_result] = clusters.each_mut().map(|it| it.run(sql));

@@ -31,7 +31,7 @@ fn string_literals_are_coerced() {
 }
 
 #[test]
-fn unsupported_queries_are_rejected() {
+fn invalid_unsupported_and_oversized_queries_are_rejected() {
     // Builds CTEs `c0` to `c18`; `next(level)` is the body of the one that reads `c{level}`.
     let cte_chain = |first: &str, next: &dyn Fn(usize) -> String| {
         let rest: String =
@@ -72,7 +72,7 @@ fn generated_values_work_outside_the_shard_key() {
 }
 
 #[test]
-fn constraints_can_be_added() {
+fn added_constraints_are_validated_and_enforced() {
     for (sql, expected) in [
         ("alter table t add constraint c check (id > 5)", "violates check constraint"),
         ("alter table t add check (id > 4); insert into t values (4)", "violates check constraint"),

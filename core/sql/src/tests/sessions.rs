@@ -38,7 +38,7 @@ fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
             Progress::Done(reply) => output.push(format_result(&reply)),
             Progress::Blocked => output.push("waits".to_string()),
         }
-        while let Some((session, reply)) = cluster.resume_next() {
+        while let Some((session, reply)) = cluster.resume_next_blocked() {
             output.push(format!("{session}: {}", format_result(&reply)));
         }
     }

@@ -37,7 +37,7 @@ fn dml_gives_same_results_on_all_layouts() {
 }
 
 #[test]
-fn uniqueness_holds_across_shards() {
+fn constraint_violations_have_no_effect_on_any_shard() {
     let violations = [
         ("INSERT INTO stock VALUES (9, 'a', 1)", "(code)=(a)"),
         ("INSERT INTO stock VALUES (8, 'x', 1), (9, 'x', 1)", "(code)=(x)"),

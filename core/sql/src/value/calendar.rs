@@ -65,7 +65,7 @@ pub(super) fn add_months(day: i32, months: i32) -> Option<i32> {
 
 /// Whether a timestamp lies in the years 1 to 9999.
 #[must_use]
-pub(super) fn is_in_range(timestamp: i64) -> bool {
+pub(super) fn is_timestamp_in_range(timestamp: i64) -> bool {
     SUPPORTED_DAYS.contains(&timestamp.div_euclid(MICROS_PER_DAY))
 }
 
@@ -99,7 +99,7 @@ pub(super) fn parse_timestamp(text: &str, has_time_zone: bool) -> Result<i64, Da
     let offset = if has_time_zone { parsed.utc_offset_micros } else { 0 };
     let timestamp =
         i64::from(parsed.day_number) * MICROS_PER_DAY + parsed.time_of_day_micros - offset;
-    if is_in_range(timestamp) { Ok(timestamp) } else { Err(DateTimeError::FieldOverflow) }
+    if is_timestamp_in_range(timestamp) { Ok(timestamp) } else { Err(DateTimeError::FieldOverflow) }
 }
 
 /// Parses a date with an optional time of day and UTC offset.

@@ -4,7 +4,7 @@
 
 use super::calendar::{
     MICROS_PER_DAY, MICROS_PER_SECOND, UNIX_EPOCH_OFFSET_DAYS, add_months, civil_date,
-    day_number_from_ymd, is_in_range, ymd_from_day_number,
+    day_number_from_ymd, is_timestamp_in_range, ymd_from_day_number,
 };
 use super::{Decimal, Interval, Type, Value};
 use crate::SqlState;
@@ -113,7 +113,7 @@ fn to_timestamptz(value: Value) -> Value {
 
 fn add_days(day: i32, days: i64) -> SqlResult<Value> {
     let day = i64::from(day).checked_add(days).and_then(|it| i32::try_from(it).ok());
-    day.filter(|it| is_in_range(i64::from(*it).saturating_mul(MICROS_PER_DAY)))
+    day.filter(|it| is_timestamp_in_range(i64::from(*it).saturating_mul(MICROS_PER_DAY)))
         .map(Value::Date)
         .ok_or_else(out_of_range)
 }
@@ -129,7 +129,7 @@ fn add_interval(timestamp: i64, interval: Interval) -> SqlResult<Value> {
     let timestamp = (day + i64::from(interval.days)).checked_mul(MICROS_PER_DAY);
     let timestamp =
         timestamp.and_then(|it| it.checked_add(time_of_day)?.checked_add(interval.micros));
-    timestamp.filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)
+    timestamp.filter(|it| is_timestamp_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)
 }
 
 /// The units that PostgreSQL documents for EXTRACT. Not every type supports every unit.
@@ -264,5 +264,8 @@ pub fn date_trunc(field: &str, value: &Value) -> SqlResult<Value> {
         }
     };
     let timestamp = i64::from(day.ok_or_else(out_of_range)?) * MICROS_PER_DAY;
-    Some(timestamp).filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)
+    Some(timestamp)
+        .filter(|it| is_timestamp_in_range(*it))
+        .map(Value::Timestamp)
+        .ok_or_else(out_of_range)
 }

@@ -23,7 +23,7 @@ fn schema_import_keeps_hash_function_or_warns() {
 }
 
 #[test]
-fn joins_across_hash_functions() {
+fn join_is_colocated_only_with_the_same_hash_function() {
     for (left_hash, _) in VendorHash::ALL {
         for (right_hash, _) in VendorHash::ALL {
             let mut cluster = cluster(5, &format!("create table a (k int) shard by hash (k) using {left_hash};

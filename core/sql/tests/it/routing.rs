@@ -87,12 +87,12 @@ fn blocked_update_follows_row_moved_to_another_shard() {
         Progress::Blocked
     );
     reply(&mut shop, "commit");
-    assert!(shop.resume_next().is_some());
+    assert!(shop.resume_next_blocked().is_some());
     assert_eq!(rows(&mut shop, "select id from users where age = 99"), ["1000"]);
 }
 
 #[test]
-fn forced_join_strategies_agree() {
+fn join_strategies_return_same_rows_at_expected_costs() {
     let (mut shop, mut costs) = (cluster(8, SHOP), Vec::new());
     let join = "select email from orders o join users u on u.id = o.buyer where o.id = 3";
     for (strategy, _) in JoinStrategy::ALL {
@@ -125,7 +125,7 @@ fn disabling_scatter_affects_only_that_session() {
 }
 
 #[test]
-fn predicates_are_pushed_down() {
+fn predicates_prune_shards_and_avoid_nested_loops() {
     let mut shop = cluster(8, SHOP);
     assert_eq!(
         request_count(

@@ -140,7 +140,7 @@ fn schema_import_keeps_partial_indexes_and_time_zones() {
 }
 
 #[test]
-fn rewrites_move_fewer_rows() {
+fn eager_aggregation_and_semi_join_transfer_fewer_rows() {
     let mut cluster = digit_pair_cluster("hash (n)");
     reply(
         &mut cluster,

@@ -14,7 +14,7 @@ pub struct Task {
     pub op: StorageOp,
     pub cost: IoCost,
     /// Scan results so far.
-    pub found: Vec<Entry>,
+    pub scan_results: Vec<Entry>,
     /// Resume key of a scan.
     pub resume_key: Key,
     /// Immutable blocks already read, pinned against cache eviction.
@@ -24,8 +24,8 @@ pub struct Task {
 impl Task {
     #[must_use]
     pub fn new(op_id: u32, op: StorageOp) -> Self {
-        let (found, pinned) = (Vec::new(), Vec::new());
-        Self { op_id, op, cost: IoCost::default(), found, resume_key: op.key(), pinned }
+        let (scan_results, pinned) = (Vec::new(), Vec::new());
+        Self { op_id, op, cost: IoCost::default(), scan_results, resume_key: op.key(), pinned }
     }
 }
 
@@ -44,7 +44,7 @@ impl PendingReads {
     }
 
     /// Parks `task` until the block arrives. Appends a request to `reads` unless one is in flight.
-    pub fn wait(
+    pub fn wait_for_block(
         &mut self,
         mut task: Task,
         addr: BlockAddr,

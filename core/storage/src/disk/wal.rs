@@ -16,9 +16,9 @@ pub struct Wal {
     files: Vec<u32>,
     next_block: u32,
     /// Last assigned sequence number.
-    pub seq: u32,
+    pub last_seq: u32,
     /// Size of the active segment.
-    pub bytes: u64,
+    pub active_segment_bytes: u64,
     batch: Vec<Entry>,
     /// Latest non-durable sequence number per key.
     unsynced: BTreeMap<Key, u32>,
@@ -31,14 +31,14 @@ pub struct Wal {
 impl Wal {
     /// Starts segment `file` after the existing `files`.
     #[must_use]
-    pub fn new(mut files: Vec<u32>, active_segment: u32, seq: u32, early_ack: bool) -> Self {
+    pub fn new(mut files: Vec<u32>, active_segment: u32, last_seq: u32, early_ack: bool) -> Self {
         files.push(active_segment);
         let (unsynced, deferred) = (BTreeMap::new(), VecDeque::new());
         Self {
             files,
             next_block: 0,
-            seq,
-            bytes: 0,
+            last_seq,
+            active_segment_bytes: 0,
             batch: Vec::new(),
             unsynced,
             deferred,
@@ -71,8 +71,8 @@ impl Wal {
 
     /// Buffers a write and assigns its sequence number. A `value_len` of `None` is a tombstone.
     pub fn append(&mut self, key: Key, value_len: Option<u32>) -> Entry {
-        self.seq += 1;
-        let entry = Entry { key, seq: self.seq, value_len };
+        self.last_seq += 1;
+        let entry = Entry { key, seq: self.last_seq, value_len };
         self.batch.push(entry);
         self.unsynced.insert(key, entry.seq);
         entry
@@ -86,7 +86,7 @@ impl Wal {
     }
 
     /// Responds once write `depends_on` is durable.
-    pub fn respond(
+    pub fn respond_when_durable(
         &mut self,
         op_id: u32,
         response: StorageResponse,
@@ -104,7 +104,7 @@ impl Wal {
     pub fn flush(&mut self, out: &mut EngineOutput) -> Option<u32> {
         let last = self.batch.last()?.seq;
         let record = Block::WalRecord(core::mem::take(&mut self.batch).into());
-        self.bytes += record.bytes();
+        self.active_segment_bytes += record.bytes();
         let addr = BlockAddr { file: self.active_segment(), block: self.next_block };
         self.next_block += 1;
         out.changes.push(FileChange::Write(addr, record));
@@ -114,7 +114,7 @@ impl Wal {
     /// Starts a new segment. Call `flush` first.
     pub fn rotate(&mut self, file: u32) {
         self.files.push(file);
-        (self.next_block, self.bytes) = (0, 0);
+        (self.next_block, self.active_segment_bytes) = (0, 0);
     }
 
     /// Releases the responses that waited for writes up to `seq`.

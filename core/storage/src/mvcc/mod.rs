@@ -105,18 +105,22 @@ impl Mvcc {
 
     /// Number of stored versions.
     #[must_use]
-    pub fn versions(&self) -> u64 {
+    pub fn version_count(&self) -> u64 {
         self.version_count
     }
 
     /// Opens a snapshot of all acknowledged writes.
-    pub fn snapshot(&mut self) -> Timestamp {
+    pub fn open_snapshot(&mut self) -> Timestamp {
         self.snapshots.push(self.last_acked_ts);
         self.last_acked_ts
     }
 
     /// Releases a snapshot, allowing versions visible only to it to be collected.
-    pub fn release(&mut self, engine: &mut DiskEngine, snapshot: Timestamp) -> EngineOutput {
+    pub fn release_snapshot(
+        &mut self,
+        engine: &mut DiskEngine,
+        snapshot: Timestamp,
+    ) -> EngineOutput {
         if let Some(index) = self.snapshots.iter().position(|it| *it == snapshot) {
             self.snapshots.swap_remove(index);
         }

@@ -77,7 +77,7 @@ impl Harness {
     }
 
     fn release_snapshot(&mut self, snapshot: Timestamp) {
-        let out = self.mvcc.release(&mut self.engine, snapshot);
+        let out = self.mvcc.release_snapshot(&mut self.engine, snapshot);
         self.handle_output(out);
     }
 
@@ -199,7 +199,7 @@ fn reads_match_model_and_gc_completes() {
                         )
                         .expect("the operation should be accepted");
                 }
-                97 => snapshots.push(harness.mvcc.snapshot()),
+                97 => snapshots.push(harness.mvcc.open_snapshot()),
                 _ if snapshots.is_empty() => {}
                 _ => harness.release_snapshot(snapshots.swap_remove(0)),
             }
@@ -220,7 +220,11 @@ fn reads_match_model_and_gc_completes() {
             .filter(|it| it.value_len.is_some())
             .map(decode)
             .collect();
-        assert_eq!((harness.mvcc.versions(), stored), (live.len() as u64, live), "{name} {seed}");
+        assert_eq!(
+            (harness.mvcc.version_count(), stored),
+            (live.len() as u64, live),
+            "{name} {seed}"
+        );
     }
 }
 
@@ -242,7 +246,7 @@ fn encoding_round_trips_and_sorts_newest_first() {
 /// 60. Key 6 is written at 50. A snapshot at 0 prevents garbage collection.
 fn populated_harness(config: EngineConfig) -> Harness {
     let mut harness = Harness::open(config, Files::default());
-    harness.mvcc.snapshot();
+    harness.mvcc.open_snapshot();
     let put = |key| StorageOp::Put { key, value_len: 1 };
     for (timestamp, op) in (1..).zip([put(2), put(4), put(2), StorageOp::Delete(4), put(6), put(4)])
     {

@@ -62,7 +62,7 @@ fn statement_and_option_aliases_parse_like_canonical_names() {
 }
 
 #[test]
-fn user_names_are_not_resolved() {
+fn user_defined_names_are_not_treated_as_aliases() {
     // `cut` is a legacy keyword, but here it is the name that the user gave to the traffic.
     let (scenario, _) = parse(LABS, "raft 3 nodes\ntraffic cut: 10/s\nat 1s quiet cut");
     assert_eq!(scenario.statements[1].command, Command::StopTraffic("cut".into()));

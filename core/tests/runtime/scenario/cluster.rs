@@ -32,7 +32,7 @@ fn key_holding_clusters_are_numbered_first() {
     let (scenario, diagnostics) = parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["b", "d", "a", "c"]);
-    assert_eq!(scenario.stores().count(), 2);
+    assert_eq!(scenario.key_holding_clusters().count(), 2);
     assert_eq!(scenario.cluster(2).map(|spec| &*spec.name), Some("a"));
 }
 

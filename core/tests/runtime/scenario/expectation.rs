@@ -36,7 +36,7 @@ fn metric_names_accept_spaces() {
 }
 
 #[test]
-fn invalid_metrics_get_suggestions() {
+fn invalid_metric_expectations_are_diagnosed() {
     for (assertion, message) in [
         ("staleness p98 < 2ms", "unknown metric `p98`; did you mean `p99`?"),
         ("staleness worst < 2ms", "unknown metric `worst`; expected one of: p50, p99, p999, max"),

@@ -4,7 +4,7 @@ use shardlab::LABS;
 use shardlab::scenario::parse;
 
 #[test]
-fn ineffective_statements_are_diagnosed() {
+fn ineffective_statements_and_undeclared_names_are_diagnosed() {
     // Each scenario yields one diagnostic, whose span ends with `span_text`. An option or command
     // that the cluster would ignore is a warning; the undeclared name `z` is an error.
     for (text, span_text, is_warning) in [

@@ -59,7 +59,7 @@ fn diagnostics_have_spans_and_suggestions() {
 }
 
 #[test]
-fn none_resets_every_option() {
+fn none_parses_like_the_neutral_value() {
     // Both commands of a pair must parse identically. The `skew` pair checks the optional `+` sign.
     for (with_none, equivalent) in [
         ("disk n1 write none, sync none, fails none", "disk n1 write 0ms, sync 0ms, fails 0%"),

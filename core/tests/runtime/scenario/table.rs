@@ -13,7 +13,7 @@ fn parses_table_definition() {
     assert_eq!(users.table.column_bytes, [8, 40, 4_000, 30_000]);
     assert_eq!((users.table.rows, users.table.page_bytes), (5_000, 16_000));
     // Groups list column indexes without the key (0). The ungrouped `avatar` gets its own group.
-    assert_eq!(users.effective_groups(), [vec![1], vec![2], vec![3]]);
+    assert_eq!(users.groups_with_remainder(), [vec![1], vec![2], vec![3]]);
     assert_eq!(users.queries.len(), 2);
 }
 

@@ -14,7 +14,7 @@ fn last_voter_leave_is_rejected_once() {
 }
 
 #[test]
-fn each_invalid_command_is_rejected() {
+fn repeated_invalid_command_is_rejected_each_time() {
     let text = "raft 3 nodes, 1 learner\nend 5s\nat 2s transfer leader to n4\nat 3s transfer leader to n4\n";
     let markers = run_to_end(text).lanes().protocol_events;
     let messages = markers.iter().filter(|marker| marker.text.contains("the node is not a voter"));
@@ -49,7 +49,7 @@ fn fixed_membership_labs_warn_on_join_and_leave() {
 }
 
 #[test]
-fn leave_waits_for_crashed_node() {
+fn leave_waits_for_crashed_node_unless_data_is_replicated() {
     let text = "ring 3 nodes\nload 60 keys\nend 12s\nat 1s crash n2\nat 2s leave n2\nat 8s restart n2\n\
                 expect leaves = 1\nexpect lost = 0\n";
     let mut session = run_to_end(text);

@@ -54,21 +54,28 @@ fn compute_does_bounded_work_per_call() {
             incremental.verdicts(),
             incremental.metrics(),
         );
-        let _ = (incremental.keys(0, 100), incremental.density(0, 10), incremental.locate_key("x"));
+        let _ = (
+            incremental.sample_keys(0, 100),
+            incremental.keys_per_arc(0, 10),
+            incremental.locate_key("x"),
+        );
         incremental.step_event();
         incremental.step_back();
         incremental.seek(Time(1_500_000));
         let (mut calls, mut max_work) = (0, 0);
         loop {
             let (work_before, view_work_before) =
-                (work_done(&incremental), incremental.view().work());
+                (work_done(&incremental), incremental.playback_run().work());
             let done = incremental.compute(400);
             max_work = max_work.max(work_done(&incremental).saturating_sub(work_before));
             // The view may jump to a checkpoint; replay from there is bounded too.
             let checkpoint_work =
-                incremental.timeline().checkpoint_at(incremental.view().now()).work();
+                incremental.timeline().checkpoint_at(incremental.playback_run().now()).work();
             assert!(
-                incremental.view().work().saturating_sub(view_work_before.max(checkpoint_work))
+                incremental
+                    .playback_run()
+                    .work()
+                    .saturating_sub(view_work_before.max(checkpoint_work))
                     <= MAX_WORK_PER_CALL,
                 "{text}"
             );
@@ -83,9 +90,13 @@ fn compute_does_bounded_work_per_call() {
         assert_eq!(incremental.now(), Time(1_500_000));
         let mut eager = Session::open(LABS, text);
         while !eager.compute(1_000_000) {}
-        assert_eq!(incremental.hash(), eager.hash(), "{text}");
+        assert_eq!(incremental.trace_hash(), eager.trace_hash(), "{text}");
         eager.seek(Time(1_500_000));
-        assert_eq!(incremental.view().world.hash(), eager.view().world.hash(), "{text}");
+        assert_eq!(
+            incremental.playback_run().world.trace_hash(),
+            eager.playback_run().world.trace_hash(),
+            "{text}"
+        );
         let metric_values = |session: &Session| -> Vec<_> {
             session.metrics().into_iter().map(|it| (it.name, it.value)).collect()
         };
@@ -104,7 +115,7 @@ fn edit_during_computation_matches_fresh_run() {
     session.edit(smaller);
     assert!(session.startup_progress().is_none());
     while !session.compute(400) {}
-    assert_eq!(session.hash(), final_hash(smaller));
+    assert_eq!(session.trace_hash(), final_hash(smaller));
     session.edit(rendezvous);
     while session.startup_progress().is_some() {
         session.compute(400);
@@ -114,11 +125,11 @@ fn edit_during_computation_matches_fresh_run() {
     session.compute(400);
     session.edit(&rendezvous.replace("at 2s weight n2 3", "at 3s weight n4 3"));
     while !session.compute(400) {}
-    assert_eq!(session.hash(), final_hash(session.text()));
+    assert_eq!(session.trace_hash(), final_hash(session.text()));
 }
 
 fn final_hash(text: &str) -> u64 {
     let mut session = Session::open(LABS, text);
     while !session.compute(1_000_000) {}
-    session.hash()
+    session.trace_hash()
 }

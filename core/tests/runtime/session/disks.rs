@@ -6,7 +6,7 @@
 use super::*;
 
 #[test]
-fn raft_replicas_are_counted_on_disk() {
+fn crash_and_wipe_leave_raft_under_replicated() {
     let text = "end 4s\nraft 3 nodes\ntraffic c: 50/s, 100% put\nat 1s crash n3\nat 2s wipe n2\nexpect replicated\n";
     assert_eq!(run_to_end(text).verdicts()[0].holds, Some(false));
     assert_eq!(

@@ -123,10 +123,11 @@ fn run_to_end(text: &str) -> Session {
 
 fn assert_same(edited: &Session, fresh: &Session, text: &str) {
     assert_eq!(edited.now(), fresh.now(), "{text}");
-    for (edited_run, fresh_run) in
-        [(edited.view(), fresh.view()), (edited.timeline().frontier(), fresh.timeline().frontier())]
-    {
-        assert_eq!(edited_run.world.hash(), fresh_run.world.hash(), "{text}");
+    for (edited_run, fresh_run) in [
+        (edited.playback_run(), fresh.playback_run()),
+        (edited.timeline().frontier(), fresh.timeline().frontier()),
+    ] {
+        assert_eq!(edited_run.world.trace_hash(), fresh_run.world.trace_hash(), "{text}");
         assert_eq!(edited_run.trigger_state(), fresh_run.trigger_state(), "{text}");
     }
     assert_eq!(edited.verdicts(), fresh.verdicts(), "{text}");
@@ -166,8 +167,16 @@ fn random_edits_match_fresh_runs() {
             let mut fresh = Session::open(LABS, &new);
             fresh.seek(session.now());
             let context = format!("before:\n{old}\n\nafter:\n{new}\n");
-            assert_eq!(session.view().world.hash(), fresh.view().world.hash(), "{context}");
-            assert_eq!(session.view().trigger_state(), fresh.view().trigger_state(), "{context}");
+            assert_eq!(
+                session.playback_run().world.trace_hash(),
+                fresh.playback_run().world.trace_hash(),
+                "{context}"
+            );
+            assert_eq!(
+                session.playback_run().trigger_state(),
+                fresh.playback_run().trigger_state(),
+                "{context}"
+            );
             while !session.compute(2_000) {}
             while !fresh.compute(2_000) {}
             assert_same(&session, &fresh, &context);
@@ -199,5 +208,5 @@ after 4s caption \"A, later\"\nwhen n3 crashed caption \"B\"\nat 5s crash n3\nex
     assert_eq!(session.lanes().captions, fresh.lanes().captions);
     let captions: Vec<String> = fresh.lanes().captions.into_iter().map(|mark| mark.text).collect();
     assert_eq!(captions.len(), 3, "{captions:?}");
-    assert_eq!(session.hash(), fresh.hash());
+    assert_eq!(session.trace_hash(), fresh.trace_hash());
 }

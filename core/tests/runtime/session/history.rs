@@ -100,13 +100,14 @@ fn incremental_check_matches_eager_check() {
         calls_after_run += u32::from(incremental.is_complete());
         assert!(
             !incremental.is_complete()
-                || !incremental.is_check_complete() && incremental.history(0, None, true).is_none()
+                || !incremental.is_history_check_complete()
+                    && incremental.history(0, None, true).is_none()
         );
     }
     let checker_steps =
         incremental.checked_histories().map(|histories| histories[0].checker().search_cost());
     assert!(
-        incremental.is_check_complete() && calls_after_run > 0,
+        incremental.is_history_check_complete() && calls_after_run > 0,
         "{calls_after_run} {checker_steps:?}"
     );
     assert_eq!(incremental.verdicts(), eager.verdicts());
@@ -166,7 +167,7 @@ at 3s c2: get \"x\"\nat 3s c2: get \"z\"\nend 5s\nexpect linearizable\n";
 }
 
 #[test]
-fn empty_history_satisfies_no_expectation() {
+fn empty_history_satisfies_neither_linearizable_nor_its_negation() {
     let session =
         run_to_end("ring 3 nodes\nend 1s\nexpect linearizable\nexpect not linearizable\n");
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(false)));

@@ -34,7 +34,7 @@ fn leader_alias_is_per_cluster() {
 }
 
 #[test]
-fn invariants_hold_when_nemesis_targets_leader() {
+fn targeting_leader_causes_more_elections_and_keeps_invariants() {
     let (mut baseline_elections, mut targeted_elections) = (0, 0);
     for seed in 1..21 {
         let text = |target_option: &str| {
@@ -80,7 +80,7 @@ fn client_finds_fully_replaced_group() {
 }
 
 #[test]
-fn lost_log_violates_leader_completeness_in_same_term() {
+fn log_lost_on_all_nodes_violates_leader_completeness() {
     // With `disk lie`, writes become durable only this long after they are acknowledged.
     for durability_lag in ["1s", "2s"] {
         let session = run_to_end(&format!(

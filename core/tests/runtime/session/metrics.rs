@@ -76,7 +76,7 @@ fn unweighted_strategies_ignore_weights() {
 }
 
 #[test]
-fn range_placement_has_no_expected_movement() {
+fn range_placement_omits_expected_moved_metric() {
     let text = "place a: range, 4 nodes\nload 5000 keys \"u{n}\"\nat 1s join n5\n";
     let metrics = super::run_to_end(text).final_metrics();
     assert!(metrics.iter().any(|it| it.name == "moved" && it.value > 0));
@@ -192,7 +192,7 @@ fn bounded_load_keeps_tenant_together() {
     for (change, min) in [("", "1.76"), ("at 1s join n9", "1.98"), ("at 1s leave n1", "1.54")] {
         let text = format!("place bounded, 8 nodes\n{change}\nexpect balance in {min}..2.05\n");
         let session = run_with_large_tenant("acme", &text);
-        assert!(session.holds(), "{change}: {:?}", session.verdicts());
+        assert!(session.all_expectations_hold(), "{change}: {:?}", session.verdicts());
     }
 }
 
@@ -204,7 +204,11 @@ fn joining_node_gets_fair_share_despite_large_tenant() {
             let text =
                 format!("place {strategy}, 8 nodes\nat 1s join n9\nexpect share(n9) in 7%..13%\n");
             let session = run_with_large_tenant(large_tenant, &text);
-            assert!(session.holds(), "{strategy} {large_tenant}: {:?}", session.verdicts());
+            assert!(
+                session.all_expectations_hold(),
+                "{strategy} {large_tenant}: {:?}",
+                session.verdicts()
+            );
         }
     }
 }
@@ -293,7 +297,7 @@ fn crashed_replica_shows_disk_contents() {
 }
 
 #[test]
-fn early_crash_and_misplaced_count_are_diagnosed() {
+fn crash_before_join_and_count_after_keyword_are_diagnosed() {
     let warnings =
         run_to_end("ring 3 nodes\nend 5s\nat 1s crash n4\nat 2s join n4\n").runtime_warnings();
     assert!(
@@ -316,7 +320,7 @@ fn range_splits_before_trailing_large_key() {
 }
 
 #[test]
-fn heavily_weighted_node_with_few_keys_is_not_empty() {
+fn balance_counts_single_key_despite_heavy_node_weight() {
     // The only key is on one of two nodes, which then holds twice the mean.
     assert_holds(
         "place range, 1 nodes\nload these a\nat 1s weight n1 10\nat 2s join n2\nexpect balance = 2\n",
@@ -403,8 +407,8 @@ fn crash_leader_picks_highest_term_among_multiple_groups() {
             "{store}"
         );
         session.seek(Time(1_499_000));
-        // `view` is the simulation at the time that was just sought.
-        let world = &session.view().world;
+        // `playback_run` is the simulation at the time that was just sought.
+        let world = &session.playback_run().world;
         let leader_term = |node: u32| {
             world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_rank())
         };

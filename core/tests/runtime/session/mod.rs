@@ -3,7 +3,7 @@
 //! `compute(n)` simulates about `n` more events and returns true when the run is complete. The
 //! *cursor* is the displayed time, which `seek` moves. Times are in microseconds.
 //!
-//! `hash()` is the hash of the trace, `lanes()` the contents of the timeline, and `verdicts()` the
+//! `trace_hash()` is the hash of the trace, `lanes()` the contents of the timeline, and `verdicts()` the
 //! results of the `expect` lines. `insert_statement` schedules a command at the cursor. `fork`
 //! saves the scenario as a branch to which `switch_branch` returns.
 
@@ -87,13 +87,13 @@ fn editing_past_matches_fresh_run() {
         session.seek(Time(at));
         session.insert_statement("crash n3");
         while !session.compute(1_000) {}
-        assert_eq!(session.hash(), run_to_end(session.text()).hash(), "at {at}");
+        assert_eq!(session.trace_hash(), run_to_end(session.text()).trace_hash(), "at {at}");
         assert_eq!(session.verdicts(), run_to_end(session.text()).verdicts());
         assert_eq!(session.lanes(), run_to_end(session.text()).lanes());
         assert_eq!(session.now(), Time(at), "an edit should not move the cursor");
         session.undo();
         while !session.compute(1_000) {}
-        assert_eq!(session.hash(), run_to_end(SCENARIO).hash());
+        assert_eq!(session.trace_hash(), run_to_end(SCENARIO).trace_hash());
         session.redo();
         assert!(session.text().contains("crash n3"));
     }
@@ -258,7 +258,10 @@ fn incremental_placement_matches_eager() {
     }
     assert!(progress_samples.len() > 10 && progress_samples.is_sorted());
     while !incremental.compute(1_000) {}
-    assert_eq!((incremental.hash(), incremental.now()), (eager.hash(), Time(2_000_000)));
+    assert_eq!(
+        (incremental.trace_hash(), incremental.now()),
+        (eager.trace_hash(), Time(2_000_000))
+    );
     let metric_value = |session: &Session, name: &str| {
         session.final_metrics().into_iter().find(|it| it.name == name).map(|it| it.value)
     };
@@ -272,7 +275,7 @@ fn incremental_placement_matches_eager() {
 }
 
 #[test]
-fn attached_files_of_any_size_are_placed() {
+fn keys_of_small_and_large_attached_files_are_placed() {
     for (count, is_incremental) in [(3, false), (3, true), (200_000, true)] {
         let text = "place a: jump, 4 nodes\nload file \"k\"\n";
         let mut session = if is_incremental {

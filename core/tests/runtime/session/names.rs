@@ -32,7 +32,7 @@ fn region_expands_in_node_lists() {
     // `members` sets the Raft voters. n5 does not exist here, so `us` expands to n1 and n2.
     let trace_hash_with_members = |names: &str| {
         let text = format!("raft 4 nodes\n{regions}end 4s\nat 2s members {names}\n");
-        run_to_end(&text).hash()
+        run_to_end(&text).trace_hash()
     };
     assert_eq!(trace_hash_with_members("us"), trace_hash_with_members("n1 n2"));
     assert_ne!(trace_hash_with_members("us"), trace_hash_with_members("n1 n2 n3 n4"));
@@ -42,7 +42,11 @@ fn region_expands_in_node_lists() {
             let text = format!("{store}\n{regions}end 4s\nat 2s {keyword} {name}\n");
             run_to_end(&text)
         };
-        assert_eq!(run_with_join("us").hash(), run_with_join("n1 n2 n5").hash(), "{keyword}");
+        assert_eq!(
+            run_with_join("us").trace_hash(),
+            run_with_join("n1 n2 n5").trace_hash(),
+            "{keyword}"
+        );
         let mut session = run_with_join("us");
         session.seek(Time(4_000_000));
         let names: Vec<String> = session.snapshot().nodes.into_iter().map(|n| n.name).collect();
@@ -52,7 +56,7 @@ fn region_expands_in_node_lists() {
     let analysis_hash = |command: &str| {
         let text =
             format!("place modulo, 4 nodes\nload 500 keys\n{regions}end 2s\nat 1s {command}\n");
-        run_to_end(&text).hash()
+        run_to_end(&text).trace_hash()
     };
     assert_eq!(analysis_hash("leave eu"), analysis_hash("leave n3 n4"));
     // A single-node group can stand for its node.
@@ -60,7 +64,7 @@ fn region_expands_in_node_lists() {
         let text =
             format!("raft 3 nodes\ngroup target: n2\nend 3s\nat 2s transfer leader to {to}\n");
         assert!(Session::open(LABS, &text).diagnostics().is_empty());
-        run_to_end(&text).hash()
+        run_to_end(&text).trace_hash()
     };
     assert_eq!(transfer_hash("target"), transfer_hash("n2"));
 }
@@ -88,8 +92,8 @@ fn network_faults_apply_to_later_nodes() {
         ));
         assert!(session.diagnostics().is_empty(), "{network}: {:?}", session.diagnostics());
         session.seek(Time(4_000_000));
-        // `view()` is the simulation at the time just sought.
-        let (nodes, net) = (&session.view().nodes, session.view().world.network());
+        // `playback_run()` is the simulation at the time just sought.
+        let (nodes, net) = (&session.playback_run().nodes, session.playback_run().world.network());
         let cluster_index = 0;
         let id = |name: &str| nodes.find(cluster_index, name).expect(name);
         let actual = ["n1", "n4", "c2", "c1"].map(|from| {

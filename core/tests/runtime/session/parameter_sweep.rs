@@ -35,8 +35,11 @@ fn metric_value(run: &SweepPoint, name: &str) -> i64 {
 #[test]
 fn sweep_runs_once_per_value() {
     let runs = run_sweep(ParameterSweep::new(LABS, SCENARIO));
-    // `amount` is the numeric value of the varied parameter, here the request rate.
-    assert_eq!(runs.iter().map(|it| it.amount).collect::<Vec<_>>(), [Some(50.0), Some(200.0)]);
+    // `numeric_value` is the numeric value of the varied parameter, here the request rate.
+    assert_eq!(
+        runs.iter().map(|it| it.numeric_value).collect::<Vec<_>>(),
+        [Some(50.0), Some(200.0)]
+    );
     let operations = |index: usize| metric_value(&runs[index], "operations");
     assert!(operations(0) > 100 && operations(1) > 3 * operations(0));
 }

@@ -107,7 +107,11 @@ fn leave_survives_controller_outage() {
     // A repeated leave runs once, even if the controller has persisted an earlier change, a join.
     let repeated_leave = text.replace("at 2s leave n2\n", "at 2s leave n2\nat 3s leave n2\n");
     let repeated_leave = repeated_leave.replace("end 14s\n", "end 14s\nat 500ms join n4\n");
-    assert!(run_to_end(&repeated_leave).holds(), "{:?}", run_to_end(&repeated_leave).verdicts());
+    assert!(
+        run_to_end(&repeated_leave).all_expectations_hold(),
+        "{:?}",
+        run_to_end(&repeated_leave).verdicts()
+    );
 }
 
 #[test]
@@ -220,7 +224,7 @@ fn invalid_invariant_scope_is_diagnosed() {
 }
 
 #[test]
-fn drift_is_shown_in_original_unit() {
+fn drift_marker_shows_percent_or_ppm() {
     for (drift, expected) in [
         ("-50%", "n1 clock runs 50 % slow"),
         ("2%", "n1 clock runs 2 % fast"),
@@ -403,7 +407,7 @@ fn warns_on_node_used_as_client() {
 }
 
 #[test]
-fn invalid_cluster_yields_one_diagnostic() {
+fn invalid_cluster_is_diagnosed_once_and_misplaced_after_is_rejected() {
     let session = run_to_end("raft a: 3 nodes, no check-quorm\nat 1s crash n1\nat 2s restart n1\n");
     assert_eq!(session.diagnostics().len(), 1, "{:?}", session.diagnostics());
     let session = run_to_end("raft a: 3 nodes\nwhen leader after 50ms crash n1\n");

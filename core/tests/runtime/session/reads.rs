@@ -214,7 +214,7 @@ fn absent_read_concurrent_with_delete_is_fresh() {
 
 /// In a scenario, `null` usually denotes an absent value, but `append` treats it as a string.
 #[test]
-fn appended_null_is_text() {
+fn appending_the_word_null_stays_linearizable() {
     for lines in [
         "at 1s c1: append z a\nat 1200ms c1: append z null\nat 1400ms c1: get z",
         "at 1s c1: append z null\nat 1200ms c1: get z\nat 1400ms c1: cas z null 8",

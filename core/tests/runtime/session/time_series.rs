@@ -74,7 +74,7 @@ fn final_stall_is_charted_and_matches_availability() {
 }
 
 #[test]
-fn timeout_dominated_quantile_is_flagged() {
+fn timeout_dominated_p99_is_flagged() {
     let text = "\
 end      9s
 quorum   5 nodes, 3 replicas, timeout 250ms
@@ -99,7 +99,7 @@ fn series_are_independent_of_edit_history_and_events_per_update() {
     while !session.compute(1_000) {}
     while !session.update_time_series(1_000) {}
     assert_eq!(session.latencies(), run_with_series(&fault_free, 1_000).latencies());
-    assert_eq!(session.loads(), run_with_series(&fault_free, 1_000).loads());
+    assert_eq!(session.node_loads(), run_with_series(&fault_free, 1_000).node_loads());
 }
 
 /// A scenario is a comparison if its point is to compare metrics, rather than to walk through
@@ -123,7 +123,7 @@ fn classifies_scenarios_as_comparisons() {
 }
 
 #[test]
-fn load_chart_attributes_queues_and_responses() {
+fn load_chart_agrees_with_latency_chart_and_queue_metric() {
     let text = "\
 end      4s
 raft     a: 3 nodes
@@ -133,7 +133,7 @@ load     50 keys \"user:{n}\"
 traffic  c: 300/s, 50% get 50% put, 4 clients
 ";
     let session = run_with_series(text, 10_000);
-    let loads = session.loads();
+    let loads = session.node_loads();
     let cells = || loads[0].nodes.iter().flat_map(|(_, cells)| cells);
     let completed: u64 = cells().map(|cell| u64::from(cell.completed)).sum();
     let total_latency: u64 = cells().map(|cell| cell.total_latency.0).sum();
@@ -156,7 +156,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
     let without_message_cost =
         run_with_series(&text.replace("node     message 400us\n", ""), 10_000);
     assert!(
-        without_message_cost.loads()[0]
+        without_message_cost.node_loads()[0]
             .nodes
             .iter()
             .flat_map(|(_, cells)| cells)
@@ -205,7 +205,7 @@ fn fault_interval_lasts_until_recovery() {
 #[test]
 fn crashed_node_receives_no_messages() {
     let session = run_with_series(SCENARIO, 100_000);
-    let loads = session.loads();
+    let loads = session.node_loads();
     let (name, cells) = &loads[0].nodes[1];
     let received: Vec<u32> = cells.iter().map(|cell| cell.messages).collect();
     assert_eq!((loads.len(), name.as_str()), (2, "n2"));

@@ -1,6 +1,6 @@
 //! Tests of checkpoints, the saved simulation states from which a seek replays.
 //!
-//! `Run::progress` measures a state's position in the run, in events. `Session::view` is the state
+//! `Run::progress` measures a state's position in the run, in events. `Session::playback_run` is the state
 //! at the playback position.
 
 use shardlab::LABS;
@@ -41,12 +41,15 @@ fn headless_run_skips_checkpoints_but_seeks_identically() {
             && headless.timeline().checkpoints().len() == 1
     );
     assert_eq!(
-        (interactive.hash(), interactive.final_metrics()),
-        (headless.hash(), headless.final_metrics())
+        (interactive.trace_hash(), interactive.final_metrics()),
+        (headless.trace_hash(), headless.final_metrics())
     );
     for time in [4_000_000, 1_500_000] {
         interactive.seek(Time(time));
         headless.seek(Time(time));
-        assert_eq!(interactive.view().world.hash(), headless.view().world.hash());
+        assert_eq!(
+            interactive.playback_run().world.trace_hash(),
+            headless.playback_run().world.trace_hash()
+        );
     }
 }

@@ -40,7 +40,7 @@ traffic c: 1000000/s, 50 clients\nexpect lost = 0\nexpect always unavailable-now
 expect eventually lost = 0\nexpect sometimes joins = 0\nexpect always joins > 0
 expect linearizable\nexpect p99(b) > 0\n";
     let session = run_to_end(text);
-    let truncated = session.truncated().expect("run should hit the event limit");
+    let truncated = session.truncation().expect("run should hit the event limit");
     assert!(truncated.at < Time(1_000_000) && truncated.events >= 1_000_000, "{truncated:?}");
     assert_eq!(session.end(), truncated.at);
     // The timeline still divides the planned 10 s into 240 buckets.
@@ -54,15 +54,18 @@ expect linearizable\nexpect p99(b) > 0\n";
         // An undecided verdict has no decision time, but still shows what was measured so far.
         assert!(verdict.at.is_none() && verdict.measured.len() > 1 || verdict.measured == "0");
     }
-    assert!(!session.holds());
+    assert!(!session.all_expectations_hold());
     let session = run_to_end("end 10s\nring 3 nodes\ntraffic c: 1000000/s, 50 clients\n");
-    assert!(!session.holds(), "a truncated run should not pass, even without expectations");
+    assert!(
+        !session.all_expectations_hold(),
+        "a truncated run should not pass, even without expectations"
+    );
 }
 
 #[test]
 fn scenario_with_errors_does_not_hold() {
-    assert!(run_to_end(SCENARIO).holds());
-    assert!(!run_to_end(&format!("{SCENARIO}expct lost = 0\n")).holds());
+    assert!(run_to_end(SCENARIO).all_expectations_hold());
+    assert!(!run_to_end(&format!("{SCENARIO}expct lost = 0\n")).all_expectations_hold());
 }
 
 #[test]
@@ -103,7 +106,7 @@ fn unsupported_invariant_is_reported_missing() {
 }
 
 #[test]
-fn unsupported_metric_is_not_zero() {
+fn unsupported_metric_is_reported_missing() {
     for (kind, unsupported) in [
         ("ring 3 nodes", ["collisions", "elections", "fan-out"]),
         ("raft 3 nodes", ["splits", "joins", "receiving-nodes"]),
@@ -200,7 +203,7 @@ fn unexercised_invariant_is_untested() {
                 !tested,
                 "{statements}{negation}{invariant}"
             );
-            assert_eq!(session.holds(), tested && negation.is_empty());
+            assert_eq!(session.all_expectations_hold(), tested && negation.is_empty());
         }
     }
     // A violation counts as tested even if another cluster was idle.

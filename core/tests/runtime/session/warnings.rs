@@ -148,8 +148,8 @@ fn rejected_nemesis_commands_do_not_warn() {
             "seed {seed}\nend 9s\nraft 3 nodes\nnemesis transfer members, every 200ms, from 1s, until 5s\n"
         );
         let session = run_to_end(&text);
-        assert_eq!(warning_lines(&session), [], "{:?}", session.timeline().rejections());
-        rejected += session.timeline().rejections().len();
+        assert_eq!(warning_lines(&session), [], "{:?}", session.timeline().rejected_commands());
+        rejected += session.timeline().rejected_commands().len();
     }
     assert!(rejected > 0, "test should exercise at least one rejection");
 }
@@ -183,7 +183,7 @@ fn pending_command_reports_blocker() {
 }
 
 #[test]
-fn warns_on_command_for_down_or_absent_node() {
+fn warns_on_command_for_down_absent_or_non_voting_node() {
     for (text, line, reason) in [
         (
             "raft 3 nodes\nat 2s crash n3\nat 3s transfer leader to n3",

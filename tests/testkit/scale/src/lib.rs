@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_multiple_extends_the_full_range() {
+    fn scale_multiple_extends_the_seed_range() {
         assert_eq!(Scale::Full { multiple: 1 }.seeds(1, 5..=6), [5, 6]);
         assert_eq!(Scale::Full { multiple: 2 }.seeds(1, 5..=6), [5, 6, 7, 8]);
     }

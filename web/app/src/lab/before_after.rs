@@ -32,8 +32,8 @@ fn period_summary(stats: &PeriodStats) -> PeriodSummary {
         duration: stats.duration.0 as f64,
         succeeded: stats.completed as f64,
         failed: stats.failed as f64,
-        mean: stats.mean.0 as f64,
-        quantiles: stats.percentiles.map(|times| times.map(|latency| latency.0 as f64)),
+        mean_latency: stats.mean.0 as f64,
+        latency_quantiles: stats.percentiles.map(|times| times.map(|latency| latency.0 as f64)),
     }
 }
 
@@ -44,7 +44,7 @@ pub fn BeforeAfter(
     revision: RwSignal<u64>,
 ) -> impl IntoView {
     let split_choices = Memo::new(move |_| {
-        let mut choices = player.lanes.with(first_faults);
+        let mut choices = player.timeline_lanes.with(first_faults);
         if choices.is_empty() {
             choices.push((player.read(|session| session.end().0) / 2, "midpoint".to_owned()));
         }

@@ -23,12 +23,12 @@ pub fn Branches(
     player: Player,
     compared_branch: RwSignal<Option<ComparedBranch>>,
 ) -> impl IntoView {
-    let list = player.watch_run(Session::branches);
+    let list = player.watch_whole_run(Session::branches);
     view! {
         <div class="branches" data-role="branches">
             <p class="muted">"Fork this run, change something, and see where the two diverge."</p>
             <Button label="Fork this run" icon="branch" class="small" shortcut="B" data_role="fork"
-                on_press=move |()| player.fork() />
+                on_press=move |()| player.save_branch() />
             <ul>
                 {move || {
                     list.get()
@@ -99,7 +99,7 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
     let status = RwSignal::new(TraceDiffStatus::InProgress(0));
     Effect::new(move || {
         player.text.track();
-        player.halted.track();
+        player.halted_at.track();
         let comparison = player.read(|session| TraceDiff::new(session, &text));
         // The diff is owned by this effect run, so the next edit cancels it.
         compare_incrementally(player, StoredValue::new_local(Some(comparison)), status);
@@ -125,7 +125,7 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
 /// A branch's stage (the drawing of its clusters), synchronized with the main player's clock.
 #[component]
 pub fn BranchStage(player: Player, branch: ComparedBranch) -> impl IntoView {
-    let branch_player = player.open_sibling(&branch.text);
+    let branch_player = player.open_with_same_files(&branch.text);
     Effect::new(move || branch_player.follow(player));
     branch_player.request_frames();
     let label = format!("Fork: {}", branch.name);

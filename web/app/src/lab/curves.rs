@@ -7,7 +7,7 @@
 use leptos::prelude::*;
 use std::time::Duration;
 
-use super::metrics::{comparison_profile, expectation_bands};
+use super::metrics::{expectation_bands, select_comparison_spec};
 use super::variants::VariantRuns;
 use crate::capitalize;
 use crate::panels::worker_boundary::WorkerBoundary;
@@ -52,13 +52,17 @@ fn plot(
     sorted.sort_by(|a, b| {
         a.numeric_value.unwrap_or_default().total_cmp(&b.numeric_value.unwrap_or_default())
     });
-    let line = |(color, name): (usize, &String)| {
+    let line = |(palette_index, name): (usize, &String)| {
         let point = |variant: &&VariantResult| {
             let value = variant.metric(metric_name, name).map(|metric| metric.value * scale);
             (variant.numeric_value.unwrap_or_default(), value)
         };
         let name = if name.is_empty() { "measured" } else { name };
-        PlotSeries { name: name.to_owned(), color, points: sorted.iter().map(point).collect() }
+        PlotSeries {
+            name: name.to_owned(),
+            palette_index,
+            points: sorted.iter().map(point).collect(),
+        }
     };
     let mut lines: Vec<PlotSeries> = cluster_names.iter().enumerate().map(line).collect();
     lines.retain(|line| line.points.iter().any(|(_, y)| y.is_some()));
@@ -82,7 +86,11 @@ fn plot(
             } else {
                 "USL fit".to_owned()
             };
-            Some(PlotSeries { name, color: line.color + DASHED_COLOR_OFFSET, points })
+            Some(PlotSeries {
+                name,
+                palette_index: line.palette_index + DASHED_COLOR_OFFSET,
+                points,
+            })
         };
         let fitted_lines: Vec<PlotSeries> = lines.iter().filter_map(fitted).collect();
         lines.extend(fitted_lines);
@@ -96,7 +104,11 @@ fn plot(
             .filter_map(|variant| variant.numeric_value)
             .filter(|vnodes| *vnodes > 0.0);
         let points = vnode_counts.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
-        lines.push(PlotSeries { name: "theory".to_owned(), color: DASHED_COLOR_OFFSET, points });
+        lines.push(PlotSeries {
+            name: "theory".to_owned(),
+            palette_index: DASHED_COLOR_OFFSET,
+            points,
+        });
     }
     // Throughput keeps a linear x axis, so that sublinear scaling is visible as a bend.
     let is_x_logarithmic = x_range
@@ -177,8 +189,8 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let curves = Memo::new(move |_| {
         player.text.track();
         player.read(|session| match session.scenario().is_placement_sweep() {
-            true => PLACEMENT_COMPARISON.curves,
-            false => comparison_profile(player.labs, session).curves,
+            true => PLACEMENT_COMPARISON.sweep_curves,
+            false => select_comparison_spec(player.labs, session).sweep_curves,
         })
     });
     let plot_at = move |index: usize| {

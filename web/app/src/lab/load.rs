@@ -60,13 +60,17 @@ fn resolve_metric(loads: &[ClusterLoadView], selected: usize) -> (Vec<usize>, us
 
 /// Returns the heat map of all clusters and the result of `resolve_metric`.
 fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usize>, usize)) {
-    let loads = session.loads();
+    let loads = session.node_loads();
     let (available, shown_index) = resolve_metric(&loads, selected);
     let metric = &LOAD_METRICS[shown_index];
     let has_multiple_clusters = loads.len() > 1;
-    let end = session.end().0 as f64;
-    let mut heat =
-        HeatMapData { title: metric.title, scale: metric.scale, end, ..HeatMapData::default() };
+    let end_micros = session.end().0 as f64;
+    let mut heat = HeatMapData {
+        title: metric.title,
+        scale: metric.scale,
+        end_micros,
+        ..HeatMapData::default()
+    };
     for load in &loads {
         heat.bucket_micros = load.bucket_width.0 as f64;
         for (node, cells) in &load.nodes {

@@ -43,7 +43,7 @@ pub fn points(series: &SeriesView) -> Vec<(u64, f64)> {
 
 /// Selects the metrics by which the clusters of a run are compared.
 #[must_use]
-pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
+pub fn select_comparison_spec(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
     let has_builtin_workload = session
         .scenario()
         .active_clusters()
@@ -55,7 +55,11 @@ pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static Co
         // The Raft lab reaches this arm; its clusters are compared by read latency and staleness.
         None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
         // Precomputed clusters only assign keys to nodes, so there are no requests to compare.
-        None if session.scenario().stores().all(|spec| spec.lab_spec.lab().is_precomputed) => {
+        None if session
+            .scenario()
+            .key_holding_clusters()
+            .all(|spec| spec.lab_spec.lab().precomputes_placement) =>
+        {
             &PLACEMENT_COMPARISON
         }
         None => &REQUEST_COMPARISON,
@@ -96,13 +100,13 @@ pub fn compare_metrics(
     expected: &[String],
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
     let metrics = metrics.iter().filter_map(|entry| {
-        let (keyword, formatted, value, description) =
+        let (keyword, formatted, millionths, description) =
             (entry.keyword, &*entry.formatted, entry.value, entry.description);
         Some(Measurement {
             name: keyword,
             cluster: cluster_index(entry, cluster_names)?,
             formatted,
-            value,
+            millionths,
             description,
         })
     });
@@ -130,7 +134,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     });
     let profile = Memo::new(move |_| {
         player.text.track();
-        player.read(|session| comparison_profile(player.labs, session))
+        player.read(|session| select_comparison_spec(player.labs, session))
     });
     let prefers_current = RwSignal::new(None);
     let shows_current =
@@ -179,7 +183,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let row_order = Memo::new(move |_| {
         let value = |column: usize, index: usize| {
             primary_and_other_metrics
-                .with(|(primary, _)| Some(primary.get(column)?.cells.get(index)?.value as f64))
+                .with(|(primary, _)| Some(primary.get(column)?.cells.get(index)?.millionths as f64))
         };
         sort.sorted_indices(compared_clusters.with(Vec::len), &|column, index| {
             value(column, index).unwrap_or(0.0)

@@ -13,7 +13,7 @@ use leptos::prelude::*;
 use super::before_after::BeforeAfter;
 use super::curves::ParameterSweepResults;
 use super::load::LoadHeatMap;
-use super::metrics::{compare_metrics, comparison_profile, expectation_bands};
+use super::metrics::{compare_metrics, expectation_bands, select_comparison_spec};
 use super::seed_variance::{RunSeedsButton, SeedRange, SeedVariance, seed_ranges};
 use super::stage::Stage;
 use crate::panels::verdicts::Verdicts;
@@ -98,7 +98,7 @@ type OverlayData = RwSignal<Option<OverlayRun>>;
 /// Runs a saved branch or another seed and publishes the result in `overlay`.
 #[component]
 fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> impl IntoView {
-    let overlay_player = player.open_sibling(&text);
+    let overlay_player = player.open_with_same_files(&text);
     let revision = use_aggregation(overlay_player);
     Effect::new(move || {
         revision.track();
@@ -106,7 +106,7 @@ fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> 
             overlay_player.read(|session| (session.latencies(), session.final_metrics()));
         let mut summary =
             summary::summarize_requests(&request_stats_by_cluster(&latencies, &final_metrics));
-        if let Some(halt) = overlay_player.halted.get() {
+        if let Some(halt) = overlay_player.halted_at.get() {
             summary += &format!(
                 " These results end at {}, where the run halted before a long-running statement.",
                 unit::timestamp(halt.0)
@@ -123,7 +123,7 @@ fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> 
 /// Offers the saved branches and the next two seeds as overlays.
 #[component]
 fn OverlayPicker(player: Player, overlay: OverlayData) -> impl IntoView {
-    let branches = player.watch_run(Session::branches);
+    let branches = player.watch_whole_run(Session::branches);
     let seeds = player.watch_text(|session| {
         let seeds = [1, 2].map(|offset| session.scenario().seed.wrapping_add(offset));
         seeds.map(|seed| (format!("seed {seed}"), session.text_with_seed(seed)))
@@ -203,7 +203,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     });
     let profile = Memo::new(move |_| {
         player.text.track();
-        player.read(|session| comparison_profile(player.labs, session))
+        player.read(|session| select_comparison_spec(player.labs, session))
     });
     let cluster_names = player.watch_text(|session| {
         session.scenario().cluster_names().map(String::from).collect::<Vec<String>>()
@@ -220,16 +220,16 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         };
         final_metrics.with(|metrics| cluster_names.with(|names| primary_metrics(metrics, names)))
     });
-    let expected_violation = player.watch_run(|session| {
+    let expected_violation = player.watch_whole_run(|session| {
         let mut verdicts = session.verdicts().into_iter();
         let found = verdicts.find(|verdict| verdict.outcome() == Outcome::ExpectedViolation)?;
         Some((found.label().to_owned(), found.reason))
     });
-    let all_passed = player.watch_run(|session| {
+    let all_passed = player.watch_whole_run(|session| {
         let verdicts = session.verdicts();
         !verdicts.is_empty() && verdicts.iter().all(|it| it.outcome() == Outcome::Held)
     });
-    let complete = player.watch_run(Session::is_complete);
+    let complete = player.watch_whole_run(Session::is_complete);
     let headline = Memo::new(move |_| {
         let (primary, cluster_names, expected_metrics) =
             (&primary.get(), &cluster_names.get(), &expected_metrics.get());
@@ -266,7 +266,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         // With too few responses for latency statistics, use the last caption, provided that all
         // expectations hold.
         let last_caption =
-            player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
+            player.timeline_lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         let has_few_samples =
             responses.iter().map(|stats| stats.completed + stats.failed).sum::<u64>()
                 < summary::MIN_QUANTILE_SAMPLES;
@@ -336,7 +336,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         primary.with(|primary| cluster_names.with(|names| movement_plot(primary, names)))
     });
     // Label partial results as such.
-    let partial_notice = player.watch_run(|session| {
+    let partial_notice = player.watch_whole_run(|session| {
         let [simulated, end] =
             [session.frontier_time().0, session.end().0].map(|at| unit::time(at as f64));
         (!session.is_complete())
@@ -344,7 +344,8 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     });
     // The last caption explains an expected violation.
     let conclusion = Memo::new(move |_| {
-        let last = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
+        let last =
+            player.timeline_lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         last.filter(|_| {
             complete.get()
                 && expected_violation.with(Option::is_some)
@@ -352,7 +353,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         })
     });
     let has_simulated_nodes = player.watch_text(|session| {
-        session.scenario().stores().any(|spec| spec.lab_spec.lab().has_machines)
+        session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().has_machines)
     });
     // Sheets (a lab's HTML tables on the stage) do not fit next to the summary.
     let has_no_sheets = player.watch_text(move |session| {
@@ -412,7 +413,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                 <Tables title="Cluster comparison (dashed line: mean)">
                     <div class="bars" data-role="bars">{move || variance.runs.results.with(|seed_results| {
                         let metrics = cluster_names.with(|names| variance.clear_insignificant_ranks(primary.get(), names));
-                        let nonzero_metrics = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
+                        let nonzero_metrics = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.millionths != 0));
                         nonzero_metrics.map(|compared| cluster_names.with(|names| bars(compared, names, seed_results))).collect_view()
                     })}</div>
                 </Tables>
@@ -478,7 +479,7 @@ fn request_stats(stats: &LatencyView, stale_reads: u64) -> RequestStats {
         p50: latency_quantile(stats, 500),
         p99: latency_quantile(stats, 990),
         closed_loop: stats.closed_loop,
-        timeout: stats.client_timeout.map(|time| time.0 as f64),
+        timeout_in_p99: stats.client_timeout.map(|time| time.0 as f64),
     }
 }
 
@@ -493,7 +494,7 @@ fn latency_plot(
     fault_intervals: Vec<(f64, f64)>,
     bands: Vec<ExpectedBand>,
 ) -> Plot {
-    let line = |name: &str, color: usize, stats: &LatencyView, quantile: usize| {
+    let line = |name: &str, palette_index: usize, stats: &LatencyView, quantile: usize| {
         let point = |(index, times): (usize, &Option<[Duration; 3]>)| {
             (
                 bucket_midpoint(stats.bucket_width, index),
@@ -502,7 +503,7 @@ fn latency_plot(
         };
         PlotSeries {
             name: name.to_owned(),
-            color,
+            palette_index,
             points: stats.percentiles.iter().enumerate().map(point).collect(),
         }
     };
@@ -535,13 +536,13 @@ fn rate_plot(
     counts_of: fn(&LatencyView) -> &Vec<u32>,
     title: &str,
 ) -> Plot {
-    let line = |(color, stats): (usize, &LatencyView)| {
+    let line = |(palette_index, stats): (usize, &LatencyView)| {
         let rate = |count: &u32| Some(f64::from(*count) * 1e6 / stats.bucket_width.0.max(1) as f64);
         let points = counts_of(stats).iter().enumerate();
         let points = points
             .map(|(index, count)| (bucket_midpoint(stats.bucket_width, index), rate(count)))
             .collect();
-        PlotSeries { name: stats.name.clone(), color, points }
+        PlotSeries { name: stats.name.clone(), palette_index, points }
     };
     let lines = latencies.iter().enumerate().map(line).collect();
     let y_axis = AxisSpec { title: "requests", unit: "/s", log: false };
@@ -556,13 +557,13 @@ fn rate_plot(
 }
 
 fn latency_cdf(latencies: &[LatencyView]) -> Plot {
-    let line = |(color, stats): (usize, &LatencyView)| {
+    let line = |(palette_index, stats): (usize, &LatencyView)| {
         let total = stats.cdf.last().map_or(1, |step| step.1) as f64;
         let points = stats
             .cdf
             .iter()
             .map(|(time, count)| (time.0.max(1) as f64, Some(*count as f64 / total)));
-        PlotSeries { name: stats.name.clone(), color, points: points.collect() }
+        PlotSeries { name: stats.name.clone(), palette_index, points: points.collect() }
     };
     Plot {
         title: "Latency CDF".to_owned(),

@@ -28,7 +28,7 @@ pub fn Sheets(
             })
             .collect::<Vec<_>>()
     });
-    let tables = player.watch(Session::tables);
+    let tables = player.watch(Session::column_layouts);
     // A sheet's controls depend on its position among the others, so its key includes them all.
     let key = move |sheet: &(usize, usize)| (*sheet, clusters.get_untracked());
     let sheet = move |(lab, cluster): (usize, usize)| {

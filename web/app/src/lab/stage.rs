@@ -36,7 +36,7 @@ pub fn Stage(
             lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
         })
     });
-    let frames = Memo::new(move |_| {
+    let cluster_bounds = Memo::new(move |_| {
         let ((width, height), footer_height) = (size.get(), footer_height.get());
         if width < 40.0 || height < 40.0 + footer_height {
             Vec::new()
@@ -44,7 +44,7 @@ pub fn Stage(
             split_grid(width, height - footer_height, cluster_count.get())
         }
     });
-    let frame_count = Memo::new(move |_| frames.with(Vec::len));
+    let frame_count = Memo::new(move |_| cluster_bounds.with(Vec::len));
     let stage_context = |lab_ui: &'static LabUi| {
         let lab_clusters = player.watch_text(lab_ui.clusters);
         let clusters = Memo::new(move |_| {
@@ -57,7 +57,7 @@ pub fn Stage(
                     .collect::<Vec<_>>()
             })
         });
-        StageContext { player, thumbnail, clusters, frames }
+        StageContext { player, thumbnail, clusters, cluster_bounds }
     };
     let layers: Vec<_> = player
         .labs
@@ -102,7 +102,7 @@ pub fn Stage(
 pub fn SimulationProgress(player: Player) -> impl IntoView {
     let progress = Memo::new(move |_| player.progress.get());
     let is_waiting =
-        Memo::new(move |_| progress.with(Option::is_some) && player.halted.get().is_none());
+        Memo::new(move |_| progress.with(Option::is_some) && player.halted_at.get().is_none());
     let percent = move || {
         progress.with(|progress| progress.map_or(0, |work| work.done * 100 / work.total.max(1)))
     };
@@ -111,7 +111,7 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
             <div class="preparing" role="status" data-role="preparing">
                 <p>"Simulating …"</p>
                 <progress aria-label="Simulation progress" max="100" value=percent></progress>
-                <button type="button" class="button small" title="Cancel (Esc)" data-role="preparing-cancel" on:click=move |_| player.cancel()>"Cancel"</button>
+                <button type="button" class="button small" title="Cancel (Esc)" data-role="preparing-cancel" on:click=move |_| player.cancel_pending_work()>"Cancel"</button>
             </div>
         </Show>
     }
@@ -121,7 +121,7 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
 #[component]
 pub fn HaltNotice(player: Player) -> impl IntoView {
     let lab_index = Memo::new(move |_| {
-        player.halted.get()?;
+        player.halted_at.get()?;
         let handles_halt = |lab_ui: &&LabUi| {
             lab_ui.halted_view.is_some() && player.read(|session| lab_ui.is_used_by(session))
         };

@@ -3,7 +3,7 @@
 //! Each is drawn in a horizontal *lane*. A verdict is the outcome of an `expect` statement. Times
 //! are simulated microseconds, and `seq` is the sequence number of a trace event.
 //!
-//! The simulation is computed ahead of playback, up to its *frontier*. `player.watch_run` follows
+//! The simulation is computed ahead of playback, up to its *frontier*. `player.watch_whole_run` follows
 //! that computation, and `player.watch_text` follows scenario edits. A *lab* is a kind of cluster
 //! and may add a lane per cluster, such as Raft's terms. A *series* is a metric's values over time.
 
@@ -39,8 +39,11 @@ fn lab_specific_lanes(
     labs: &'static Labs,
     session: &Session,
 ) -> impl Iterator<Item = (usize, TimelineLane)> {
-    let lanes =
-        labs.views.iter().copied().filter_map(|lab_ui| Some((lab_ui.clusters, lab_ui.lane?)));
+    let lanes = labs
+        .views
+        .iter()
+        .copied()
+        .filter_map(|lab_ui| Some((lab_ui.clusters, lab_ui.timeline_lane?)));
     lanes.flat_map(|(clusters_of_lab, lane)| {
         clusters_of_lab(session).into_iter().map(move |cluster| (cluster, lane))
     })
@@ -54,9 +57,9 @@ pub fn Timeline(
 ) -> impl IntoView {
     let lanes_element = NodeRef::<html::Div>::new();
     let size = use_element_size(lanes_element);
-    let lanes = player.lanes;
-    let end = player.watch_run(|session| session.end().0);
-    let computed_until = player.watch_run(|session| session.frontier_time().0);
+    let lanes = player.timeline_lanes;
+    let end = player.watch_whole_run(|session| session.end().0);
+    let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
     let metric_names = player.watch_text(move |session| series_names(player.labs, session));
     let series = Memo::new(move |_| {
         player.run_revision.track();
@@ -70,7 +73,7 @@ pub fn Timeline(
     });
     let playhead_fraction =
         Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
-    let time_label = Memo::new(move |_| unit::clock(player.render_time()));
+    let time_label = Memo::new(move |_| unit::precise_timestamp(player.render_time()));
     let now_and_end_ms =
         Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get() as f64 / 1e3));
     let scrub = move |action: ScrubAction| {
@@ -178,7 +181,7 @@ pub fn Timeline(
             <Show when=move || zoom_range.get().is_some()>
                 <button type="button" class="button small timeline-reset-zoom" on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
             </Show>
-            <p class="visually-hidden">{move || { player.throttled_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
+            <p class="visually-hidden">{move || { player.coarse_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
         </section>
     }
 }

@@ -1,6 +1,6 @@
 //! Playback controls: play, step, speed and run-until.
 //!
-//! `Player::watch_run` and `Player::watch_text` memoize a query of the simulated run and of the
+//! `Player::watch_whole_run` and `Player::watch_text` memoize a query of the simulated run and of the
 //! scenario text, respectively.
 
 use leptos::prelude::*;
@@ -13,7 +13,7 @@ use shardlab_ui::widgets::icon::Icon;
 
 #[component]
 pub fn PlaybackControls(player: Player) -> impl IntoView {
-    let end_micros = player.watch_run(|session| session.end().0);
+    let end_micros = player.watch_whole_run(|session| session.end().0);
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
     view! {
@@ -31,7 +31,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
                     on_press=move |()| player.step_message() />
             </div>
             <p class="playback-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
-                <span class="mono">{move || unit::clock(player.render_time())}</span>
+                <span class="mono">{move || unit::precise_timestamp(player.render_time())}</span>
                 <span class="muted wide-only">{move || format!(" of {}", unit::time(end_micros.get() as f64))}</span>
             </p>
             <SpeedSlider player=player />
@@ -53,16 +53,16 @@ fn SpeedSlider(player: Player) -> impl IntoView {
                 max=max
                 step="1"
                 data-role="speed"
-                aria-valuetext=move || speed::label(player.speed.get())
-                prop:value=move || player.speed.get().to_string()
+                aria-valuetext=move || speed::label(player.speed_index.get())
+                prop:value=move || player.speed_index.get().to_string()
                 on:input=move |event| {
                     if let Ok(index) = event_target_value(&event).parse() {
-                        player.speed.set(index);
+                        player.speed_index.set(index);
                     }
                 }
                 on:keydown=|event| event.stop_propagation()
             />
-            <output>{move || speed::label(player.speed.get())}</output>
+            <output>{move || speed::label(player.speed_index.get())}</output>
         </label>
     }
 }
@@ -104,7 +104,12 @@ pub fn RunUntil(
         event.prevent_default();
         // A query equal to one of these must match an event's kind, not just its description.
         let event_kinds: Vec<&str> = player.read(|session| {
-            player.labs.used_by(session).flat_map(|lab_ui| lab_ui.event_kinds).copied().collect()
+            player
+                .labs
+                .used_by(session)
+                .flat_map(|lab_ui| lab_ui.run_until_event_kinds)
+                .copied()
+                .collect()
         });
         player.run_until(&query.get_untracked(), &event_kinds);
     };

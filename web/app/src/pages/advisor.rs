@@ -496,7 +496,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
                 },
                 format!("{:.2}", candidate.imbalance),
                 format!("{:.1}", candidate.mean_fan_out),
-                unit::percent(candidate.peak_query_share),
+                unit::percent(candidate.busiest_node_query_share),
                 unit::percent(candidate.moved_share),
                 unit::bytes(candidate.moved_bytes as f64 * scale),
                 shard_key::describe_flaw(candidate, &workload).unwrap_or_default(),
@@ -535,7 +535,7 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
             top_value_share,
             candidate.imbalance,
             candidate.mean_fan_out,
-            candidate.peak_query_share,
+            candidate.busiest_node_query_share,
             candidate.moved_share,
             bytes,
         ][column]

@@ -77,7 +77,7 @@ fn Catalog(
         max_seconds: max_seconds.get(),
     });
     let previews = LocalResource::new(preview::load);
-    let themes = scenarios::themes();
+    let themes = scenarios::scenarios_by_theme();
     let total = themes.iter().map(|(_, headers)| headers.len()).sum::<usize>();
     let counts = {
         let themes = themes.clone();
@@ -121,7 +121,7 @@ fn Catalog(
                 // Enter opens the first match.
                 let first = first_match(&filter.get_untracked());
                 if let Some(header) = first {
-                    let _ = window().location().set_hash(&url::gallery(header.name));
+                    let _ = window().location().set_hash(&url::gallery_fragment(header.name));
                 }
             }>
                 <input class="field" type="search" data-role="gallery-search" aria-label="Find a scenario" placeholder="Find a scenario: lease, hot key, quorum …"
@@ -163,7 +163,7 @@ fn Catalog(
 
 /// The first matching scenario, or `None` if the query is empty.
 fn first_match(filter: &GalleryFilter) -> Option<&'static ScenarioHeader> {
-    let all = scenarios::themes().into_iter().flat_map(|(_, headers)| headers);
+    let all = scenarios::scenarios_by_theme().into_iter().flat_map(|(_, headers)| headers);
     all.filter(|_| !filter.query.trim().is_empty()).find(|header| filter.matches(header))
 }
 
@@ -188,12 +188,12 @@ const LEVELS: [(Level, &str); 3] = [
 fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
     let step = |name: &&'static str| {
         let title = scenarios::header(name).map_or(*name, |header| header.title);
-        view! { <li><a href=url::gallery(name)>{title}</a></li> }
+        view! { <li><a href=url::gallery_fragment(name)>{title}</a></li> }
     };
     view! {
         <li class="path">
             <h2>{path.title}</h2>
-            <p class="muted">{format!("You will learn {}.", path.outcome)}</p>
+            <p class="muted">{format!("You will learn {}.", path.learning_outcome)}</p>
             <ol>{path.steps.iter().map(step).collect_view()}</ol>
             {path.own_data_link.map(|(text, route)| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{text}</a></p> })}
         </li>
@@ -206,7 +206,7 @@ fn ImportHistoryLink() -> impl IntoView {
     let OpenHistoryImport(open) = expect_context();
     // The checker is a panel of the lab page, which needs a scenario to open. The link uses the
     // gallery scenario named `one-order`.
-    let address = format!("{}&view=history", url::gallery("one-order"));
+    let address = format!("{}&view=history", url::gallery_fragment("one-order"));
     view! {
         <p class="topic-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Check your own history"</a></p>
     }
@@ -234,7 +234,7 @@ fn Card(
         header.summary.split_at(header.summary.find("? ").map_or(0, |index| index + 1));
     view! {
         <li class="card" data-scenario=header.name hidden=move || !filter.with(|filter| filter.matches(header))>
-            <a class="card-link" href=url::gallery(header.name)>
+            <a class="card-link" href=url::gallery_fragment(header.name)>
                 <Picture preview=preview />
                 <div class="card-text">
                     <h3>{header.title}</h3>

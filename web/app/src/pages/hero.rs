@@ -2,7 +2,7 @@
 //!
 //! `static/index.html` repeats the text and layout, to show them before the wasm module arrives.
 //!
-//! `Player` runs the simulation; its `inject` adds a scenario command at the current time. `Stage`
+//! `Player` runs the simulation; its `inject_statement` adds a scenario command at the current time. `Stage`
 //! draws the cluster, and `Caption` shows the scenario's narration.
 
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub fn Hero(
     text: &'static str,
 ) -> impl IntoView {
     let player = Player::open(use_labs(), text);
-    player.speed.set(SPEED_INDEX);
+    player.speed_index.set(SPEED_INDEX);
     player.playing.set(true);
     // Start the simulation after the first paint.
     request_animation_frame(move || set_timeout(move || player.request_frames(), Duration::ZERO));
@@ -69,7 +69,10 @@ pub fn Hero(
     let moved_before = RwSignal::new(0);
     let add_node = move |()| {
         moved_before.set(totals.get_untracked().moved);
-        player.inject(&format!("join {}", player.read(|session| session.next_node_name(None))));
+        player.inject_statement(&format!(
+            "join {}",
+            player.read(|session| session.next_node_name(None))
+        ));
         player.play();
     };
     let crashed_node = player.watch_snapshot(|snapshot| {
@@ -89,7 +92,7 @@ pub fn Hero(
     });
     let crash_or_restart = move |()| {
         if let Some(name) = crashed_node.get_untracked() {
-            player.inject(&format!("restart {name}"));
+            player.inject_statement(&format!("restart {name}"));
             player.play();
             return;
         }
@@ -106,13 +109,13 @@ pub fn Hero(
                 .map(|node| node.name.clone())
         });
         if let Some(name) = victim {
-            player.inject(&format!("crash {name}"));
+            player.inject_statement(&format!("crash {name}"));
             player.play();
         }
     };
     let link = move || {
         player.text.track();
-        player.read(|session| format!("#{}", session.link()))
+        player.read(|session| format!("#{}", session.share_link()))
     };
     let moved_fraction = move || {
         let KeyTotals { keys, moved, .. } = totals.get();
@@ -148,8 +151,8 @@ pub fn Hero(
                         {move || if player.playing.get() { "Pause" } else { "Play" }}
                     </button>
                     " at "
-                    <span class="mono">{move || unit::clock(player.clock.get() / 1000 * 1000)}</span>
-                    {move || format!(", {} of real time", speed::label(player.speed.get()))}
+                    <span class="mono">{move || unit::precise_timestamp(player.clock.get() / 1000 * 1000)}</span>
+                    {move || format!(", {} of real time", speed::label(player.speed_index.get()))}
                 </p>
                 <nav class="hero-questions" aria-label="Common questions">
                     <h2>"Common questions"</h2>

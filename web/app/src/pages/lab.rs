@@ -2,7 +2,7 @@
 //!
 //! The *stage* is the central drawing area, and the *script* is the scenario text. A *verdict* is
 //! the result of an `expect` line. A *branch* is a saved version of the scenario to compare with.
-//! `Player::watch_text` and `Player::watch_run` memoize queries of the text and of the whole run.
+//! `Player::watch_text` and `Player::watch_whole_run` memoize queries of the text and of the whole run.
 //!
 //! Within this page, a *lab* is one kind of simulated system, such as Raft, and its `LabUi`
 //! supplies views and panels. *Captions* are the scenario's narration. `SeedVariance` holds reruns
@@ -50,7 +50,7 @@ use shardlab_ui::widgets::live_region::LiveRegion;
 use shardlab_ui::widgets::media::use_media_query;
 use shardlab_ui::widgets::menu::Menu;
 use shardlab_ui::widgets::notice::{Notice, NoticeBar, NoticeLevel};
-use shardlab_ui::widgets::preferences::use_stored;
+use shardlab_ui::widgets::preferences::use_preference;
 use shardlab_ui::widgets::seed::NewSeed;
 use shardlab_ui::widgets::splitter::{PanelWidth, Splitter};
 use shardlab_ui::widgets::tabs::Tabs;
@@ -149,13 +149,13 @@ pub fn Lab(
     });
     Effect::new(move || {
         // Set when "run until" reaches the end of the run without finding the requested event.
-        if let Some(text) = player.missed_breakpoint.get() {
+        if let Some(text) = player.unmatched_run_until.get() {
             let text = format!("No later event matches “{text}”; the run has ended.");
             notice.set(Some(Notice::new(NoticeLevel::Info, text)));
         }
     });
-    let truncated =
-        player.watch_run(|session| session.truncated().map(|truncation| truncation.message()));
+    let truncated = player
+        .watch_whole_run(|session| session.truncation().map(|truncation| truncation.message()));
     Effect::new(move || {
         if let Some(truncated) = truncated.get() {
             let text = format!("{truncated} Pending expectations remain undecided.");
@@ -174,7 +174,7 @@ pub fn Lab(
             let verdicts =
                 session.verdicts().into_iter().map(|it| mask_unrevealed(it, hidden_from));
             let verdict_summary =
-                summary(&verdicts.collect::<Vec<_>>(), session.truncated().is_some());
+                summary(&verdicts.collect::<Vec<_>>(), session.truncation().is_some());
             // Lines with errors are not checked, so the count alone would mislead.
             let has_errors = session.diagnostics().iter().any(|diagnostic| !diagnostic.is_warning);
             if has_errors && !verdict_summary.is_empty() {
@@ -184,7 +184,7 @@ pub fn Lab(
             }
         })
     });
-    let branches_note = player.watch_run(|session| match session.branches().len() {
+    let branches_note = player.watch_whole_run(|session| match session.branches().len() {
         0 => String::new(),
         count => format!("{count} saved"),
     });
@@ -212,12 +212,12 @@ pub fn Lab(
     });
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
-        let mut stores = session.scenario().stores();
+        let mut stores = session.scenario().key_holding_clusters();
         stores.any(|spec| spec.lab_spec.lab().has_machines)
     });
     let has_captions = player.watch_text(Session::has_captions);
     let panel_view = move |panel: &'static Panel| {
-        view! { <Collapsible name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Collapsible> }
+        view! { <Collapsible name=panel.name title=panel.title open=panel.initially_open>{(panel.view)(player, notice)}</Collapsible> }
     };
     // Keyed by name, so a panel keeps its state while its lab is in use.
     let panels = move |panels_of: fn(&LabUi) -> &'static [Panel]| {
@@ -317,11 +317,11 @@ pub fn Lab(
                     <section class="side inspector-side" aria-label="Inspector and results">
                         <div id="panel-inspect" class="side-section">
                             <Collapsible name="inspector" title="Inspector"><Inspector player=player /></Collapsible>
-                            {panels(|lab_ui| lab_ui.panels)}
+                            {panels(|lab_ui| lab_ui.inspector_panels)}
                             <Show when=move || has_key_lookup.get()>
                                 <Collapsible name="where" title="Key lookup" open=false><KeyLookup player=player /></Collapsible>
                                 <Collapsible name="keys" title="Import keys" open=false><KeyImportPanel player=player notice=notice /></Collapsible>
-                                {player.labs.views.iter().flat_map(|lab_ui| lab_ui.tool_panels).map(panel_view).collect_view()}
+                                {player.labs.views.iter().flat_map(|lab_ui| lab_ui.shard_key_panels).map(panel_view).collect_view()}
                             </Show>
                         </div>
                         <div id="panel-results" class="side-section">
@@ -362,7 +362,7 @@ pub fn Lab(
 
 /// Whether a side panel is open, and a toggle that stores the choice under `name`.
 fn use_side_panel(name: &'static str, default: bool) -> (RwSignal<bool>, Callback<()>) {
-    let (stored, set_stored) = use_stored(name);
+    let (stored, set_stored) = use_preference(name);
     let initial = stored.get_untracked();
     let open = RwSignal::new(if initial.is_empty() { default } else { initial != "no" });
     let toggle = Callback::new(move |()| {
@@ -416,7 +416,7 @@ fn NextScenario(player: Player) -> impl IntoView {
     });
     view! {
         {move || next.get().map(|(name, title)| view! {
-            <p class="next-step">"Next on this path: "<a data-role="next-step" href=url::gallery(name)>{title}</a></p>
+            <p class="next-step">"Next on this path: "<a data-role="next-step" href=url::gallery_fragment(name)>{title}</a></p>
         })}
     }
 }
@@ -448,7 +448,7 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
 #[must_use]
 pub fn url_state_of(player: Player, embed: bool) -> UrlState {
     UrlState {
-        encoded_scenario: player.read(Session::link),
+        encoded_scenario: player.read(Session::share_link),
         time_micros: Some(player.read(Session::seek_target).0),
         selection: player.selection.get_untracked(),
         stage_mode: Some(player.stage_mode.get_untracked())
@@ -460,10 +460,10 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
 /// The latest verdict, caption, fault or protocol event on the timeline, for screen readers.
 fn screen_reader_announcement(player: Player) -> Memo<String> {
     Memo::new(move |_| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         player.playing.track();
         let now = player.clock.get_untracked();
-        player.lanes.with(|lanes| {
+        player.timeline_lanes.with(|lanes| {
             let newest = |marks: &[MarkerView]| {
                 let after = marks.partition_point(|mark| mark.at.0 <= now);
                 after.checked_sub(1).map(|index| (marks[index].at.0, marks[index].text.clone()))
@@ -505,11 +505,11 @@ fn latest_verdict(verdicts: &[(MarkerView, Outcome)], now: u64) -> Option<(u64, 
 
 /// Opens a scenario at the time and with the selection given by `url_state`.
 #[must_use]
-pub fn open(labs: &'static Labs, text: &str, url_state: &UrlState) -> Player {
+pub fn open_player(labs: &'static Labs, text: &str, url_state: &UrlState) -> Player {
     let player = Player::open(labs, text);
     let end = player.read(|session| session.end().0);
-    player.speed.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
-    shardlab_ui::shell::save_scenario(text);
+    player.speed_index.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
+    shardlab_ui::shell::save_scenario_for_crash(text);
     if let Some(at) = url_state.time_micros {
         player.seek(at);
     }

@@ -58,7 +58,7 @@ pub const HISTORY_THEME: &str = "Client histories";
 pub struct LearningPath {
     pub title: &'static str,
     /// Completes the sentence "You will learn ...".
-    pub outcome: &'static str,
+    pub learning_outcome: &'static str,
     /// Scenario names. A scenario is on at most one path, so its successor is unique.
     pub steps: &'static [&'static str],
     /// Label and route of a page that accepts the user's own data.
@@ -68,7 +68,7 @@ pub struct LearningPath {
 pub const LEARNING_PATHS: [LearningPath; 3] = [
     LearningPath {
         title: "Choose a shard key",
-        outcome: "which strategy to use, how many shards you need, and what a hot key costs",
+        learning_outcome: "which strategy to use, how many shards you need, and what a hot key costs",
         steps: &[
             "four-to-five",
             "paper-eight-to-nine",
@@ -85,7 +85,7 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
     },
     LearningPath {
         title: "Understand consensus",
-        outcome: "how a leader is elected, when entries commit, and which reads are linearizable",
+        learning_outcome: "how a leader is elected, when entries commit, and which reads are linearizable",
         steps: &[
             "raft-election",
             "raft-leader-falls",
@@ -100,7 +100,7 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
     },
     LearningPath {
         title: "Prepare for an interview",
-        outcome: "about replication, quorums, transactions and load, each demonstrated by a run",
+        learning_outcome: "about replication, quorums, transactions and load, each demonstrated by a run",
         steps: &[
             "crash-three-copies",
             "quorum-strict",
@@ -270,7 +270,7 @@ const FEATURED: [&str; 17] = [
 
 /// Scenarios grouped by theme. Those without a theme come last.
 #[must_use]
-pub fn themes() -> Vec<(&'static str, Vec<&'static ScenarioHeader>)> {
+pub fn scenarios_by_theme() -> Vec<(&'static str, Vec<&'static ScenarioHeader>)> {
     let titles = THEMES.iter().map(|(title, _)| *title).chain(["More"]);
     let mut themes: Vec<_> = titles.map(|title| (title, Vec::new())).collect();
     for header in HEADERS {
@@ -317,7 +317,7 @@ mod tests {
 
     #[test]
     fn every_scenario_is_in_the_gallery_once() {
-        let shown: usize = themes().iter().map(|(_, headers)| headers.len()).sum();
+        let shown: usize = scenarios_by_theme().iter().map(|(_, headers)| headers.len()).sum();
         assert_eq!(shown, HEADERS.len());
         assert!(HEADERS.iter().all(|header| source_of(header.name).contains(header.title)));
         for name in FEATURED {
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_leads_from_each_scenario_to_the_next() {
+    fn learning_paths_are_disjoint_and_link_each_scenario_to_the_next() {
         let title = |name| header(name).expect("the scenario should exist").title;
         let mut seen: Vec<&str> = Vec::new();
         for path in &LEARNING_PATHS {

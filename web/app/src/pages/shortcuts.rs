@@ -1,8 +1,8 @@
 //! Keyboard shortcuts of the lab page.
 //!
-//! The player controls playback; `inject` adds a scenario statement at the current time. The stage
+//! The player controls playback; `inject_statement` adds a scenario statement at the current time. The stage
 //! is the main drawing area, and a caption is narration that a scenario shows at a given time.
-//! `fork` saves the current scenario as a branch. Times are simulated microseconds.
+//! `save_branch` saves the current scenario as a branch. Times are simulated microseconds.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -104,7 +104,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "," => player.step_back(),
         ">" | "<" => {
             let forward = key == ">";
-            caption::step(player, forward);
+            caption::seek_adjacent_caption(player, forward);
         }
         "m" | "M" => player.step_message(),
         "ArrowRight" => player.seek(now + step),
@@ -118,8 +118,8 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "c" | "C" => toggle_crash(player),
         "x" | "X" => act_on_selected(player, |name| format!("partition {name}")),
         "l" | "L" => act_on_selected(player, |name| format!("leave {name}")),
-        "h" | "H" => player.inject("heal"),
-        "b" | "B" => player.fork(),
+        "h" | "H" => player.inject_statement("heal"),
+        "b" | "B" => player.save_branch(),
         "e" | "E" => return Some(PageCommand::FocusEditor),
         "s" | "S" => return Some(PageCommand::Share),
         "t" | "T" => return Some(PageCommand::ToggleMessages),
@@ -131,7 +131,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
             if player
                 .read(|session| session.startup_progress().is_none() && session.has_pending_work())
             {
-                player.cancel();
+                player.cancel_pending_work();
             }
             player.clear_selection();
             return Some(PageCommand::Close);
@@ -147,7 +147,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
 
 /// Seeks to the next or previous fault, protocol event or caption in the timeline's lanes.
 fn jump_to_marker(player: Player, now: u64, forward: bool) {
-    let target = player.lanes.with_untracked(|lanes| {
+    let target = player.timeline_lanes.with_untracked(|lanes| {
         let marks = lanes.faults.iter().chain(&lanes.protocol_events).chain(&lanes.captions);
         let times = marks.map(|mark| mark.at.0);
         if forward {
@@ -172,7 +172,7 @@ fn selected_node(player: Player) -> Option<String> {
 
 fn act_on_selected(player: Player, statement: impl Fn(&str) -> String) {
     if let Some(name) = selected_node(player) {
-        player.inject(&statement(&name));
+        player.inject_statement(&statement(&name));
     }
 }
 
@@ -199,6 +199,6 @@ fn select_nth_node(player: Player, digit: &str) {
     });
     if let Some(name) = name {
         let extend_selection = false;
-        player.select(SelectedItem::Node(name), extend_selection);
+        player.toggle_selection(SelectedItem::Node(name), extend_selection);
     }
 }

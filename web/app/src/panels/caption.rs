@@ -27,9 +27,9 @@ fn caption_times(marks: &[MarkerView]) -> Vec<u64> {
 
 /// Seeks to the next or previous caption; the end of the run follows the last one. Returns whether
 /// there was a target.
-pub fn step(player: Player, forward: bool) -> bool {
+pub fn seek_adjacent_caption(player: Player, forward: bool) -> bool {
     let now = player.clock.get_untracked();
-    let times = player.lanes.with_untracked(|lanes| caption_times(&lanes.captions));
+    let times = player.timeline_lanes.with_untracked(|lanes| caption_times(&lanes.captions));
     let target = if forward {
         let end = player.read(|session| session.end().0);
         let has_captions = !times.is_empty();
@@ -52,7 +52,8 @@ pub fn CaptionSteps(
     #[prop(into)]
     on_edit_from_here: Callback<()>,
 ) -> impl IntoView {
-    let times = Memo::new(move |_| player.lanes.with(|lanes| caption_times(&lanes.captions)));
+    let times =
+        Memo::new(move |_| player.timeline_lanes.with(|lanes| caption_times(&lanes.captions)));
     let steps_reached = Memo::new(move |_| {
         let now = player.clock.get();
         times.with(|times| times.partition_point(|at| *at <= now))
@@ -81,10 +82,10 @@ pub fn CaptionSteps(
         <Show when=move || times.with(|times| !times.is_empty())>
             <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
                 <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
-                    disabled=at_start on_press=move |()| { step(player, false); } />
+                    disabled=at_start on_press=move |()| { seek_adjacent_caption(player, false); } />
                 <span class="steps-position" data-role="steps-position" class:muted=move || hidden.get()>{position}</span>
                 <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
-                    disabled=at_end on_press=move |()| { step(player, true); } />
+                    disabled=at_end on_press=move |()| { seek_adjacent_caption(player, true); } />
                 <Button label="Edit from here" icon="branch" class="plain small" data_role="edit-from-here" on_press=edit_from_here />
                 <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
             </div>

@@ -12,14 +12,15 @@ pub fn EmptyStage(player: Player) -> impl IntoView {
     // Re-evaluated when the scenario text changes. Vertically partitioned tables are drawn without
     // a cluster, so they also count as content.
     let empty = player.watch_text(|session| {
-        session.scenario().cluster_names().next().is_none() && Session::tables(session).is_empty()
+        session.scenario().cluster_names().next().is_none()
+            && Session::column_layouts(session).is_empty()
     });
     view! {
         <Show when=move || empty.get()>
             <div class="stage-empty" data-role="stage-empty">
                 <p>"The scenario defines no cluster. Start with one of these lines:"</p>
                 <div class="button-row">
-                    {player.labs.views.iter().map(|lab_ui| lab_ui.starter_line).map(|line| view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }).collect_view()}
+                    {player.labs.views.iter().map(|lab_ui| lab_ui.starter_declaration).map(|line| view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }).collect_view()}
                 </div>
             </div>
         </Show>

@@ -198,7 +198,7 @@ impl KeyImport {
             attach_file(self.player, &name, &column_csv);
             let configured = self.player.read(|session| session.requested_column(&name));
             if configured.as_ref() != Some(&selector) {
-                self.player.rewrite(&Edit::LoadFile { file: &name, column: &selector });
+                self.player.apply_edit(&Edit::LoadFile { file: &name, column: &selector });
             }
             self.report(
                 if multiline_row.is_some() { NoticeLevel::Error } else { NoticeLevel::Success },
@@ -325,7 +325,7 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
                 ),
             );
         } else {
-            player.rewrite(&Edit::LoadKeys(&keys));
+            player.apply_edit(&Edit::LoadKeys(&keys));
             import.report(
                 NoticeLevel::Success,
                 format!("Added {} keys to the scenario.", unit::with_commas(keys.len() as u64)),

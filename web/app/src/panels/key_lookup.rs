@@ -11,7 +11,7 @@ pub fn KeyLookup(player: Player) -> impl IntoView {
     let lookups = Memo::new(move |_| {
         // Recompute when the scenario text changes, and a few times a second during playback.
         player.text.track();
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         let key = player.lookup_key.get();
         if key.is_empty() { Vec::new() } else { player.read(|session| session.locate_key(&key)) }
     });

@@ -21,7 +21,7 @@ struct FaultTargets {
 }
 
 fn targets(session: &Session) -> FaultTargets {
-    let stores = || session.scenario().stores();
+    let stores = || session.scenario().key_holding_clusters();
     FaultTargets {
         has_nodes: stores().any(|spec| spec.lab_spec.lab().has_machines),
         has_consensus_group: stores().any(|spec| spec.lab_spec.lab().is_consensus_group),
@@ -31,7 +31,7 @@ fn targets(session: &Session) -> FaultTargets {
 #[component]
 pub fn Nemesis(player: Player) -> impl IntoView {
     let targets = player.watch_text(targets);
-    let configured = player.watch_text(Session::nemesis);
+    let configured = player.watch_text(Session::nemesis_faults);
     // An option's value is an index into `FAULT_MIXES`, `CUSTOM_MIX`, or empty for no nemesis.
     let selected_value = Memo::new(move |_| {
         let has_consensus_group = targets.get().has_consensus_group;
@@ -52,7 +52,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
             return;
         }
         let text = mix.map(|mix| fault_keywords(mix, targets.get_untracked().has_consensus_group));
-        player.rewrite(&Edit::Nemesis(text.as_deref()));
+        player.apply_edit(&Edit::Nemesis(text.as_deref()));
     };
     let description = move || {
         if !targets.get().has_nodes {
@@ -104,7 +104,7 @@ mod tests {
     use shardlab::LABS;
 
     #[test]
-    fn every_mix_parses() {
+    fn every_fault_mix_parses() {
         let text = "raft 3 nodes\nat 1s crash n1\nend 8s\n";
         for mix in &FAULT_MIXES {
             let mut session = Session::open(LABS, text);

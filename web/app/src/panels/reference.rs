@@ -9,7 +9,7 @@ use shardlab_ui::player::session::{ReferenceEntry, ReferenceSection, search_refe
 
 /// Appends a line to the scenario.
 pub fn add_line(player: Player, line: &str) {
-    player.edit(&with_line(&player.text.get_untracked(), line));
+    player.replace_scenario(&with_line(&player.text.get_untracked(), line));
 }
 
 #[component]

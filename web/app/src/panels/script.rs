@@ -22,7 +22,8 @@ pub fn Script(player: Player) -> impl IntoView {
         })
     });
     // Runtime warnings are known once the run ends. The trace hash signals that the run changed.
-    let final_hash = player.watch_run(|session| session.is_complete().then(|| session.hash()));
+    let final_hash =
+        player.watch_whole_run(|session| session.is_complete().then(|| session.trace_hash()));
     let diagnostics = Memo::new(move |_| {
         player.text.track();
         final_hash.with(|_| ());
@@ -65,7 +66,7 @@ pub fn Script(player: Player) -> impl IntoView {
             compute_completions=completions
             current_line=current
             max_bytes=MAX_SOURCE_BYTES
-            on_edit=move |text: String| player.edit(&text)
+            on_edit=move |text: String| player.replace_scenario(&text)
             on_undo=move |is_undo: bool| if is_undo { player.undo() } else { player.redo() }
         />
     }

@@ -1,7 +1,7 @@
 //! Space-time (Lamport) diagram: a horizontal lifeline per node and an arrow per message.
 //!
 //! Times are in microseconds, and `seq` is the sequence number of a trace event. The `false` passed
-//! to `player.select` replaces the selection instead of adding to it.
+//! to `player.toggle_selection` replaces the selection instead of adding to it.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -169,7 +169,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     // Width and height in pixels.
     let size = use_element_size(node);
     let diagram = Memo::new(move |_| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         player
             .snapshot
             .with_untracked(|snapshot| player.read(|session| build_diagram(session, snapshot)))
@@ -210,7 +210,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
             if is_backward { seqs.max() } else { seqs.min() }
         });
         if let Some(seq) = next {
-            player.select(SelectedItem::Event(seq), false);
+            player.toggle_selection(SelectedItem::Event(seq), false);
         }
     };
     view! {
@@ -248,7 +248,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                                 view! {
                                     <line class="spacetime-lifeline" x1=format_px(LABEL_WIDTH) x2="100%" y1=format_px(y) y2=format_px(y)></line>
                                     <text class="spacetime-name" x=format_px(LABEL_WIDTH - 10.0) y=format_px(y + 4.0) text-anchor="end"
-                                        on:click=move |_| player.select(item.clone(), false)>
+                                        on:click=move |_| player.toggle_selection(item.clone(), false)>
                                         {name.clone()}
                                     </text>
                                 }
@@ -288,7 +288,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                                 let shape = if dot.fault { TRIANGLE_PATH } else { CIRCLE_PATH };
                                 view! {
                                     <g class=if dot.fault { "spacetime-dot fault" } else { "spacetime-dot" } transform=format!("translate({},{})", format_px(x), format_px(y))
-                                        on:click=move |_| player.select(SelectedItem::Event(seq), false)>
+                                        on:click=move |_| player.toggle_selection(SelectedItem::Event(seq), false)>
                                         <title>{dot.text.clone()}</title>
                                         <path d=shape></path>
                                     </g>
@@ -340,7 +340,7 @@ fn MessageLine(
         if selected { " selected" } else { "" }
     );
     view! {
-        <g class=class on:click=move |_| player.select(SelectedItem::Event(seq), false)>
+        <g class=class on:click=move |_| player.toggle_selection(SelectedItem::Event(seq), false)>
             <title>{text}</title>
             <path class="arrow-hit-area" d=path.clone()></path>
             <path class="arrow-line" d=path></path>

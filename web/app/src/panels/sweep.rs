@@ -15,7 +15,7 @@ use web_sys::{Element, HtmlElement, HtmlInputElement};
 use super::nemesis::Nemesis;
 use super::shrink::{Shrink, ShrinkPanel};
 use super::worker_boundary::WorkerBoundary;
-use shardlab_layout::seed_grid::{MAX_CELLS, SeedStatus, tally, visible_indices};
+use shardlab_layout::seed_grid::{MAX_CELLS, SeedStatus, count_failures, visible_indices};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::key_source::Files;
 use shardlab_ui::player::session::{Session, with_seed};
@@ -346,7 +346,9 @@ fn Failures(sweep: Sweep) -> impl IntoView {
         })
     });
     let counts = Memo::new(move |_| {
-        sweep.reports.with(|seeds| tally(seeds.iter().flat_map(|seed| &seed.failed_expectations)))
+        sweep
+            .reports
+            .with(|seeds| count_failures(seeds.iter().flat_map(|seed| &seed.failed_expectations)))
     });
     let row = move |report: SeedReport| {
         let text = sweep.scenario_with(report.seed);

@@ -17,7 +17,7 @@ pub fn Trace(player: Player) -> impl IntoView {
     let verbose = RwSignal::new(false);
     // Throttled during playback to stay readable.
     let lines = Memo::new(move |_| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         let is_verbose = verbose.get();
         player.read(|session| {
             let end = session.seq_after(Time(session.now().0));

@@ -75,14 +75,14 @@ fn errors_notice(error_count: usize) -> Option<String> {
 
 #[component]
 pub fn Verdicts(player: Player) -> impl IntoView {
-    let verdicts = player.watch_run(|session| {
+    let verdicts = player.watch_whole_run(|session| {
         let numbered = session.verdicts().into_iter().enumerate();
         let all = numbered
             .map(|(index, verdict)| (verdict, untested_notice(&session.untested_conjuncts(index))));
         all.collect::<Vec<_>>()
     });
     let truncated =
-        player.watch_run(|session| session.truncated().map(|truncated| truncated.message()));
+        player.watch_whole_run(|session| session.truncation().map(|truncated| truncated.message()));
     let error_count = player.watch_text(|session| {
         session.diagnostics().iter().filter(|diagnostic| !diagnostic.is_warning).count()
     });

@@ -8,7 +8,7 @@ use shardlab_layout::comparison_spec::{ComparisonSpec, REQUEST_COMPARISON, Summa
 
 pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
     // The main table's metrics, each with its column header.
-    primary: &[
+    primary_metrics: &[
         ("throughput", "commits"),
         ("p50", "p50"),
         ("p99", "p99"),
@@ -35,7 +35,7 @@ fn summarize(input: &SummaryInput<'_>) -> Option<String> {
 /// Names the fastest protocol that kept the total consistent, and any faster one that did not.
 fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> String {
     let cell = |name: &str, index: usize| find_cells(metrics, name).get(index);
-    let value = |name: &str, index: usize| cell(name, index).map_or(0, |cell| cell.value);
+    let value = |name: &str, index: usize| cell(name, index).map_or(0, |cell| cell.millionths);
     let formatted =
         |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
     let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
@@ -78,9 +78,9 @@ mod tests {
     #[test]
     fn summary_names_fastest_consistent_protocol() {
         let metric = |name: &str, cells: [(&str, i64); 2]| {
-            let cell = |(formatted, value): (&str, i64)| MetricCell {
+            let cell = |(formatted, millionths): (&str, i64)| MetricCell {
                 formatted: formatted.into(),
-                value,
+                millionths,
                 ..MetricCell::default()
             };
             ComparedMetric {

@@ -37,7 +37,7 @@ pub const UI: LabUi = LabUi {
     // Show metrics as of the playback position, not for the whole run.
     has_live_metrics: true,
     comparison: Some(&comparison::TRANSFER_COMPARISON),
-    starter_line: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
+    starter_declaration: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
     ..LabUi::DEFAULT
 };
 
@@ -118,7 +118,10 @@ fn node_button(player: Player, node: &BankNodeView) -> impl IntoView + use<> {
     let node_name = name.to_owned();
     let on_click = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
-        player.select(SelectedItem::Node(node_name.clone()), /* extend_selection */ false);
+        player.toggle_selection(
+            SelectedItem::Node(node_name.clone()),
+            /* extend_selection */ false,
+        );
     };
     view! {
         <button type="button" class="machine" class:off=!is_up data-role="bank-node" data-node=name.to_owned() on:click=on_click>
@@ -152,7 +155,7 @@ fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl 
         ["commit", "abort"].map(|decision| {
             let command = format!("resolve {} {decision}", node.name);
             let label = format!("Force {decision} on {}", node.name);
-            view! { <button type="button" class="button small" data-role="resolve" aria-label=label on:click=move |_| player.inject(&command)>{format!("Force {decision}")}</button> }
+            view! { <button type="button" class="button small" data-role="resolve" aria-label=label on:click=move |_| player.inject_statement(&command)>{format!("Force {decision}")}</button> }
         })
     });
     view! {

@@ -12,13 +12,13 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::{Chart, Tables};
 
 fn imbalance_plot(banks: &[Imbalance]) -> Plot {
-    let lines = banks.iter().enumerate().map(|(color, bank)| {
+    let lines = banks.iter().enumerate().map(|(palette_index, bank)| {
         let point = |(bucket, peak): (usize, &u64)| {
             (bucket as f64 * bank.interval.0 as f64, Some(*peak as f64))
         };
         PlotSeries {
             name: bank.name.clone(),
-            color,
+            palette_index,
             points: bank.peaks.iter().enumerate().map(point).collect(),
         }
     });
@@ -81,8 +81,8 @@ fn latency_rows(costs: &[TransferCost]) -> Vec<[String; 4]> {
 /// The imbalance chart and the cost tables, shown once a transfer has committed.
 #[component]
 pub(crate) fn Charts(player: Player) -> impl IntoView {
-    let costs = player.watch_run(view_model::transfer_costs);
-    let imbalances = player.watch_run(view_model::imbalances);
+    let costs = player.watch_whole_run(view_model::transfer_costs);
+    let imbalances = player.watch_whole_run(view_model::imbalances);
     let plot = Memo::new(move |_| imbalance_plot(&imbalances.read()));
     let cost_rows = Signal::derive(move || costs.read().iter().map(cost_row).collect());
     let latencies = Signal::derive(move || latency_rows(&costs.read()));

@@ -17,13 +17,13 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <Generators player=player cluster=cluster is_thumbnail=is_thumbnail /> }.into_any()
     }),
-    tool_panels: &[Panel {
+    shard_key_panels: &[Panel {
         name: "ids",
         title: "ID decoder",
-        open: false,
+        initially_open: false,
         view: |player, _| view! { <decoder::IdDecoder player=player /> }.into_any(),
     }],
-    starter_line: "ids a: snowflake, 3 nodes, 1000/s each, 10000 ids",
+    starter_declaration: "ids a: snowflake, 3 nodes, 1000/s each, 10000 ids",
     ..LabUi::DEFAULT
 };
 
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leaf_bars_span_width_and_show_fill_factor() {
+    fn formats_leaf_bars_counters_and_title() {
         let ids = GeneratorsView {
             name: "a".to_owned(),
             scheme: "ulid",

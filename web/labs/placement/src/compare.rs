@@ -151,12 +151,12 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
-                        // `is_precomputed` (keys are placed before the run) marks `place` clusters.
-                        let placements = session.scenario().stores().filter(|spec| spec.lab_spec.lab().is_precomputed);
+                        // `precomputes_placement` (keys are placed before the run) marks `place` clusters.
+                        let placements = session.scenario().key_holding_clusters().filter(|spec| spec.lab_spec.lab().precomputes_placement);
                         placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
                     });
                     // Rewrite the scenario to have one `place` statement per strategy.
-                    player.rewrite(&Edit::Clusters { keyword: "place", declarations: place_arguments_per_strategy(nodes.unwrap_or(10)) });
+                    player.apply_edit(&Edit::Clusters { keyword: "place", declarations: place_arguments_per_strategy(nodes.unwrap_or(10)) });
                 } />
             </div>
             <Show when=move || table.worker.is_running()>

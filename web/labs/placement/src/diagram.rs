@@ -14,7 +14,7 @@ use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_ui::cluster::pointer_position;
 use web_sys::{PointerEvent, WheelEvent};
 
-use super::geometry::{DiagramKind, Geometry, hue, index_of};
+use super::geometry::{DiagramKind, Geometry, index_of, node_color};
 use super::{StageState, Touch, svg_label};
 use shardlab_lab_placement::view_model::{self, AnalysisView};
 use shardlab_layout::chord::Chord;
@@ -64,7 +64,7 @@ fn drop_target(frame: Rect) -> impl IntoView {
 
 fn node_path(class: &'static str, node: NodeId, path: String, title: String) -> impl IntoView {
     view! {
-        <path class=class d=path style=("--hue", hue(node))><title>{title}</title></path>
+        <path class=class d=path style=("--hue", node_color(node))><title>{title}</title></path>
     }
 }
 

@@ -68,7 +68,7 @@ impl DragController {
         self.drag.set(None);
         self.just_dragged.set(drag.past_threshold);
         if drag.can_drop {
-            player.inject(&drag.statement);
+            player.inject_statement(&drag.statement);
         }
     }
 

@@ -112,7 +112,7 @@ impl Geometry {
             Rect { height: inner.height * PARTITION_HEIGHT_SHARE - label_height, ..inner };
         if !placement.slot_owners.is_empty() {
             let stride = placement.slot_owners.len().div_ceil(MAX_CELLS);
-            let columns = placement_layout::columns(
+            let columns = placement_layout::grid_column_count(
                 placement.slot_owners.len().div_ceil(stride),
                 partition_area,
             );
@@ -166,6 +166,6 @@ pub fn index_of(placement: &AnalysisView, node: NodeId) -> Option<usize> {
 
 /// The node's color, as a CSS variable reference.
 #[must_use]
-pub fn hue(node: NodeId) -> String {
+pub fn node_color(node: NodeId) -> String {
     format!("var(--node-{})", node.0 as usize % ring::HUES + 1)
 }

@@ -7,8 +7,8 @@
 use leptos::prelude::*;
 use web_sys::Event;
 
-use super::full_name;
 use super::placements;
+use super::qualified_node_name;
 use shardlab_lab_placement::view_model::NodeLoadView;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
@@ -31,7 +31,7 @@ fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
             let node = placement
                 .nodes
                 .iter()
-                .find(|node| full_name(placement, &node.name) == qualified_name)?;
+                .find(|node| qualified_node_name(placement, &node.name) == qualified_name)?;
             let incoming = placement.moves.iter().filter(|(_, to, _)| *to == node.name);
             let outgoing = placement.moves.iter().filter(|(from, ..)| *from == node.name);
             Some(NodeDetails {
@@ -102,7 +102,11 @@ pub fn PlacementNodePanel(
     };
     let set_weight = move |event: Event| {
         if let Some(NodeDetails { node, .. }) = details.get_untracked() {
-            player.inject(&format!("weight {} {}", node.name, event_target_value(&event)));
+            player.inject_statement(&format!(
+                "weight {} {}",
+                node.name,
+                event_target_value(&event)
+            ));
         }
     };
     view! {

@@ -41,13 +41,13 @@ pub const UI: LabUi = LabUi {
         Panel {
             name: "compare",
             title: "Compare",
-            open: true,
+            initially_open: true,
             view: |player, _| view! { <compare::Compare player=player /> }.into_any(),
         },
         Panel {
             name: "moves",
             title: "Key movement between nodes",
-            open: false,
+            initially_open: false,
             view: |player, _| view! { <moves::Moves player=player /> }.into_any(),
         },
     ],
@@ -61,7 +61,7 @@ pub const UI: LabUi = LabUi {
         view! { <SortedLoad player=player /><moves::FinalMoves player=player /> }.into_any()
     },
     supports_key_lookup: true,
-    starter_line: "place a: jump, 10 nodes",
+    starter_declaration: "place a: jump, 10 nodes",
     ..LabUi::DEFAULT
 };
 
@@ -94,8 +94,8 @@ fn SortedLoad(player: Player) -> impl IntoView {
                         &placement.name
                     }
                     .to_owned(),
-                    keys: placement.nodes.iter().map(|node| node.keys).collect(),
-                    bound: placement.bound,
+                    key_counts: placement.nodes.iter().map(|node| node.keys).collect(),
+                    node_capacity: placement.bound,
                 });
             load_distribution::plot(&loads.collect::<Vec<_>>())
         })
@@ -369,6 +369,6 @@ fn longest_fitting(lines: &[String], width: f64) -> String {
 
 /// A node's name, qualified by its placement.
 #[must_use]
-pub fn full_name(placement: &AnalysisView, node: &str) -> String {
+pub fn qualified_node_name(placement: &AnalysisView, node: &str) -> String {
     if placement.name.is_empty() { node.to_owned() } else { format!("{}.{node}", placement.name) }
 }

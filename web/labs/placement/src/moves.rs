@@ -19,7 +19,7 @@ fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, T
 /// The matrices at the end of the run, shown among the results.
 #[component]
 pub fn FinalMoves(player: Player) -> impl IntoView {
-    matrices(to_matrices(player.watch_run(view_model::final_moves)))
+    matrices(to_matrices(player.watch_whole_run(view_model::final_moves)))
 }
 
 /// The matrices at the current time.

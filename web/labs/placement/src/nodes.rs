@@ -11,12 +11,12 @@ use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::{ring, unit};
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::SelectedItem;
-use shardlab_ui::widgets::keyboard::navigate;
+use shardlab_ui::widgets::keyboard::navigate_index;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use crate::diagram::{self, paths_by_hue, rects_path};
-use crate::geometry::{Geometry, hue};
-use crate::{PlacementLayout, StageState, derive_from_layout, full_name, redraw};
+use crate::geometry::{Geometry, node_color};
+use crate::{PlacementLayout, StageState, derive_from_layout, qualified_node_name, redraw};
 
 const MIN_HIGHLIGHT_WIDTH_PX: f64 = 14.0;
 
@@ -63,8 +63,8 @@ impl NodeAppearance {
         let share = unit::percent(f64::from(node.share) / 1e6);
         Some(Self {
             name: node.name.clone(),
-            full_name: full_name(placement, &node.name),
-            hue: hue(node.node),
+            full_name: qualified_node_name(placement, &node.name),
+            hue: node_color(node.node),
             summary: format!("{keys} keys, {share} of the key space"),
             highlighted: bounds.width > MIN_HIGHLIGHT_WIDTH_PX
                 && placement.moves.iter().any(|(_, to, _)| *to == node.name),
@@ -106,7 +106,10 @@ fn NodeMark(
     }
     let encoded_selection = move || appearance.with(NodeAppearance::selection).encode();
     let select_node = move |extend_selection| {
-        player.select(appearance.with_untracked(NodeAppearance::selection), extend_selection);
+        player.toggle_selection(
+            appearance.with_untracked(NodeAppearance::selection),
+            extend_selection,
+        );
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
@@ -158,7 +161,11 @@ fn merged_bars(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView +
 fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
     let player = stage_state.player;
     let names = derive_from_layout(layout, |placement, _| {
-        placement.nodes.iter().map(|node| full_name(placement, &node.name)).collect::<Vec<_>>()
+        placement
+            .nodes
+            .iter()
+            .map(|node| qualified_node_name(placement, &node.name))
+            .collect::<Vec<_>>()
     });
     let selected = Memo::new(move |_| {
         names.read().iter().position(|name| player.is_selected(&SelectedItem::Node(name.clone())))
@@ -167,7 +174,7 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
     let description = derive_from_layout(layout, move |placement, _| {
         let node = placement.nodes.get(selected.get()?)?;
         let keys = unit::with_commas(u64::from(node.keys));
-        Some(format!("{}, {keys} keys", full_name(placement, &node.name)))
+        Some(format!("{}, {keys} keys", qualified_node_name(placement, &node.name)))
     });
     let outline = redraw(layout, move |_, geometry| {
         let bar = *geometry.node_bounds.get(selected.get()?)?;
@@ -175,7 +182,7 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
     });
     let select_node = move |index: Option<usize>, extend_selection| {
         if let Some(name) = names.with_untracked(|names| names.get(index?).cloned()) {
-            player.select(SelectedItem::Node(name), extend_selection);
+            player.toggle_selection(SelectedItem::Node(name), extend_selection);
         }
     };
     let on_click = move |event: MouseEvent| {
@@ -190,7 +197,8 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
         select_node(nearest, event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
-        let index = navigate(&event, selected.get_untracked(), names.with_untracked(Vec::len));
+        let index =
+            navigate_index(&event, selected.get_untracked(), names.with_untracked(Vec::len));
         let extend_selection = false;
         select_node(index, extend_selection);
     };

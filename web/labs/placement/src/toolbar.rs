@@ -24,14 +24,14 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
         placements(player)
             .with(|placements| placements.iter().any(|(_, placement)| !placement.points.is_empty()))
     });
-    let vnodes = player.watch_text(|session| session.option("place", "vnodes"));
+    let vnodes = player.watch_text(|session| session.option_value("place", "vnodes"));
     let join_statement = move || format!("join {}", new_node_name.get_untracked());
     let removes_node = false;
     view! {
         <div class="placement-toolbar" role="group" aria-label="Controls for all placements">
             <button type="button" class="button small toolbar-add-node" data-role="add-node"
                 title="Click, or drag onto a diagram"
-                on:click=move |_: MouseEvent| if !drag_controller.take_just_dragged() { player.inject(&join_statement()) }
+                on:click=move |_: MouseEvent| if !drag_controller.take_just_dragged() { player.inject_statement(&join_statement()) }
                 on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), removes_node)
                 on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
                 on:pointerup=move |_: PointerEvent| drag_controller.release(player)
@@ -95,7 +95,7 @@ fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
                 on:input=move |event: Event| dragged_value.set(Some(event_value(&event)))
                 on:change=move |event: Event| {
                     dragged_value.set(None);
-                    stage_state.player.rewrite(&Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: event_value(&event) });
+                    stage_state.player.apply_edit(&Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: event_value(&event) });
                 } />
         </label>
     }

@@ -34,14 +34,14 @@ pub const UI: LabUi = LabUi {
         "repair",
         "tombstone-purged",
     ],
-    panels: &[Panel {
+    inspector_panels: &[Panel {
         name: "copies",
         title: "Key replicas",
-        open: true,
+        initially_open: true,
         view: |player, _| view! { <KeyReplicas player=player /> }.into_any(),
     }],
     supports_key_lookup: true,
-    starter_line: "quorum 5 nodes, 3 replicas, read 2, write 2",
+    starter_declaration: "quorum 5 nodes, 3 replicas, read 2, write 2",
     ..LabUi::DEFAULT
 };
 
@@ -58,7 +58,7 @@ const LEGEND: [(MessageClass, &str); 5] = [
 pub fn KeyReplicas(player: Player) -> impl IntoView {
     let key_state = player.watch_text(move |session| {
         // `watch_text` reruns when the scenario changes; this also reruns it during playback.
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         view_model::inspected_key_replicas(session, &player.lookup_key.read())
     });
     let key = Memo::new(move |_| {
@@ -125,7 +125,7 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     view! {
         <tr class=row_class data-role="key-replica" data-node=replica.name>
             <th scope="row">{rank}</th>
-            <td><button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), /* extend */ false)>{label}</button></td>
+            <td><button type="button" class="link" on:click=move |_| player.toggle_selection(SelectedItem::Node(name.clone()), /* extend */ false)>{label}</button></td>
             <td>
                 <code>{contents}</code>
                 {(!notes.is_empty()).then(|| view! { <span class="key-replica-notes">{notes.join(", ")}</span> })}

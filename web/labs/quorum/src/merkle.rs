@@ -16,7 +16,7 @@ const LEAF_SIZE: (u32, u32) = (4, 12);
 pub fn MerkleDiffs(player: Player) -> impl IntoView {
     // Recomputed when the scenario text changes, and a few times a second during playback.
     let diffs = player.watch_text(move |session| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         view_model::tree_differences(session)
     });
     view! {

@@ -29,7 +29,7 @@ struct PreferenceLines {
 pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let pending_hints = player.watch(move |session| {
         let with_title = |hint: HintView| {
-            let (holder, target) = (session.name(hint.holder), session.name(hint.target));
+            let (holder, target) = (session.node_name(hint.holder), session.node_name(hint.target));
             let title = format!("{holder} stores {} hints for {target}", hint.count);
             (hint, title)
         };
@@ -39,8 +39,8 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
         layout.with(|layout| {
             let line = |(hint, tooltip): (HintView, String)| {
                 // A mark is the circle that represents a node: its center and radius.
-                let (from, from_radius) = *layout.marks.get(&hint.holder.0)?;
-                let (to, to_radius) = *layout.marks.get(&hint.target.0)?;
+                let (from, from_radius) = *layout.node_circles.get(&hint.holder.0)?;
+                let (to, to_radius) = *layout.node_circles.get(&hint.target.0)?;
                 let path = Chord::between(from, from_radius, to, to_radius, 0.0);
                 // A negative bend curves the line toward the ring's center.
                 let path = path.curved_path(layout.geometry.center, -0.3);
@@ -56,7 +56,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
             return None;
         }
         // `watch_text` reruns on scenario edits; this also follows playback, at a limited rate.
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         let key_state = view_model::key_replicas(session, cluster, &key)?;
         let replicas = key_state.copies.iter().filter(|replica| replica.preference_rank.is_some());
         Some((key, key_state.position, replicas.map(|replica| replica.node.0).collect::<Vec<_>>()))
@@ -67,7 +67,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
             let key_position =
                 layout.geometry.center.polar(ring_angle(position), layout.geometry.radius);
             let line = |(rank, node): (usize, u32)| {
-                let (node_center, radius) = *layout.marks.get(&node)?;
+                let (node_center, radius) = *layout.node_circles.get(&node)?;
                 let path = Chord::between(key_position, 4.0, node_center, radius, 0.0)
                     .curved_path(layout.geometry.center, 0.2);
                 let label = key_position.lerp(node_center, 0.5).lerp(layout.geometry.center, 0.12);

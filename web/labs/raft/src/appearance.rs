@@ -86,7 +86,7 @@ pub struct ReplicaAppearance {
     pub state: ReplicaState,
     pub term: u32,
     /// Node ID of the candidate voted for in this term, unless the replica voted for itself.
-    pub vote: Option<u32>,
+    pub voted_for_peer: Option<u32>,
     pub status: String,
     pub faults: String,
     /// Start and deadline, in microseconds.
@@ -119,7 +119,7 @@ pub fn appearance(
         name: replica.name.clone(),
         state,
         term: replica.term,
-        vote: replica
+        voted_for_peer: replica
             .vote
             .filter(|candidate| *candidate != replica.id)
             .map(|candidate| candidate.0),
@@ -194,7 +194,7 @@ pub fn accessible_label(
     name: impl Fn(u32) -> String,
 ) -> String {
     let vote = appearance
-        .vote
+        .voted_for_peer
         .map_or_else(String::new, |candidate| format!(", voted for {}", name(candidate)));
     let mut status = match appearance.state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {

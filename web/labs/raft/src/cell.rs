@@ -21,7 +21,7 @@ pub struct ReplicaLog {
     pub snapshot_index: u64,
     pub cells: Vec<EntryCell>,
     /// The leader's `matchIndex` and `nextIndex` for this replica.
-    pub progress: Option<(u64, u64)>,
+    pub match_and_next_index: Option<(u64, u64)>,
 }
 
 /// A replica's log from index `first_index`, compared with the leader's.
@@ -32,7 +32,7 @@ pub fn replica_log(
     first_index: u64,
 ) -> ReplicaLog {
     let visible = replica.entries.iter().filter(|entry| entry.index >= first_index);
-    let progress = leader.and_then(|leader| {
+    let match_and_next_index = leader.and_then(|leader| {
         let follower = leader.progress.iter().find(|progress| progress.node == replica.id)?;
         Some((follower.match_index, follower.next_index))
     });
@@ -41,7 +41,7 @@ pub fn replica_log(
         id: replica.id.0,
         snapshot_index: replica.snapshot_index,
         cells: visible.map(|entry| entry_cell(replica, leader, entry)).collect(),
-        progress,
+        match_and_next_index,
     }
 }
 

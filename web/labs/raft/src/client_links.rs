@@ -20,9 +20,9 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
         layout.with(|layout| {
             let mut lines: Vec<(String, bool)> = clients.with(|clients| {
                 let links = clients.iter().filter_map(|client| {
-                    // `marks` holds the center and radius of each node's symbol, by node ID.
-                    let (from, from_radius) = *layout.marks.get(&client.id.0)?;
-                    let (to, to_radius) = *layout.marks.get(&client.target?.0)?;
+                    // `node_circles` holds the center and radius of each node's symbol, by node ID.
+                    let (from, from_radius) = *layout.node_circles.get(&client.id.0)?;
+                    let (to, to_radius) = *layout.node_circles.get(&client.target?.0)?;
                     let chord = Chord::between(
                         from,
                         from_radius + CLIENT_GAP,

@@ -30,7 +30,7 @@ pub fn EntryPanel(
         Some((replica.cluster as usize, entry.term))
     };
     let entry = Memo::new(move |_| entry_identity(replicas.read().get(replica_index.get()?)?));
-    let history = player.watch_run(move |session| {
+    let history = player.watch_whole_run(move |session| {
         entry.get().map_or_else(Vec::new, |(cluster, term)| {
             view_model::entry_history(session, cluster, index, term)
         })

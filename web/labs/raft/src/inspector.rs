@@ -9,7 +9,7 @@ use shardlab_lab_raft::view_model::{MembershipStatus, ReplicaView};
 use shardlab_ui::lab::NodeDetails;
 use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};
-use shardlab_ui::views::action::{ScenarioAction, action, link_actions};
+use shardlab_ui::views::action::{ScenarioAction, action, isolate_and_slow_actions};
 
 pub(super) fn log_entry_panel(player: Player, selected: &SelectedItem) -> Option<AnyView> {
     let SelectedItem::LogEntry { node: name, index } = selected.clone() else { return None };
@@ -21,7 +21,7 @@ pub(super) fn node_details(player: Player, node: &NodeSnapshot) -> Option<NodeDe
         let replica = replicas.iter().find(|replica| replica.id == node.id)?;
         let state = ReplicaState::of(node, replica);
         Some(NodeDetails {
-            state: (state.css_class(), state.label()),
+            status_badge: (state.css_class(), state.label()),
             actions: actions(node, replica, replicas),
         })
     })
@@ -56,7 +56,7 @@ fn actions(
     if replica.membership != MembershipStatus::NonMember {
         list.push(action("Remove", "leave", format!("leave {name}")));
     }
-    list.extend(link_actions(node));
+    list.extend(isolate_and_slow_actions(node));
     list.push(action("Clock +50 ms", "plus", format!("skew {name} 50ms")));
     list.push(action("Clock drift +20 %", "plus", format!("drift {name} 20%")));
     list

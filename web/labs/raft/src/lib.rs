@@ -39,23 +39,23 @@ pub const UI: LabUi = LabUi {
     stage,
     legend: &LEGEND,
     time_series: &["latency", "throughput", "failed", "committed", "log", "elections"],
-    panels: &[Panel {
+    inspector_panels: &[Panel {
         name: "ask",
         title: "Send an operation",
-        open: true,
+        initially_open: true,
         view: |player, _| view! { <request_form::RequestForm player=player /> }.into_any(),
     }],
     result_panels: &[Panel {
         name: "promises",
         title: "Read guarantees",
-        open: false,
+        initially_open: false,
         view: |player, _| view! { <read_guarantees::ReadGuarantees player=player /> }.into_any(),
     }],
     charts: |player| {
         view! { <div class="chart"><read_guarantees::ReadGuarantees player=player /></div> }
             .into_any()
     },
-    lane: Some(TimelineLane {
+    timeline_lane: Some(TimelineLane {
         title: "Terms",
         view: |player, cluster, scale, end| {
             view! { <terms::TermLane player=player cluster=cluster scale=scale end=end /> }
@@ -78,13 +78,13 @@ pub const UI: LabUi = LabUi {
         "refused",
     ],
     // These terms match an event's kind only, since the text of unrelated events mentions them.
-    event_kinds: &["leader", "candidate", "follower", "members"],
+    run_until_event_kinds: &["leader", "candidate", "follower", "members"],
     overlay_svg: svg_export::logs_svg,
     inspect: inspector::log_entry_panel,
     node_details: inspector::node_details,
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
-    starter_line: "raft 5 nodes",
+    starter_declaration: "raft 5 nodes",
     ..LabUi::DEFAULT
 };
 

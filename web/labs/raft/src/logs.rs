@@ -10,7 +10,7 @@ use web_sys::{Event, KeyboardEvent, MouseEvent};
 
 use super::cell::{EntryCell, ReplicaLog, replica_log};
 use super::leader_or_most_recent_replica;
-use super::node::term_hue;
+use super::node::term_color;
 use super::replicas;
 use shardlab_lab_raft::view_model::ReplicaView;
 use shardlab_layout::point::{Rect, format_px};
@@ -104,7 +104,7 @@ pub fn Logs(
         });
         if let Some(name) = name {
             let extend_selection = false;
-            player.select(SelectedItem::LogEntry { node: name, index }, extend_selection);
+            player.toggle_selection(SelectedItem::LogEntry { node: name, index }, extend_selection);
         }
     };
     let on_keydown = move |event: KeyboardEvent| {
@@ -152,7 +152,7 @@ pub fn Logs(
     };
     let add_node = move |()| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
-        player.inject(&format!("join {name}"));
+        player.inject_statement(&format!("join {name}"));
     };
     view! {
         <div
@@ -266,7 +266,7 @@ fn LogRow(
     });
     let snapshot_index =
         Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot_index));
-    let progress = Memo::new(move |_| log.read().as_ref()?.progress);
+    let progress = Memo::new(move |_| log.read().as_ref()?.match_and_next_index);
     let indices = Memo::new(move |_| {
         log.read().iter().flat_map(|log| &log.cells).map(|cell| cell.index).collect::<Vec<_>>()
     });
@@ -305,7 +305,7 @@ fn LogCell(
             class=move || cell.read().class.clone() + if selected_index.get() == Some(index) { " selected" } else { "" }
             tabindex=move || if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
             style:grid-column=move || grid_column(index, first_index.get()).to_string()
-            style=("--hue", move || term_hue(cell.read().term))
+            style=("--hue", move || term_color(cell.read().term))
             data-node=id
             data-index=index
             title=description

@@ -24,7 +24,7 @@ use shardlab_ui::views::gauge::Gauge;
 
 /// Cycles through the stylesheet's eight node colors.
 #[must_use]
-pub fn term_hue(term: u32) -> String {
+pub fn term_color(term: u32) -> String {
     format!("var(--node-{})", term.saturating_sub(1) % 8 + 1)
 }
 
@@ -78,7 +78,7 @@ pub fn ReplicaMark(
         display.with(|display| display.as_ref().map_or(0, |display| display.appearance.term))
     });
     let center_and_radius = Memo::new(move |_| {
-        layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default())
+        layout.with(|layout| layout.node_circles.get(&id).copied().unwrap_or_default())
     });
     let center = move || center_and_radius.with(|&(center, _)| center);
     let radius = Memo::new(move |_| center_and_radius.with(|&(_, radius)| radius));
@@ -93,7 +93,7 @@ pub fn ReplicaMark(
     let is_selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let select_node = move |extend_selection: bool| {
-        player.select(SelectedItem::Node(name.get_untracked()), extend_selection);
+        player.toggle_selection(SelectedItem::Node(name.get_untracked()), extend_selection);
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
@@ -129,9 +129,10 @@ pub fn ReplicaMark(
     };
     // The arrow points at the candidate that this replica voted for.
     let vote_arrow = move || {
-        let to =
-            display.with(|display| display.as_ref().and_then(|display| display.appearance.vote))?;
-        let (to, _) = layout.with(|layout| layout.marks.get(&to).copied())?;
+        let to = display.with(|display| {
+            display.as_ref().and_then(|display| display.appearance.voted_for_peer)
+        })?;
+        let (to, _) = layout.with(|layout| layout.node_circles.get(&to).copied())?;
         let (from, radius) = center_and_radius.get();
         let length = from.distance(to).max(1.0);
         let (x, y) = ((to.x - from.x) / length, (to.y - from.y) / length);
@@ -174,7 +175,7 @@ pub fn ReplicaMark(
             tabindex=(!is_thumbnail).then_some("0")
             aria-pressed=move || (!is_thumbnail).then(|| is_selected.get().to_string())
             style:transform=move || format!("translate({}px,{}px)", format_px(center().x), format_px(center().y))
-            style=("--hue", move || term_hue(term.get()))
+            style=("--hue", move || term_color(term.get()))
             on:click=on_click
             on:keydown=on_keydown
         >

@@ -1,6 +1,6 @@
 //! A form that adds one client operation to the scenario at the current time.
 //!
-//! The `Player` runs the scenario. `inject` adds a statement such as `c1: put x 1` to its text.
+//! The `Player` runs the scenario. `inject_statement` adds a statement such as `c1: put x 1` to its text.
 
 use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
@@ -54,15 +54,18 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         let mode = read_mode.get_untracked();
         let has_mode = !mode.is_empty() && verb.with_untracked(|verb| verb == "get");
         let read_mode_clause = if has_mode { format!(" by {mode}") } else { String::new() };
-        player.inject(&format!("{}: {operation}{read_mode_clause}", client.get_untracked()));
+        player.inject_statement(&format!(
+            "{}: {operation}{read_mode_clause}",
+            client.get_untracked()
+        ));
     };
-    // `watch_text` reruns on scenario edits. Tracking `throttled_revision` also follows playback.
+    // `watch_text` reruns on scenario edits. Tracking `coarse_revision` also follows playback.
     let client_state = player.watch_text(move |session| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         view_model::client(session, &client.read())
     });
     let client_events = player.watch_text(move |session| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         client_state
             .get()
             .map_or_else(Vec::new, |client| session.client_log(client.id, MAX_LISTED_EVENTS))
@@ -98,7 +101,8 @@ pub fn RequestForm(player: Player) -> impl IntoView {
 /// The existing clients, or the one that the first operation would create.
 fn clients(session: &Session) -> Vec<String> {
     let clients = view_model::clients(session);
-    let mut names: Vec<String> = clients.iter().map(|client| session.name(client.id)).collect();
+    let mut names: Vec<String> =
+        clients.iter().map(|client| session.node_name(client.id)).collect();
     names.truncate(MAX_LISTED_CLIENTS);
     if names.is_empty() {
         let has_multiple_clusters = session.scenario().clusters.len() > 1;

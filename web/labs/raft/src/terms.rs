@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use super::node::term_hue;
+use super::node::term_color;
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
@@ -23,7 +23,7 @@ pub fn TermLane(
     end: Memo<u64>,
 ) -> impl IntoView {
     let terms = Memo::new(move |_| {
-        player.lanes.with(|lanes| {
+        player.timeline_lanes.with(|lanes| {
             let in_cluster = lanes.terms.iter().filter(|term| term.cluster as usize == cluster);
             in_cluster.cloned().collect::<Vec<_>>()
         })
@@ -78,7 +78,7 @@ fn term_bar(
             title=title
             style:left=format!("{}px", format_px(left))
             style:width=format!("{}px", format_px((right - left).max(MIN_BAR_WIDTH_PX)))
-            style=("--hue", term_hue(term.term))
+            style=("--hue", term_color(term.term))
             on:click=seek
         >
             <span class=if label_fits { "" } else { "visually-hidden" }>{text}</span>

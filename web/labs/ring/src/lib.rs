@@ -19,14 +19,14 @@ pub const UI: LabUi = LabUi {
     // Event searches offered by the "run until" control.
     run_until_suggestions: &["joined", "crash", "lost", "left", "suspected", "replaced"],
     supports_key_lookup: true,
-    starter_line: "ring 4 nodes, 100 vnodes",
+    starter_declaration: "ring 4 nodes, 100 vnodes",
     ..LabUi::DEFAULT
 };
 
 /// For each cluster, a matrix of the keys streamed between its nodes during the whole run.
 #[component]
 fn Transfers(player: Player) -> impl IntoView {
-    let transfers = player.watch_run(view_model::final_transfers);
+    let transfers = player.watch_whole_run(view_model::final_transfers);
     let to_matrix = |transfers: &view_model::Transfers| {
         let node_order: Vec<&str> = transfers.nodes.iter().map(String::as_str).collect();
         matrix::titled_matrix(&transfers.cluster, &transfers.pairs, &node_order)

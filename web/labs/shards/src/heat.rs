@@ -130,7 +130,7 @@ fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
         row_names: map.rows.iter().map(|row| row.name.clone()).collect(),
         rows: map.rows.iter().map(row).collect(),
         bucket_micros: interval,
-        end: interval * map.rows.first().map_or(0, |row| row.counts.len()) as f64,
+        end_micros: interval * map.rows.first().map_or(0, |row| row.counts.len()) as f64,
         scale: HeatScale { unit, per_second: false, log: true },
     }
 }

@@ -102,7 +102,7 @@ fn migration_row(
         let on_click = move |_| {
             // Move focus first, because this button is about to be removed.
             focus("configurations");
-            player.inject(&command);
+            player.inject_statement(&command);
         };
         let accessible_label = format!("{label} migration of {}", migration.shard);
         view! { " "<button type="button" class="button small" data-role="move-command" aria-label=accessible_label on:click=on_click>{label}</button> }

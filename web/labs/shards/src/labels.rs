@@ -207,7 +207,7 @@ pub fn may_leave(store: &ShardedStoreView, group: &ShardGroupView) -> bool {
 
 /// The statement that toggles the migration rate limit, and its button label.
 #[must_use]
-pub fn throttle(store: &ShardedStoreView) -> (String, &'static str) {
+pub fn throttle_toggle(store: &ShardedStoreView) -> (String, &'static str) {
     let (rate, label) = match store.rate_limit {
         None => ("100kB/s", "Limit migrations to 100 kB/s"),
         Some(_) => ("off", "Remove migration limit"),

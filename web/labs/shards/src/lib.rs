@@ -1,7 +1,7 @@
 //! Views of the sharding lab: replica groups, machines and configuration history.
 //!
 //! A cluster is rendered as a *sheet*, an HTML panel, with one *tile* per shard of each group.
-//! Buttons act through `Player::inject`, which adds a scenario statement at the current time.
+//! Buttons act through `Player::inject_statement`, which adds a scenario statement at the current time.
 //! The `Player` controls playback of the simulation. With `is_thumbnail`, a sheet is drawn in a
 //! compact form without controls.
 
@@ -29,23 +29,23 @@ pub const UI: LabUi = LabUi {
     legend: &LEGEND,
     charts: |player| view! { <heat::Charts player /> }.into_any(),
     time_series: &["latency", "throughput", "failed"],
-    panels: &[
+    inspector_panels: &[
         Panel {
             name: "configurations",
             title: "Configurations and migrations",
-            open: true,
+            initially_open: true,
             view: |player, _| view! { <history::ConfigurationHistory player /> }.into_any(),
         },
         Panel {
             name: "heat",
             title: "Load heat map",
-            open: true,
+            initially_open: true,
             view: |player, _| view! { <heat::HeatPanel player /> }.into_any(),
         },
         Panel {
             name: "monitor",
             title: "Monitoring and alerts",
-            open: true,
+            initially_open: true,
             view: |player, _| view! { <monitor::Monitor player /> }.into_any(),
         },
     ],
@@ -63,16 +63,16 @@ pub const UI: LabUi = LabUi {
         "leader",
     ],
     // "Run until" matches these terms against an event's kind instead of its text.
-    event_kinds: &["leader", "candidate", "follower", "members"],
+    run_until_event_kinds: &["leader", "candidate", "follower", "members"],
     has_live_metrics: true,
     comparison: Some(&MIGRATION_METRICS),
-    starter_line: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
+    starter_declaration: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
     ..LabUi::DEFAULT
 };
 
 /// The metrics shown when clusters are compared side by side.
 const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
-    primary: &[
+    primary_metrics: &[
         // Each entry is a metric name and its label.
         ("shard-downtime", "shard downtime"),
         ("key-downtime", "key downtime"),
@@ -145,13 +145,13 @@ fn overview(
 fn toolbar(player: Player, cluster: usize, store: &ShardedStoreView) -> impl IntoView + use<> {
     let add_machine = move |_| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
-        player.inject(&format!("join {name}"));
+        player.inject_statement(&format!("join {name}"));
     };
-    let (toggle_migration_limit, label) = labels::throttle(store);
+    let (toggle_migration_limit, label) = labels::throttle_toggle(store);
     view! {
         <div class="button-row">
             <button type="button" class="button small" data-role="add-machine" on:click=add_machine>"Add machine and group"</button>
-            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject(&toggle_migration_limit)>{label}</button>
+            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject_statement(&toggle_migration_limit)>{label}</button>
         </div>
     }
 }
@@ -203,7 +203,7 @@ impl GroupAction {
             if self.shard.is_some() {
                 selected_shard.set(None);
             }
-            player.inject(&self.command);
+            player.inject_statement(&self.command);
         };
         view! { <button type="button" class="button small" data-role=role aria-label=label on:click=on_click>{text}</button> }
     }
@@ -291,7 +291,7 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
     let on_click = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
         let extend_selection = false;
-        player.select(SelectedItem::Node(name.clone()), extend_selection);
+        player.toggle_selection(SelectedItem::Node(name.clone()), extend_selection);
     };
     let replicas = machine.replicas.iter().map(|replica| {
         let group = if machine.is_controller { "controller".to_owned() } else { replica.group.clone() };
@@ -299,10 +299,10 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
     });
     // Draining moves all replicas off a machine. `is_drained` is `None` if the cluster does not
     // support moving replicas, in which case there is no button.
-    let drain = machine.is_drained.map(|is_drained| {
+    let drain = machine.is_marked_for_drain.map(|is_drained| {
         let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
         let (command, accessible_label) = (format!("{command} {}", machine.name), format!("{label} {}", machine.name));
-        view! { <button type="button" class="button small" data-role="drain" aria-label=accessible_label on:click=move |_| player.inject(&command)>{label}</button> }
+        view! { <button type="button" class="button small" data-role="drain" aria-label=accessible_label on:click=move |_| player.inject_statement(&command)>{label}</button> }
     });
     view! {
         <li>
@@ -310,7 +310,7 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
                 title=labels::machine(machine) on:click=on_click>
                 <b>{machine.name.clone()}</b>
                 {(!machine.is_up).then(|| view! { <small>"down"</small> })}
-                {(machine.is_drained == Some(true)).then(|| view! { <small>"drained"</small> })}
+                {(machine.is_marked_for_drain == Some(true)).then(|| view! { <small>"drained"</small> })}
                 {replicas.collect_view()}
             </button>
             {drain}

@@ -54,23 +54,23 @@ fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoVie
             .with(|details| details.as_ref().map_or_else(String::new, |(.., label)| label.clone()))
     };
     let center_and_radius = Memo::new(move |_| {
-        layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default())
+        layout.with(|layout| layout.node_circles.get(&id).copied().unwrap_or_default())
     });
     let center = move || center_and_radius.get().0;
     let radius = move || center_and_radius.get().1;
     let is_selected = move || player.is_selected(&SelectedItem::Node(name()));
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        player.select(SelectedItem::Node(name()), event.shift_key());
+        player.toggle_selection(SelectedItem::Node(name()), event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
-            player.select(SelectedItem::Node(name()), event.shift_key());
+            player.toggle_selection(SelectedItem::Node(name()), event.shift_key());
         }
     };
-    let hue = move || format!("var(--node-{})", layout.with(|layout| layout.hue(id)));
+    let hue = move || format!("var(--node-{})", layout.with(|layout| layout.palette_index(id)));
     view! {
         <g
             class="node"

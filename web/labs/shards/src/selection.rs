@@ -142,7 +142,7 @@ pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
     // Scanning the trace is slow, so follow changes to the simulation only at a throttled rate.
     let operations = Memo::new(move |_| {
         let Some(area) = area.get() else { return view_model::Operations::default() };
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         player
             .read(|session| view_model::operations(session, cluster, &area, MAX_LISTED_OPERATIONS))
     });

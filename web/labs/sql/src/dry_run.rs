@@ -61,7 +61,7 @@ fn job(session: &Session, statement: Option<&SqlSubmission>) -> DryRunJob {
         // A new statement runs at the playback position (`seek_target`); otherwise use the halt
         // time.
         at_micros: session
-            .halted()
+            .halted_at()
             .filter(|_| statement.is_none())
             .unwrap_or(session.seek_target())
             .0,
@@ -111,7 +111,7 @@ pub fn panel(
             Some(latest.get().and_then(describe).unwrap_or_else(cancelled))
         }
     });
-    let halted_at = player.halted.get_untracked().filter(|_| statement.is_none());
+    let halted_at = player.halted_at.get_untracked().filter(|_| statement.is_none());
     let (running_text, confirm_label) = match halted_at {
         Some(_) => (
             "A dry run of the scenario is in progress. Running it here will block the page until \

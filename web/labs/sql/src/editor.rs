@@ -53,10 +53,10 @@ fn example(cluster_view: &SqlClusterView) -> Option<String> {
 }
 
 /// Adds the SQL to the scenario as a statement of `client`, 1 µs after the playback position.
-pub fn run(player: Player, client: &str, text: &str) {
+pub fn submit_sql(player: Player, client: &str, text: &str) {
     let (now, end) = player.read(|session| (session.seek_target().0, session.end().0));
     if now + MIN_REMAINING_MICROS > end {
-        player.rewrite(&Edit::End(Time(now + EXTENSION_MICROS)));
+        player.apply_edit(&Edit::End(Time(now + EXTENSION_MICROS)));
     }
     player.inject_at(now + 1, &command::to_scenario_line(client, text));
 }
@@ -97,12 +97,12 @@ pub(crate) fn QueryForm(
     let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
     let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission| {
         // The player normally halts and asks for confirmation before an event that would block the
-        // page; `force_continue` disables that. If the whole run had already been simulated, only
+        // page; `continue_past_halt` disables that. If the whole run had already been simulated, only
         // the new SQL could be slow, and its dry run was either fast or confirmed by the user.
         let was_fully_simulated = player.read(Session::is_complete);
-        run(player, &client, &text);
+        submit_sql(player, &client, &text);
         if was_fully_simulated {
-            player.force_continue();
+            player.continue_past_halt();
         }
         if statement_count == 1 {
             player.run_until_event("statement completed", move |session, event| {

@@ -28,7 +28,7 @@ pub const UI: LabUi = LabUi {
     run_until_suggestions: &["statement-completed", "statement-timed-out"],
     stage_label: Some("SQL"),
     has_live_metrics: true,
-    starter_line: "sql a: 4 shards",
+    starter_declaration: "sql a: 4 shards",
     ..LabUi::DEFAULT
 };
 
@@ -56,7 +56,7 @@ fn Halted(player: Player) -> impl IntoView {
         let stage = document().get_element_by_id("stage");
         let _ = stage.map(|it| it.unchecked_into::<web_sys::HtmlElement>().focus());
         if confirmed {
-            player.force_continue();
+            player.continue_past_halt();
             player.play_if_ready();
         } else {
             player.undo();
@@ -67,7 +67,7 @@ fn Halted(player: Player) -> impl IntoView {
         untrack(|| dry_run::panel(player, None, Callback::new(on_decision)))
     };
     let label = move || {
-        let at = unit::timestamp(player.halted.get()?.0);
+        let at = unit::timestamp(player.halted_at.get()?.0);
         Some(format!("Simulation halted before a slow statement at {at}"))
     };
     view! {

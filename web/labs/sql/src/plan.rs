@@ -130,7 +130,7 @@ fn plan_rows(
                 if let Some(sql_panel) = button.and_then(|it| it.closest(".sheet").ok()?) {
                     let _ = sql_panel.unchecked_into::<HtmlElement>().focus();
                 }
-                editor::run(player, FORCED_PLAN_CLIENT, &text);
+                editor::submit_sql(player, FORCED_PLAN_CLIENT, &text);
                 // Skip the completion of the `SET`, and pause at that of the query.
                 player.run_until_event("query completed", |session, event| {
                     view_model::completes_query(session, event.seq, FORCED_PLAN_CLIENT)

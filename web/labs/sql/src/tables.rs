@@ -35,7 +35,8 @@ pub fn node_status_list(player: Player, cluster_view: &SqlClusterView) -> impl I
         };
         let name = name.to_owned();
         let extend_selection = false;
-        let on_click = move |_| player.select(SelectedItem::Node(name.clone()), extend_selection);
+        let on_click =
+            move |_| player.toggle_selection(SelectedItem::Node(name.clone()), extend_selection);
         view! { <li><button type="button" class=format!("state {class}") on:click=on_click>{label}</button></li> }
     };
     let (gateway, is_up) = &cluster_view.gateway;
@@ -90,7 +91,7 @@ fn shard_key_buttons(
         let reshard = move |_| {
             let mut statements = vec![text.clone()];
             statements.extend(player.read(|session| view_model::recent_queries(session, cluster)));
-            editor::run(player, &client, &statements.join(";\n"));
+            editor::submit_sql(player, &client, &statements.join(";\n"));
             player.play();
         };
         let label = column.map_or("replicate to all shards", |it| it).to_owned();
@@ -126,9 +127,7 @@ fn table_chart(table: &TableView, shards: &[SqlShardView]) -> impl IntoView + us
     let (width, height) = (table.rows.len() * pitch, MAX_BAR_HEIGHT + 30);
     let per_node = table.rows.iter().enumerate();
     let per_node: Vec<String> = per_node
-        .map(|(index, rows)| {
-            format!("n{}: {rows} ({})", index + 1, bytes(table.bytes[index]))
-        })
+        .map(|(index, rows)| format!("n{}: {rows} ({})", index + 1, bytes(table.bytes[index])))
         .collect();
     let label = format!("Rows of {} on each node: {}", table.name, per_node.join(", "));
     let total: u64 = table.rows.iter().sum();

@@ -23,7 +23,7 @@ pub const UI: LabUi = LabUi {
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
     has_live_metrics: true,
     // Suggested to the user as a starting point for a scenario.
-    starter_line: "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%",
+    starter_declaration: "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%",
     ..LabUi::DEFAULT
 };
 

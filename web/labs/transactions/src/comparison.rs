@@ -7,7 +7,7 @@ use shardlab_layout::summary::join_names;
 /// `primary` lists (metric, label) pairs. The metric `drift` is the difference between the actual
 /// and expected sum of all rows, which reveals lost updates. `scale` converts a value to `unit`.
 pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
-    primary: &[
+    primary_metrics: &[
         ("throughput", "commits"),
         ("drift", "lost updates"),
         ("abort-rate", "abort rate"),
@@ -15,7 +15,7 @@ pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
         ("p99", "p99"),
         ("wasted", "wasted work"),
     ],
-    curves: [
+    sweep_curves: [
         CurveSpec { metric: "throughput", title: "commits", unit: "/s", scale: 1.0 },
         CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
         CurveSpec { metric: "abort-rate", title: "abort rate", unit: "%", scale: 1.0 },
@@ -32,11 +32,11 @@ fn summarize_commits(metrics: &[ComparedMetric], database_names: &[String]) -> S
     };
     let lost_updates = cells("drift");
     let loses_updates = |name: &str| {
-        lost_updates.iter().any(|(database, cell)| *database == name && cell.value != 0)
+        lost_updates.iter().any(|(database, cell)| *database == name && cell.millionths != 0)
     };
     let throughput = cells("throughput");
     let correct = throughput.iter().filter(|(name, _)| !loses_updates(name));
-    let best = correct.max_by_key(|(_, cell)| cell.value);
+    let best = correct.max_by_key(|(_, cell)| cell.millionths);
     let mut sentences = Vec::new();
     if let Some((name, cell)) = best {
         sentences.push(format!(
@@ -45,8 +45,8 @@ fn summarize_commits(metrics: &[ComparedMetric], database_names: &[String]) -> S
         ));
     }
     let abort_rates = cells("abort-rate");
-    if let Some((name, cell)) = abort_rates.iter().max_by_key(|(_, cell)| cell.value)
-        && cell.value > 0
+    if let Some((name, cell)) = abort_rates.iter().max_by_key(|(_, cell)| cell.millionths)
+        && cell.millionths > 0
     {
         sentences
             .push(format!("Highest abort rate: {name} with {} of all attempts.", cell.formatted));

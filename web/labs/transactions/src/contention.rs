@@ -21,7 +21,7 @@ const ROWS: SliderSpec = SliderSpec {
     format: |rows| rows.to_string(),
     write_to_scenario: |player, rows| {
         // Replaces the number before the option, as in `database 100 rows`.
-        player.rewrite(&Edit::NumberBeforeOption {
+        player.apply_edit(&Edit::NumberBeforeOption {
             keyword: "database",
             option: "rows",
             value: rows,
@@ -36,7 +36,7 @@ const ZIPF: SliderSpec = SliderSpec {
     format: format_exponent,
     write_to_scenario: |player, zipf| {
         // Replaces the value after the option, as in `zipf 1.2`.
-        player.rewrite(&Edit::ValueAfterOption {
+        player.apply_edit(&Edit::ValueAfterOption {
             keyword: "database",
             option: "zipf",
             value: &format_exponent(zipf),
@@ -51,8 +51,8 @@ fn format_exponent(thousandths: u32) -> String {
 /// A slider is shown only if the scenario sets its option.
 #[component]
 pub(crate) fn Sliders(player: Player) -> impl IntoView {
-    let rows = player.watch_text(|session| session.option("database", "rows"));
-    let zipf = player.watch_text(view_model::zipf_exponent);
+    let rows = player.watch_text(|session| session.option_value("database", "rows"));
+    let zipf = player.watch_text(view_model::zipf_thousandths);
     view! {
         <div class="contention" role="group" aria-label="Contention">
             <Slider player spec=&ROWS scenario_value=rows />

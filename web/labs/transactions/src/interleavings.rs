@@ -36,7 +36,7 @@ impl Exploration {
         session.seek(session.end());
         while !session.compute(EVENTS_PER_STEP) {}
         // One event exceeded the wall-clock limit `EXECUTION_BUDGET`. The main view reports that.
-        if session.halted().is_some() {
+        if session.halted_at().is_some() {
             self.limit = self.completed;
             return;
         }

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn summary_names_each_session_once() {
+    fn summary_omits_repeated_waits_and_steps_after_abort() {
         let begun = step(SessionStep::Begin(None), StepResult::Begun, &[]);
         let waited = step(SessionStep::Commit, StepResult::RowsAffected(1), &["t2"]);
         let failed = |error| step(SessionStep::Commit, StepResult::Failed(error), &[]);

@@ -27,7 +27,7 @@ pub const UI: LabUi = LabUi {
     run_until_suggestions: &["blocked", "aborted", "committed"],
     has_live_metrics: true,
     comparison: Some(&comparison::DATABASE_COMPARISON),
-    starter_line: "database a: repeatable-read, x = 10, y = 20",
+    starter_declaration: "database a: repeatable-read, x = 10, y = 20",
     ..LabUi::DEFAULT
 };
 
@@ -88,7 +88,7 @@ fn replica_list(player: Player, replicas: &[DatabaseReplicaView]) -> impl IntoVi
             .map(|_| view! { <small>{format!("applied index {}", replica.applied)}</small> });
         view! {
             <li class=class data-node=replica.name.clone()>
-                <button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), false)>{text}</button>
+                <button type="button" class="link" on:click=move |_| player.toggle_selection(SelectedItem::Node(name.clone()), false)>{text}</button>
                 {applied_index}
             </li>
         }

@@ -1,7 +1,7 @@
 //! Draws the ownership arcs and token ticks of a hash ring.
 //!
 //! A *slice* is a contiguous part of the ring with one owner, which is an index into the layout's
-//! storage nodes (`storage_ids`). Ticks also mark the `boundaries` at which partitions start.
+//! storage nodes (`storage_ids`). Ticks also mark the `partition_starts` at which partitions start.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -90,7 +90,7 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                         if layout.tokens.iter().map(Vec::len).sum::<usize>() > MAX_TOKEN_TICKS {
                             return String::new();
                         }
-                        layout.tokens.iter().chain([&layout.boundaries]).map(|points| ring::ticks_path(points, geometry.center, inner - 1.0, outer + 3.0)).collect::<String>()
+                        layout.tokens.iter().chain([&layout.partition_starts]).map(|points| ring::ticks_path(points, geometry.center, inner - 1.0, outer + 3.0)).collect::<String>()
                     })
                 }
             ></path>

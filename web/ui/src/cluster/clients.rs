@@ -53,7 +53,9 @@ fn InnerMark(
         state.with(|state| state.as_ref().is_some_and(|node| node.role == Role::Controller))
     });
     let center_and_radius = Memo::new(move |_| {
-        layout.with(|layout| layout.marks.get(&id).map_or((Point::default(), 8.0), |mark| *mark))
+        layout.with(|layout| {
+            layout.node_circles.get(&id).map_or((Point::default(), 8.0), |mark| *mark)
+        })
     });
     let center = move || center_and_radius.with(|(center, _)| *center);
     let radius = move || center_and_radius.with(|(_, radius)| *radius);
@@ -75,7 +77,7 @@ fn InnerMark(
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        player.select(
+        player.toggle_selection(
             SelectedItem::Node(name.get_untracked()),
             event.shift_key() || event.ctrl_key() || event.meta_key(),
         );
@@ -84,7 +86,7 @@ fn InnerMark(
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
-            player.select(SelectedItem::Node(name.get_untracked()), event.shift_key());
+            player.toggle_selection(SelectedItem::Node(name.get_untracked()), event.shift_key());
         }
     };
     view! {

@@ -12,10 +12,10 @@ const MAX_SAMPLED_KEYS: usize = 360;
 #[component]
 pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let keys = Memo::new(move |_| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         player.read(|session| {
             session
-                .keys(cluster as u32, MAX_SAMPLED_KEYS)
+                .sample_keys(cluster as u32, MAX_SAMPLED_KEYS)
                 .into_iter()
                 .map(|key| (key.position, key.holders.first().map(|id| id.0)))
                 .collect::<Vec<_>>()

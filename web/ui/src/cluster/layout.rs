@@ -32,9 +32,9 @@ pub struct ClusterLayout {
     /// The nodes are replicas of one log, rather than owners of parts of a ring.
     pub is_replica_group: bool,
     /// Ring positions at which the slices of partitions start; empty without partitions.
-    pub boundaries: Vec<u64>,
+    pub partition_starts: Vec<u64>,
     /// Center and radius of each node's mark (its symbol in the drawing), by node ID.
-    pub marks: BTreeMap<u32, (Point, f64)>,
+    pub node_circles: BTreeMap<u32, (Point, f64)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -126,7 +126,7 @@ impl ClusterLayout {
         };
         // On a token ring, the tokens already mark the boundaries.
         let to_position = |angle: f64| (angle / std::f64::consts::TAU * u64::MAX as f64) as u64;
-        let boundaries = if topology.partitions.is_empty() || !topology.tokens.is_empty() {
+        let partition_starts = if topology.partitions.is_empty() || !topology.tokens.is_empty() {
             Vec::new()
         } else {
             slices.iter().map(|slice| to_position(slice.start)).collect()
@@ -159,9 +159,9 @@ impl ClusterLayout {
                 &if topology.single_token { token_angles(topology) } else { even() },
             )
         };
-        let mut marks: BTreeMap<u32, (Point, f64)> = BTreeMap::new();
+        let mut node_circles: BTreeMap<u32, (Point, f64)> = BTreeMap::new();
         for (id, position) in topology.storage_ids.iter().zip(&geometry.nodes) {
-            marks.insert(*id, (position.center, geometry.node_radius));
+            node_circles.insert(*id, (position.center, geometry.node_radius));
         }
         let clients: Vec<u32> = topology
             .inner_roles
@@ -187,10 +187,10 @@ impl ClusterLayout {
         let inner_radius = (geometry.node_radius * 0.72).min(geometry.radius * 0.2);
         let inner_nodes: Vec<(u32, Point)> =
             ungrouped.iter().copied().zip(positions.iter().copied()).collect();
-        marks.extend(inner_nodes.iter().map(|(id, center)| (*id, (*center, inner_radius))));
+        node_circles.extend(inner_nodes.iter().map(|(id, center)| (*id, (*center, inner_radius))));
         let client_group = group_clients.then(|| {
             let center = positions.last().copied().unwrap_or(geometry.center);
-            marks.extend(clients.iter().map(|id| (*id, (center, inner_radius))));
+            node_circles.extend(clients.iter().map(|id| (*id, (center, inner_radius))));
             (clients, center)
         });
         let mut tokens = vec![Vec::new(); topology.storage_ids.len()];
@@ -207,14 +207,14 @@ impl ClusterLayout {
             slices,
             tokens,
             is_replica_group,
-            boundaries,
-            marks,
+            partition_starts,
+            node_circles,
         }
     }
 
     /// One-based palette index; 0 for a node that is not in `storage_ids`.
     #[must_use]
-    pub fn hue(&self, id: u32) -> usize {
+    pub fn palette_index(&self, id: u32) -> usize {
         self.storage_ids
             .iter()
             .position(|storage_id| *storage_id == id)

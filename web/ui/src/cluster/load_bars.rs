@@ -10,7 +10,7 @@ use super::pointer_position;
 use crate::player::session::{NodeSnapshot, Snapshot};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
-use crate::widgets::keyboard::navigate;
+use crate::widgets::keyboard::navigate_index;
 use shardlab_layout::point::format_px;
 use shardlab_layout::{placement_analysis, ring};
 
@@ -25,9 +25,9 @@ const STATUS_CLASSES: [&str; 5] = ["good", "neutral", "waiting", "moved", "fault
 #[component]
 pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     // Each node's status class and key count, scaled to `0..=BAR_LEVELS`. To save work, this
-    // follows `throttled_revision`, which changes only a few times a second, not every snapshot.
+    // follows `coarse_revision`, which changes only a few times a second, not every snapshot.
     let bars = Memo::new(move |_| {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         let ids = layout.with(|layout| layout.storage_ids.clone());
         player.snapshot.with_untracked(|snapshot| {
             let nodes: Vec<&NodeSnapshot> =
@@ -71,7 +71,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     };
     let select = move |index: usize, extend_selection: bool| {
         if let Some(name) = name_at(index) {
-            player.select(SelectedItem::Node(name), extend_selection);
+            player.toggle_selection(SelectedItem::Node(name), extend_selection);
         }
     };
     let on_click = move |event: MouseEvent| {
@@ -94,12 +94,12 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     };
     let on_keydown = move |event: KeyboardEvent| {
         let count = layout.with_untracked(|layout| layout.storage_ids.len());
-        if let Some(index) = navigate(&event, selected_index.get_untracked(), count) {
+        if let Some(index) = navigate_index(&event, selected_index.get_untracked(), count) {
             select(index, /* extend_selection */ false);
         }
     };
     let description = move || {
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         let id = selected_index
             .get()
             .and_then(|index| layout.with(|layout| layout.storage_ids.get(index).copied()));

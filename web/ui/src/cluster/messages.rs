@@ -10,7 +10,7 @@ use crate::player::session::{InFlightMessageView, MessageClass};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::views::glyph::glyph_path;
-use shardlab_layout::chord::{Chord, message_radius, progress};
+use shardlab_layout::chord::{Chord, message_radius, transit_fraction};
 use shardlab_layout::point::format_px;
 
 /// Above this count, messages are painted on the canvas instead.
@@ -27,15 +27,15 @@ pub fn MessageMarks(
     without_canvas: bool,
 ) -> impl IntoView {
     let messages = Memo::new(move |_| {
-        if !without_canvas && player.throttled.get() {
+        if !without_canvas && player.rendering_throttled.get() {
             return Vec::new();
         }
         player.snapshot.with(|snapshot| {
             layout.with(|layout| {
-                // `marks` maps the ID of each node in this cluster to its center and radius.
+                // `node_circles` maps the ID of each node in this cluster to its center and radius.
                 let in_cluster = |message: &&InFlightMessageView| {
-                    layout.marks.contains_key(&message.from.0)
-                        && layout.marks.contains_key(&message.to.0)
+                    layout.node_circles.contains_key(&message.from.0)
+                        && layout.node_circles.contains_key(&message.to.0)
                 };
                 if snapshot.in_flight.iter().filter(in_cluster).count() > MAX_MESSAGE_MARKS {
                     return Vec::new();
@@ -80,7 +80,7 @@ fn MessageMark(
     let (from, to) = (message.from.0, message.to.0);
     let (sent_at, due) = (message.sent_at.0, message.due.0);
     let chord = Memo::new(move |_| {
-        layout.with(|layout| match (layout.marks.get(&from), layout.marks.get(&to)) {
+        layout.with(|layout| match (layout.node_circles.get(&from), layout.node_circles.get(&to)) {
             (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
                 Chord::between(source, source_radius, target, target_radius, PATH_OFFSET_PX)
             }
@@ -96,12 +96,16 @@ fn MessageMark(
     };
     let selected = Memo::new(move |_| player.is_selected(&SelectedItem::Message(seq)));
     let label = player.read(|session| {
-        display::describe_message(&message, &session.name(message.from), &session.name(message.to))
+        display::describe_message(
+            &message,
+            &session.node_name(message.from),
+            &session.node_name(message.to),
+        )
     });
     let title = label.clone();
     let select = move |extend_selection: bool| {
         player.pause();
-        player.select(SelectedItem::Message(seq), extend_selection);
+        player.toggle_selection(SelectedItem::Message(seq), extend_selection);
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
@@ -115,7 +119,7 @@ fn MessageMark(
         }
     };
     let translation = move || {
-        let position = chord.get().at(progress(sent_at, due, player.render_time()));
+        let position = chord.get().at(transit_fraction(sent_at, due, player.render_time()));
         format!("translate({},{})", format_px(position.x), format_px(position.y))
     };
     let rotation = move || {

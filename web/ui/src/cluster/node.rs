@@ -65,11 +65,11 @@ pub fn NodeMark(
     });
     let show_labels =
         Memo::new(move |_| !thumbnail && layout.with(|layout| layout.geometry.show_labels));
-    let palette_index = Memo::new(move |_| layout.with(|layout| layout.hue(id)));
+    let palette_index = Memo::new(move |_| layout.with(|layout| layout.palette_index(id)));
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let select = move |add_to_selection: bool| {
-        player.select(SelectedItem::Node(name.get_untracked()), add_to_selection);
+        player.toggle_selection(SelectedItem::Node(name.get_untracked()), add_to_selection);
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();

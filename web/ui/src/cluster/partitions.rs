@@ -9,7 +9,7 @@ use shardlab_layout::point::format_px;
 
 const MAX_DRAWN_PAIRS: usize = 60;
 
-/// `layout.marks` holds the center and radius of each drawn node, by node ID.
+/// `layout.node_circles` holds the center and radius of each drawn node, by node ID.
 #[component]
 pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView {
     let pairs = Memo::new(move |_| {
@@ -22,18 +22,26 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                     let mut right: Vec<u32> = partition.right.iter().map(|id| id.0).collect();
                     // An empty side stands for all nodes that are not on the other side.
                     if left.is_empty() {
-                        left =
-                            layout.marks.keys().copied().filter(|id| !right.contains(id)).collect();
+                        left = layout
+                            .node_circles
+                            .keys()
+                            .copied()
+                            .filter(|id| !right.contains(id))
+                            .collect();
                     }
                     if right.is_empty() {
-                        right =
-                            layout.marks.keys().copied().filter(|id| !left.contains(id)).collect();
+                        right = layout
+                            .node_circles
+                            .keys()
+                            .copied()
+                            .filter(|id| !left.contains(id))
+                            .collect();
                     }
                     for &from in &left {
                         for &to in &right {
                             if from != to
-                                && layout.marks.contains_key(&from)
-                                && layout.marks.contains_key(&to)
+                                && layout.node_circles.contains_key(&from)
+                                && layout.node_circles.contains_key(&to)
                             {
                                 pairs.push((from, to, partition.one_way));
                             }
@@ -53,8 +61,8 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                     .into_iter()
                     .filter_map(|(from, to, one_way)| {
                         layout.with(|layout| {
-                            let (source, source_radius) = *layout.marks.get(&from)?;
-                            let (target, target_radius) = *layout.marks.get(&to)?;
+                            let (source, source_radius) = *layout.node_circles.get(&from)?;
+                            let (target, target_radius) = *layout.node_circles.get(&to)?;
                             let chord = Chord::between(source, source_radius + 6.0, target, target_radius + 6.0, 0.0);
                             let middle = chord.at(0.5);
                             let rotation = chord.angle_degrees();

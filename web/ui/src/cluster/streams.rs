@@ -1,6 +1,6 @@
 //! Draws data transfers between nodes as ribbons whose width shows the rate.
 //!
-//! `layout.marks` holds the center and radius of each drawn node, by node ID. A ribbon has three
+//! `layout.node_circles` holds the center and radius of each drawn node, by node ID. A ribbon has three
 //! paths: a wide invisible click target, a translucent band and moving dashes.
 
 use std::collections::BTreeSet;
@@ -29,8 +29,8 @@ pub fn Streams(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> 
                     .streams
                     .iter()
                     .filter(|stream| {
-                        layout.marks.contains_key(&stream.from.0)
-                            && layout.marks.contains_key(&stream.to.0)
+                        layout.node_circles.contains_key(&stream.from.0)
+                            && layout.node_circles.contains_key(&stream.to.0)
                     })
                     .map(|stream| (stream.from.0, stream.to.0))
                     .collect::<BTreeSet<_>>()
@@ -74,12 +74,14 @@ fn StreamMark(
         (name(pair.0), name(pair.1))
     });
     let path = move || {
-        layout.with(|layout| match (layout.marks.get(&pair.0), layout.marks.get(&pair.1)) {
-            (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
-                Chord::between(source, source_radius, target, target_radius, 0.0)
-                    .curved_path(layout.geometry.center, RIBBON_BEND)
+        layout.with(|layout| {
+            match (layout.node_circles.get(&pair.0), layout.node_circles.get(&pair.1)) {
+                (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
+                    Chord::between(source, source_radius, target, target_radius, 0.0)
+                        .curved_path(layout.geometry.center, RIBBON_BEND)
+                }
+                _ => String::new(),
             }
-            _ => String::new(),
         })
     };
     let width = move || {
@@ -105,13 +107,13 @@ fn StreamMark(
         move || SelectedItem::Link { from: names.get_untracked().0, to: names.get_untracked().1 };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        player.select(selection(), event.shift_key());
+        player.toggle_selection(selection(), event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
-            player.select(selection(), event.shift_key());
+            player.toggle_selection(selection(), event.shift_key());
         }
     };
     // Animate from simulated time, so that the dashes stop when playback does.

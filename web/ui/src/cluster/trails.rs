@@ -11,7 +11,7 @@ use super::messages::MAX_MESSAGE_MARKS;
 use crate::paint::trails::{Trail, TrailPainter};
 use crate::player::Player;
 use crate::player::session::{MessageClass, MessagePathView, NodeId, Session};
-use shardlab_layout::chord::{Chord, progress};
+use shardlab_layout::chord::{Chord, transit_fraction};
 use shardlab_layout::point::{Point, Rect, format_px};
 
 /// Sideways offset in pixels that separates the two directions of a link.
@@ -54,7 +54,7 @@ pub fn TrailCanvas(
     Effect::new(move || {
         let (left, top, _) = bounds.get();
         // The player is throttled when there are too many events to animate individually.
-        let throttled = player.throttled.get();
+        let throttled = player.rendering_throttled.get();
         let trails = traffic.with(|Traffic { now, paths, deliveries }| {
             // Use dots in dense traffic, where lines would overlap.
             let use_dots = paths.len() > MAX_MESSAGE_MARKS || throttled;
@@ -62,8 +62,8 @@ pub fn TrailCanvas(
                 // `fraction` is how far along its link a message is, or `None` once delivered.
                 let trail =
                     |from: NodeId, to: NodeId, class: MessageClass, fraction: Option<f64>| {
-                        let &(source, source_radius) = layout.marks.get(&from.0)?;
-                        let &(target, target_radius) = layout.marks.get(&to.0)?;
+                        let &(source, source_radius) = layout.node_circles.get(&from.0)?;
+                        let &(target, target_radius) = layout.node_circles.get(&to.0)?;
                         let chord = Chord::between(
                             source,
                             source_radius,
@@ -76,7 +76,7 @@ pub fn TrailCanvas(
                             start: (chord.start.x - left, chord.start.y - top),
                             position: (point.x - left, point.y - top),
                             color_class: class.color_group().css_class(),
-                            dot: use_dots && fraction.is_some(),
+                            dot_only: use_dots && fraction.is_some(),
                         })
                     };
                 let in_flight = paths.iter().filter_map(|path| {
@@ -84,7 +84,7 @@ pub fn TrailCanvas(
                         path.from,
                         path.to,
                         path.class,
-                        Some(progress(path.sent_at.0, path.due.0, *now)),
+                        Some(transit_fraction(path.sent_at.0, path.due.0, *now)),
                     )
                 });
                 let delivered =
@@ -130,7 +130,7 @@ impl Traffic {
             let now = player.clock.get();
             // Also recompute when the scenario's text is edited or throttling changes.
             player.text.track();
-            player.throttled.track();
+            player.rendering_throttled.track();
             let (mut deliveries, next_seq) = deliveries_since(player, resume_seq.get_value());
             resume_seq.set_value(next_seq);
             // One line per link.

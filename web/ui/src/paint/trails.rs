@@ -13,7 +13,7 @@ pub struct Trail {
     /// Selects the color: `request`, `response`, `data` or `control`.
     pub color_class: &'static str,
     /// Draws only a dot, for dense traffic.
-    pub dot: bool,
+    pub dot_only: bool,
 }
 
 const DOT_SIZE: f64 = 4.0;
@@ -92,7 +92,7 @@ impl TrailPainter {
             context.set_global_alpha(0.5);
             context.begin_path();
             for trail in
-                trails.iter().filter(|trail| trail.color_class == color_class && !trail.dot)
+                trails.iter().filter(|trail| trail.color_class == color_class && !trail.dot_only)
             {
                 context.move_to(trail.start.0, trail.start.1);
                 context.line_to(trail.position.0, trail.position.1);
@@ -100,7 +100,8 @@ impl TrailPainter {
             context.stroke();
             // Many rectangles paint faster than one path of circles.
             context.set_global_alpha(0.95);
-            for trail in trails.iter().filter(|trail| trail.color_class == color_class && trail.dot)
+            for trail in
+                trails.iter().filter(|trail| trail.color_class == color_class && trail.dot_only)
             {
                 context.fill_rect(
                     trail.position.0 - DOT_SIZE / 2.0,

@@ -1,7 +1,7 @@
 //! Owns the session and exposes it to views as signals.
 //!
 //! Views track the slowest signal that suffices: `clock` changes every frame, `revision` when
-//! events occur, and `throttled_revision` and `run_revision` a few times a second.
+//! events occur, and `coarse_revision` and `run_revision` a few times a second.
 //!
 //! A *session* is an open scenario and its run, which is simulated ahead of the playback position
 //! (the "current time"). A *verdict* is the result of an `expect` statement, and a *narrated*
@@ -45,20 +45,20 @@ pub struct Player {
     pub clock: RwSignal<u64>,
     /// Changes a few times a second while the run is simulated ahead.
     pub run_revision: RwSignal<u64>,
-    /// Follows `revision` a few times a second during playback, whether or not `throttled` is set.
+    /// Follows `revision` a few times a second during playback, whether or not `rendering_throttled` is set.
     /// For labels and tables, which need not update every frame.
-    pub throttled_revision: RwSignal<u64>,
+    pub coarse_revision: RwSignal<u64>,
     /// Scenario source.
     pub text: RwSignal<String>,
     pub playing: RwSignal<bool>,
     /// Set when there are too many events to animate individually. `revision` is then rate-limited
     /// and messages are painted on the canvas.
-    pub throttled: RwSignal<bool>,
+    pub rendering_throttled: RwSignal<bool>,
     /// Index into `SPEEDS`.
-    pub speed: RwSignal<usize>,
+    pub speed_index: RwSignal<usize>,
     pub breakpoint: RwSignal<Option<playback::Breakpoint>>,
     /// A "run until" query that had not matched by the end of the run.
-    pub missed_breakpoint: RwSignal<Option<String>>,
+    pub unmatched_run_until: RwSignal<Option<String>>,
     /// The nodes, events or other items that the user has selected; at most two.
     pub selection: RwSignal<Vec<SelectedItem>>,
     /// The diagram that the stage, the page's main drawing area, shows.
@@ -66,12 +66,12 @@ pub struct Player {
     /// State at the current time.
     pub snapshot: Memo<Snapshot>,
     /// Timeline marks for the part of the run simulated so far.
-    pub lanes: Memo<TimelineLanes>,
+    pub timeline_lanes: Memo<TimelineLanes>,
     /// Progress of initial key placement or of a long seek.
     pub progress: RwSignal<Option<Progress>>,
     /// If simulation stopped because an event would exceed `EXECUTION_BUDGET` and freeze the page,
     /// the time of that event.
-    pub halted: RwSignal<Option<Time>>,
+    pub halted_at: RwSignal<Option<Time>>,
     /// The key whose location the user is inspecting.
     pub lookup_key: RwSignal<String>,
     /// Unset at first, so that a narrated scenario does not give away its outcome.
@@ -99,23 +99,23 @@ impl Player {
 
     /// Opens another scenario that can load the data files attached to this session.
     #[must_use]
-    pub fn open_sibling(self, text: &str) -> Self {
+    pub fn open_with_same_files(self, text: &str) -> Self {
         Self::from_session(self.labs, self.read(|session| session.open_sibling(text)))
     }
 
     fn from_session(labs: &'static Labs, opened: Session) -> Self {
         let (now, initial_revision, text) =
             (opened.now().0, opened.revision(), opened.text().to_owned());
-        let (progress, halted) = (opened.startup_progress(), opened.halted());
+        let (progress, halted) = (opened.startup_progress(), opened.halted_at());
         let session = StoredValue::new_local(opened);
         let revision = RwSignal::new(initial_revision);
-        let throttled_revision = RwSignal::new(0);
+        let coarse_revision = RwSignal::new(0);
         let snapshot = Memo::new(move |_| {
             revision.track();
             session.with_value(Session::snapshot)
         });
         let run_revision = RwSignal::new(0_u64);
-        let lanes = Memo::new(move |_| {
+        let timeline_lanes = Memo::new(move |_| {
             run_revision.track();
             session.with_value(Session::lanes)
         });
@@ -129,22 +129,22 @@ impl Player {
                 memos: Vec::new(),
             }),
             progress: RwSignal::new(progress),
-            halted: RwSignal::new(halted),
+            halted_at: RwSignal::new(halted),
             lookup_key: RwSignal::new(String::new()),
             verdicts_revealed: RwSignal::new(false),
             session,
             revision,
             clock: RwSignal::new(now),
             run_revision,
-            lanes,
-            throttled_revision,
+            timeline_lanes,
+            coarse_revision,
             stage_mode: RwSignal::new(StageMode::default()),
             text,
             playing: RwSignal::new(false),
-            throttled: RwSignal::new(false),
-            speed: RwSignal::new(speed::REAL_TIME_INDEX),
+            rendering_throttled: RwSignal::new(false),
+            speed_index: RwSignal::new(speed::REAL_TIME_INDEX),
             breakpoint: RwSignal::new(None),
-            missed_breakpoint: RwSignal::new(None),
+            unmatched_run_until: RwSignal::new(None),
             selection: RwSignal::new(Vec::new()),
             snapshot,
             frame_state: StoredValue::new(playback::FrameState::default()),
@@ -168,14 +168,14 @@ impl Player {
     /// Metrics at the end of the run, or at the furthest point simulated while it is incomplete.
     #[must_use]
     pub fn final_metrics(self) -> Memo<Vec<session::MetricView>> {
-        self.shared_memo(|player| player.watch_run(Session::final_metrics))
+        self.shared_memo(|player| player.watch_whole_run(Session::final_metrics))
     }
 
-    /// Tracks `throttled_revision`, except while the view is off screen during playback.
+    /// Tracks `coarse_revision`, except while the view is off screen during playback.
     pub fn track_while_visible(self, visible: Memo<bool>) {
         self.text.track();
         if visible.get() || !self.playing.get() {
-            self.throttled_revision.track();
+            self.coarse_revision.track();
         }
     }
 
@@ -183,7 +183,7 @@ impl Player {
     /// stay consistent with the snapshot.
     #[must_use]
     pub fn render_time(self) -> u64 {
-        if self.throttled.get() {
+        if self.rendering_throttled.get() {
             self.revision.track();
         } else {
             self.clock.track();
@@ -209,7 +209,7 @@ impl Player {
     }
 
     /// Memoizes a query of the whole run; may lag by about 200 ms.
-    pub fn watch_run<T: ViewModel>(
+    pub fn watch_whole_run<T: ViewModel>(
         self,
         query: impl Fn(&Session) -> T + Send + Sync + 'static,
     ) -> Memo<T> {
@@ -250,14 +250,17 @@ impl Player {
         // Both polls are wall-clock rate limiters. "Text" means textual views, not the scenario.
         let refresh_due = self.poll_refresh();
         if self.revision.get_untracked() != revision
-            && (refresh_due || !self.throttled.get_untracked())
+            && (refresh_due || !self.rendering_throttled.get_untracked())
         {
             self.revision.set(revision);
         }
-        let text_refresh_due =
-            if self.throttled.get_untracked() { self.poll_text_refresh() } else { refresh_due };
-        if self.throttled_revision.get_untracked() != revision && text_refresh_due {
-            self.throttled_revision.set(revision);
+        let text_refresh_due = if self.rendering_throttled.get_untracked() {
+            self.poll_text_refresh()
+        } else {
+            refresh_due
+        };
+        if self.coarse_revision.get_untracked() != revision && text_refresh_due {
+            self.coarse_revision.set(revision);
         }
         // Playback or simulating ahead may have finished the work that `progress` reports.
         self.sync_progress();
@@ -269,7 +272,7 @@ impl Player {
 
     fn sync_text(self) {
         let text = self.read(|session| session.text().to_owned());
-        crate::shell::save_scenario(&text);
+        crate::shell::save_scenario_for_crash(&text);
         if self.text.get_untracked() != text {
             self.text.set(text);
             // Bypass throttling, so that no view mixes the new text with old state.
@@ -281,21 +284,21 @@ impl Player {
     }
 
     /// Replaces the scenario, keeping the current time.
-    pub fn edit(self, text: &str) {
+    pub fn replace_scenario(self, text: &str) {
         // Save the text first, so that the crash screen can offer it if the edit panics.
-        crate::shell::save_scenario(text);
+        crate::shell::save_scenario_for_crash(text);
         self.mutate(|session| session.edit(text));
         self.sync_text();
     }
 
     /// Applies a structured edit to the scenario.
-    pub fn rewrite(self, edit: &Edit<'_>) {
+    pub fn apply_edit(self, edit: &Edit<'_>) {
         self.mutate(|session| session.rewrite(edit));
         self.sync_text();
     }
 
     /// Adds a statement at the current time. A finished run resumes to show the effect.
-    pub fn inject(self, statement: &str) {
+    pub fn inject_statement(self, statement: &str) {
         let was_finished = self.read(|session| session.now() >= session.end());
         self.mutate(|session| session.insert_statement(statement));
         self.sync_text();
@@ -315,13 +318,13 @@ impl Player {
     }
 
     /// Cancels the long-running work in progress.
-    pub fn cancel(self) {
+    pub fn cancel_pending_work(self) {
         self.mutate(Session::cancel);
         self.sync_text();
     }
 
     /// Continues past a halt, even though that blocks the page.
-    pub fn force_continue(self) {
+    pub fn continue_past_halt(self) {
         self.mutate(Session::lift_time_limit);
         self.request_frames();
     }
@@ -340,7 +343,7 @@ impl Player {
 impl Player {
     /// Whether all verdicts are hidden, even past ones, so as not to spoil a narrated scenario.
     pub fn hides_verdicts(self) -> bool {
-        let has_captions = || self.lanes.with(|lanes| !lanes.captions.is_empty());
+        let has_captions = || self.timeline_lanes.with(|lanes| !lanes.captions.is_empty());
         self.hides_future_verdicts() && has_captions()
     }
 
@@ -353,7 +356,7 @@ impl Player {
     pub fn verdicts_hidden_from(self) -> Memo<Option<Time>> {
         Memo::new(move |_| {
             let now = Time(self.hides_future_verdicts().then(|| self.clock.get())?);
-            self.lanes.with(|lanes| {
+            self.timeline_lanes.with(|lanes| {
                 lanes.verdicts.iter().map(|(marker, _)| marker.at).filter(|at| *at > now).min()
             })
         })
@@ -372,7 +375,7 @@ impl Player {
     }
 
     /// Saves a copy of the current run, a *branch*, that the user can return to after editing.
-    pub fn fork(self) {
+    pub fn save_branch(self) {
         self.mutate(Session::fork);
         self.notify_run_changed();
     }

@@ -110,17 +110,18 @@ impl Player {
             self.read(|session| (session.seq_after(session.now()), session.node_count()));
         // There is no history at the start, so estimate the rate from look-ahead.
         let (events, millis) = if state.just_started {
-            let interval =
-                Duration((REFRESH_MS * 1000.0 * speed::SPEEDS[self.speed.get_untracked()]) as u64);
+            let interval = Duration(
+                (REFRESH_MS * 1000.0 * speed::SPEEDS[self.speed_index.get_untracked()]) as u64,
+            );
             (self.read(|session| session.seq_after(session.now() + interval)) - seq, REFRESH_MS)
         } else {
             (seq.saturating_sub(state.refreshed_seq), elapsed.max(1.0))
         };
         let rate = f64::from(events) * 1000.0 / millis;
-        let was_throttled = self.throttled.get_untracked();
+        let was_throttled = self.rendering_throttled.get_untracked();
         let throttled = playing && speed::should_throttle(was_throttled, rate, nodes);
         if throttled != was_throttled {
-            self.throttled.set(throttled);
+            self.rendering_throttled.set(throttled);
         }
         self.frame_state.update_value(|state| {
             (state.refreshed_at, state.refreshed_seq, state.just_started) = (now, seq, false);
@@ -163,8 +164,9 @@ impl Player {
         state.pending_ms += elapsed;
         // With reduced motion, advance in discrete steps.
         if playing && (!reduced_motion || state.pending_ms >= REDUCED_MOTION_STEP_MS) {
-            let micros = state.pending_ms * 1000.0 * speed::SPEEDS[self.speed.get_untracked()]
-                + state.fractional_micros;
+            let micros =
+                state.pending_ms * 1000.0 * speed::SPEEDS[self.speed_index.get_untracked()]
+                    + state.fractional_micros;
             state.pending_ms = 0.0;
             state.fractional_micros = micros.fract();
             self.advance(micros as u64);
@@ -173,7 +175,7 @@ impl Player {
         }
         // In the results view, finishing the run matters more than frame rate.
         let animated = self.stage_mode.get_untracked() != StageMode::Results;
-        let late = elapsed > LATE_FRAME_MS && animated && self.throttled.get_untracked();
+        let late = elapsed > LATE_FRAME_MS && animated && self.rendering_throttled.get_untracked();
         // Back off quickly after a late frame, recover slowly, and leave at least 1 ms of budget.
         state.lookahead_backoff_ms = (state.lookahead_backoff_ms + if late { 2.0 } else { -0.05 })
             .clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
@@ -218,7 +220,8 @@ impl Player {
                 done = session.compute(LOOKAHEAD_BATCH_EVENTS);
             }
         });
-        if is_starting_or_seeking || self.read(Session::halted) != self.halted.get_untracked() {
+        if is_starting_or_seeking || self.read(Session::halted_at) != self.halted_at.get_untracked()
+        {
             // Render in a separate task: drawing a large cluster costs as much as computing it.
             let notify_views = move || {
                 if self.frame_state.try_get_value().is_some() {
@@ -237,9 +240,9 @@ impl Player {
         if self.progress.get_untracked() != progress {
             self.progress.set(progress);
         }
-        let halted = self.read(Session::halted);
-        if self.halted.get_untracked() != halted {
-            self.halted.set(halted);
+        let halted = self.read(Session::halted_at);
+        if self.halted_at.get_untracked() != halted {
+            self.halted_at.set(halted);
         }
     }
 
@@ -268,7 +271,7 @@ impl Player {
         }
         if now >= end {
             if let Some(breakpoint) = self.breakpoint.get_untracked() {
-                self.missed_breakpoint.set(Some(breakpoint.description));
+                self.unmatched_run_until.set(Some(breakpoint.description));
             }
             self.breakpoint.set(None);
             self.pause();
@@ -336,7 +339,7 @@ impl Player {
     /// where possible.
     pub fn follow(self, leader: Self) {
         let (micros, playing) = (leader.clock.get(), leader.playing.get());
-        self.halted.track();
+        self.halted_at.track();
         self.frame_state.update_value(|state| state.is_follower = true);
         if self.playing.get_untracked() != playing {
             self.playing.set(playing);
@@ -410,8 +413,11 @@ impl Player {
     }
 
     pub fn adjust_speed(self, steps: isize) {
-        let next =
-            self.speed.get_untracked().saturating_add_signed(steps).min(speed::SPEEDS.len() - 1);
-        self.speed.set(next);
+        let next = self
+            .speed_index
+            .get_untracked()
+            .saturating_add_signed(steps)
+            .min(speed::SPEEDS.len() - 1);
+        self.speed_index.set(next);
     }
 }

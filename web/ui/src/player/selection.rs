@@ -56,7 +56,7 @@ impl SelectedItem {
 
 impl Player {
     /// Toggles `item`. With `extend`, the first selected item is kept for comparison.
-    pub fn select(self, item: SelectedItem, extend: bool) {
+    pub fn toggle_selection(self, item: SelectedItem, extend: bool) {
         self.selection.update(|selection| {
             if let Some(index) = selection.iter().position(|selected| *selected == item) {
                 selection.remove(index);

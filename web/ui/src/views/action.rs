@@ -44,14 +44,14 @@ pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
         {
             actions.push(action("Leave", "leave", format!("leave {name}")));
         }
-        actions.extend(link_actions(node));
+        actions.extend(isolate_and_slow_actions(node));
     }
     actions
 }
 
 /// Actions that partition a node from the others or slow it down.
 #[must_use]
-pub fn link_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
+pub fn isolate_and_slow_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
     let name = &node.name;
     // `slow n1 none` cancels an earlier slowdown.
     let (label, factor) = match node.slowed {
@@ -84,7 +84,7 @@ pub fn Actions(
                     data_role=action.statement.split(' ').next().unwrap_or("").to_owned()
                     on_press={
                         let statement = action.statement.clone();
-                        move |()| player.inject(&statement)
+                        move |()| player.inject_statement(&statement)
                     }
                 />
                         }
@@ -110,7 +110,7 @@ pub fn crash_buttons(
             focus("stage");
             // The crash renumbers later events, so select the node instead of the event.
             let extend_selection = false;
-            player.select(SelectedItem::Node(name.clone()), extend_selection);
+            player.toggle_selection(SelectedItem::Node(name.clone()), extend_selection);
         };
         view! { <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small" data_role=format!("kill-{when}") on_press=crash /> }
     };

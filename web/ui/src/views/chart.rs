@@ -259,7 +259,7 @@ pub fn Chart(
         <ChartFrame title=Memo::new(move |_| plot.with(|plot| plot.title.clone())) readout=readout node=node
             height=HEIGHT cursor=cursor
             cursor_range=Memo::new(move |_| (MARGIN_LEFT, x_axis().end_px)) on_pick=seek_to_pixel
-            table=move |()| plot.with_untracked(Plot::table)
+            table=move |()| plot.with_untracked(Plot::csv_rows)
         >
             <svg width=move || format_px(size.get().0) height=format_px(HEIGHT) aria-hidden="true">
                 {move || plot.with(|plot| plot_body(plot, axes.get()))}
@@ -301,7 +301,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
         let line = plot.lines.iter().find(|line| band.series.as_ref() == Some(&line.name));
         let edges = [y, end].into_iter().filter(|edge| (y_axis.end_px + 1.0..y_axis.start_px - 1.0).contains(edge));
         let edges = edges.filter_map(|edge| {
-            let (class, path) = (line_class(line?.color), format!("M{} {}H{}", format_px(left), format_px(edge), format_px(right)));
+            let (class, path) = (line_class(line?.palette_index), format!("M{} {}H{}", format_px(left), format_px(edge), format_px(right)));
             Some(view! { <path class=format!("{class} edge") d=path></path> })
         });
         view! {
@@ -325,10 +325,10 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
             1 => " thick",
             _ => " thicker",
         };
-        view! { <path class=format!("{}{modifier}", line_class(line.color)) d=line_path(&line.points, x_axis, y_axis)></path> }
+        view! { <path class=format!("{}{modifier}", line_class(line.palette_index)) d=line_path(&line.points, x_axis, y_axis)></path> }
     });
     // Lines are labeled in the margin, scatter points in place.
-    let ends = plot.endpoints(x_axis, y_axis);
+    let ends = plot.last_points(x_axis, y_axis);
     let label_positions = if is_scatter {
         let widths = plot
             .lines
@@ -348,7 +348,7 @@ fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use
         let (x, position) = position?;
         let label_connector = format!("M{} {}L{} {}h5", format_px(right + 1.0), format_px(y), format_px(x - 8.0), format_px(position));
         Some(view! {
-            {(!is_scatter).then(|| view! { <path class=format!("{} lead", line_class(line.color)) d=label_connector></path> })}
+            {(!is_scatter).then(|| view! { <path class=format!("{} lead", line_class(line.palette_index)) d=label_connector></path> })}
             <text class="chart-name" x=format_px(x) y=format_px(position) dominant-baseline="middle">{series_label(&line.name)}</text>
         })
     });
@@ -385,7 +385,7 @@ pub struct HeatMapData {
     pub rows: Vec<Vec<u64>>,
     pub bucket_micros: f64,
     /// End of the last bucket, in microseconds.
-    pub end: f64,
+    pub end_micros: f64,
 }
 
 impl HeatMapData {
@@ -416,7 +416,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         let end_px = size.get().0.max(MARGIN_LEFT + 60.0) - 8.0;
         Axis {
             low: 0.0,
-            high: heat.with(|heat| heat.end).max(1.0),
+            high: heat.with(|heat| heat.end_micros).max(1.0),
             log: false,
             start_px: MARGIN_LEFT + 22.0,
             end_px,
@@ -464,7 +464,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         let (x_axis, row_height) = (x_axis.get(), row_height.get());
         heat.with(|heat| {
             let rows: Vec<&[u64]> = heat.rows.iter().map(Vec::as_slice).collect();
-            let columns = (heat.end / heat.bucket_micros.max(1.0)).ceil() as usize;
+            let columns = (heat.end_micros / heat.bucket_micros.max(1.0)).ceil() as usize;
             let width = x_axis.end_px - x_axis.start_px;
             let size = (width, row_height * rows.len() as f64);
             let paths = heat_map_paths(&rows, columns, size, heat.scale.log);

@@ -78,7 +78,7 @@ fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
 /// The causal chain of an event, root cause first.
 #[component]
 pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
-    let chain = player.watch_run(move |session| session.causal_chain(seq));
+    let chain = player.watch_whole_run(move |session| session.causal_chain(seq));
     let summary = move || {
         chain.with(|chain| match chain.as_slice() {
             [first, .., last] if last.at > first.at => {

@@ -45,7 +45,11 @@ pub fn ShortcutHelp(
 
 /// Maps a navigation key to an index below `count` and consumes the event. Page Up and Page Down
 /// move by a tenth of `count`. As on a slider, the upward keys increase the index.
-pub fn navigate(event: &KeyboardEvent, current: Option<usize>, count: usize) -> Option<usize> {
+pub fn navigate_index(
+    event: &KeyboardEvent,
+    current: Option<usize>,
+    count: usize,
+) -> Option<usize> {
     let (last, page) = (count.checked_sub(1)?, (count / 10).max(1));
     let forward = |step: usize| current.map_or(0, |current| (current + step).min(last));
     let back = |step: usize| current.map_or(last, |current| current.saturating_sub(step));

@@ -7,7 +7,7 @@ use leptos_use_storage::{UseStorageOptions, use_local_storage_with_options};
 /// A stored preference; the empty string means unset. If storage is unavailable, the value lives in
 /// memory.
 #[must_use]
-pub fn use_stored(name: &str) -> (Signal<String>, WriteSignal<String>) {
+pub fn use_preference(name: &str) -> (Signal<String>, WriteSignal<String>) {
     // Rearranging one tab must not rearrange the others.
     let options = UseStorageOptions::default().listen_to_storage_changes(false);
     let (value, set_value, _) = use_local_storage_with_options::<String, FromToStringCodec>(

@@ -14,7 +14,7 @@ pub fn NewSeed(
     player: Player,
 ) -> impl IntoView {
     let reseed = move |()| match getrandom::u32() {
-        Ok(seed) => player.rewrite(&Edit::Seed(seed.into())),
+        Ok(seed) => player.apply_edit(&Edit::Seed(seed.into())),
         Err(error) => leptos::logging::error!("could not draw a random seed: {error}"),
     };
     view! { <Button label="New random seed" icon="dice" icon_only=true class="plain" data_role="new-seed" on_press=reseed /> }

@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use web_sys::{KeyboardEvent, PointerEvent};
 
-use super::preferences::use_stored;
+use super::preferences::use_preference;
 
 /// The width of a resizable panel.
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ impl PanelWidth {
     /// 1440 pixels and shrinks in proportion in a narrower one.
     #[must_use]
     pub fn stored(name: &str, default: f64, limits @ (min, max): (f64, f64)) -> Self {
-        let (stored, store) = use_stored(name);
+        let (stored, store) = use_preference(name);
         let resized = Trigger::new();
         let _ = use_event_listener(window(), ev::resize, move |_| resized.notify());
         let pixels = Memo::new(move |_| {

@@ -3,12 +3,12 @@
 use leptos::prelude::*;
 
 use super::button::Button;
-use super::preferences::use_stored;
+use super::preferences::use_preference;
 
 /// Cycles through the system, light and dark themes.
 #[component]
 pub fn ThemeSwitch() -> impl IntoView {
-    let (stored, set_stored) = use_stored("theme");
+    let (stored, set_stored) = use_preference("theme");
     let theme_index =
         Memo::new(move |_| THEMES.iter().position(|it| it.name == *stored.read()).unwrap_or(0));
     Effect::new(move || {

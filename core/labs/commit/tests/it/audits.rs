@@ -27,7 +27,7 @@ const NO_VIOLATIONS: [String; 0] = [];
 /// follower. Messages between groups still match Gray and Lamport's count, plus one acknowledgment
 /// per shard.
 #[test]
-fn parallel_commits_save_one_consensus_round() {
+fn replicated_protocols_have_expected_latency_messages_and_writes() {
     for (shards, replicas) in [(2, 3), (5, 3), (3, 5)] {
         // `delays` (between groups) and consensus `rounds` are those before the client's response.
         // `messages` counts all messages between groups. `forced_writes` counts forced log writes,
@@ -98,7 +98,7 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
             assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
             session.seek(Time(2_400_000));
             let bank = session
-                .views::<Process>()
+                .lab_views::<Process>()
                 .find_map(inspect::bank)
                 .expect("the scenario declares a bank");
             let balance = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
@@ -149,7 +149,7 @@ fn raft_groups_survive_permanent_replica_crash() {
 }
 
 #[test]
-fn shared_account_converges_at_every_crash_point() {
+fn escrow_and_counters_converge_at_every_crash_point() {
     assert_survives_every_crash_point("escrow, timeout 40ms", "expect stock-drift = 0\n");
     assert_survives_every_crash_point("counters, timeout 40ms", "expect stock-drift = 0\n");
 }
@@ -215,7 +215,7 @@ fn in_doubt_shards_derive_same_parallel_commit_timestamp() {
         for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
             session.seek(Time(at));
             let bank = session
-                .views::<Process>()
+                .lab_views::<Process>()
                 .find_map(inspect::bank)
                 .expect("the scenario declares a bank");
             assert_eq!(bank.audit_subtotals, sums, "{scenario}");

@@ -32,7 +32,7 @@ fn run_checked(scenario: &str) -> Session {
 /// Final account number, shard number and balance of every account, sorted.
 pub(crate) fn final_accounts(session: &Session) -> Vec<(u32, usize, i64)> {
     let bank = session
-        .final_views::<Process>()
+        .final_lab_views::<Process>()
         .find_map(inspect::bank)
         .expect("the scenario declares a bank");
     let rows = (1..).zip(&bank.shards).flat_map(|(shard, shard_view)| {

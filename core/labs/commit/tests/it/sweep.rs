@@ -209,8 +209,10 @@ fn extend_for_late_message(scenario: &str) -> Option<String> {
 /// accounts exists once, and the last audit matches the final state.
 fn has_recovered(session: &mut Session) -> bool {
     session.seek(session.end());
-    let bank =
-        session.views::<Process>().find_map(inspect::bank).expect("the scenario declares a bank");
+    let bank = session
+        .lab_views::<Process>()
+        .find_map(inspect::bank)
+        .expect("the scenario declares a bank");
     let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
     let sums: Vec<i64> = sums.collect();
     let is_idle = bank.shards.iter().all(|it| it.queued == 0);
@@ -265,7 +267,7 @@ fn run_and_diagnose(scenario: &str) -> (u64, Vec<String>) {
 /// metric is derived from trace events, some of which a crashed or deposed leader never emits.
 fn final_imbalance(scenario: &str) -> Option<u64> {
     let session = run_events(LABS, scenario, u32::MAX);
-    let view = session.final_views::<Process>().next()?;
+    let view = session.final_lab_views::<Process>().next()?;
     view.lab_metrics()?.imbalance_series(view.cluster.now()).peaks.last().copied()
 }
 

@@ -113,7 +113,7 @@ fn cost_formulas_and_imbalance_match_measurements() {
     for (options, shards) in variants.into_iter().flat_map(|options| [(options, 2), (options, 5)]) {
         let session = run(LABS, &single_transfer(options, shards, "end 1s\n"));
         let cost = session
-            .final_views::<Process>()
+            .final_lab_views::<Process>()
             .find_map(TransferCost::from_view)
             .expect("a transfer committed");
         let expected = cost
@@ -132,7 +132,7 @@ fn cost_formulas_and_imbalance_match_measurements() {
         let session =
             run(LABS, &format!("transfers 4 shards, 4 accounts, calvin\n{pay}\nend 1s\n"));
         let cost = session
-            .final_views::<Process>()
+            .final_lab_views::<Process>()
             .find_map(TransferCost::from_view)
             .expect("a transfer committed");
         assert_eq!(cost.formulas.map(|[(_, messages), _]| messages), predicted_messages);
@@ -141,13 +141,14 @@ fn cost_formulas_and_imbalance_match_measurements() {
     }
     let mixed = run(LABS, &single_transfer("two-phase", 3, "at 500ms pay 1 from 2 to 3\nend 1s\n"));
     let cost = mixed
-        .final_views::<Process>()
+        .final_lab_views::<Process>()
         .find_map(TransferCost::from_view)
         .expect("two transfers committed");
     assert_eq!((cost.shards, cost.formulas), ((2, 3), None));
     for (options, peak) in [("two-phase", 0), ("saga", 60)] {
         let session = run(LABS, &single_transfer(options, 2, "end 1s\n"));
-        let view = session.final_views::<Process>().next().expect("the scenario declares a bank");
+        let view =
+            session.final_lab_views::<Process>().next().expect("the scenario declares a bank");
         let imbalance = view
             .lab_metrics()
             .expect("the bank has metrics")
@@ -226,7 +227,7 @@ fn anomaly(scenario: &str) -> Option<String> {
 }
 
 #[test]
-fn all_protocols_but_sagas_are_serializable() {
+fn only_saga_and_queued_protocols_are_not_serializable() {
     for protocol in PROTOCOLS {
         let bank = format!("transfers 3 shards, 6 accounts = 1000, 8 clients, {protocol}");
         let actual = anomaly(&format!("network latency 1ms..9ms\n{bank}\nend 3s"));
@@ -296,7 +297,7 @@ fn compensating_saga_never_resumes() {
 /// A late duplicate of a request from before the coordinator's restart must not run the transfer
 /// again. All client traffic is duplicated and delayed by up to 500 ms.
 #[test]
-fn request_to_earlier_incarnation_is_not_restarted() {
+fn duplicate_request_from_before_coordinator_restart_does_not_run_again() {
     for protocol in ["two-phase", "percolator", "parallel"] {
         let (has_oracle, fast_link) = (protocol == "percolator", "latency 2ms, duplicate 0%\n");
         let mut links = format!("link coordinator n1 {fast_link}link coordinator n2 {fast_link}");
@@ -360,7 +361,7 @@ fn saga_never_compensates_a_credit() {
 
 /// The second transfer's last debited shard has no funds, so it must not be acknowledged.
 #[test]
-fn queued_transfer_responds_after_last_debit() {
+fn queued_transfer_is_not_acknowledged_if_its_last_debit_fails() {
     let scenario = "transfers 3 shards, 6 accounts = 100, queued
         at 100ms pay 100 from 3 to 5
         at 300ms pay 90 from 1 2 3 to 4
@@ -404,7 +405,7 @@ const ONE_TRANSFER: &str =
     "transfers 2 shards, 4 accounts = 100, two-phase\nat 100ms pay 30 from 1 to 2\n";
 
 #[test]
-fn lost_prepare_violates_atomicity_and_response() {
+fn lost_prepare_violates_atomic_commit_and_outcome_matches_reply() {
     let scenario = format!("{ONE_TRANSFER}when n2 prepared crash n2\nat 1s restart n2\n");
     assert_eq!(bank_violations(&scenario), Vec::<String>::new());
     let actual = bank_violations(&format!("{scenario}bug prepare-unlogged")).concat();
@@ -415,7 +416,7 @@ fn lost_prepare_violates_atomicity_and_response() {
 }
 
 #[test]
-fn in_doubt_time_is_measured_from_the_vote() {
+fn in_doubt_time_equals_longest_lock_after_coordinator_crash() {
     let crash = "when n2 prepared crash coordinator\nat 400ms restart coordinator";
     let session = run(LABS, &format!("{ONE_TRANSFER}{crash}\nend 2s\n"));
     assert_eq!(
@@ -496,7 +497,8 @@ fn silent_loss_appears_in_imbalance_metrics() {
         let bank = "network latency 2ms\ntransfers 3 shards, 6 accounts = 100, two-phase";
         let session =
             run(LABS, &format!("{bank}\nat 100ms pay 30 from 1 to 2\n{script}\nend 3s\n"));
-        let view = session.final_views::<Process>().next().expect("the scenario declares a bank");
+        let view =
+            session.final_lab_views::<Process>().next().expect("the scenario declares a bank");
         let imbalance = view
             .lab_metrics()
             .expect("the bank has metrics")

@@ -16,7 +16,7 @@ fn maximum_size_table_is_analyzed() {
     let events_per_call = 100_000;
     while !session.compute(events_per_call) {}
     // The unsplit layout, the two declared column groups, and one for the remaining columns.
-    assert_eq!(session.tables()[0].groups.len(), 4);
+    assert_eq!(session.column_layouts()[0].groups.len(), 4);
     // `read-after` is the number of bytes that a query reads after the split.
     assert!(session.final_metrics().iter().any(|metric| metric.name == "read-after(t)"));
 }

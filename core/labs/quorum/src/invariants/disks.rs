@@ -41,7 +41,7 @@ impl QuorumChecker {
         let purged_version = newest(&record.cells).map_or(Version(0), |cell| cell.version);
         state.max_purged_version = state.max_purged_version.max(purged_version);
         // The delete and the writes that it superseded may now vanish from disk legitimately.
-        let replaced = &state.replaced;
+        let replaced = &state.superseded_dots;
         state.acked.retain(|acked| !has_acked_write(&record.cells, acked, replaced));
         self.update_divergence(&record.key, at);
     }
@@ -58,7 +58,9 @@ impl QuorumChecker {
         self.keys.for_each_mut(|state| {
             let disks_per_write = |state: &KeyState| -> Vec<Vec<NodeId>> {
                 let disks_with_write = |acked: &AckedWrite| {
-                    state.nodes_holding(|cells| has_acked_write(cells, acked, &state.replaced))
+                    state.nodes_holding(|cells| {
+                        has_acked_write(cells, acked, &state.superseded_dots)
+                    })
                 };
                 state.acked.iter().map(disks_with_write).collect()
             };

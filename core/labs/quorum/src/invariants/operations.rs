@@ -30,7 +30,7 @@ impl QuorumChecker {
         op_id: OpId,
         key: &Key,
         write_version: Option<Version>,
-        (required, counts_hints): (u32, bool),
+        (requested_quorum, counts_hints): (u32, bool),
     ) {
         let state = self.key_state(key);
         if write_version.is_some() {
@@ -47,7 +47,7 @@ impl QuorumChecker {
         let pending = PendingOp {
             key,
             write_version,
-            required,
+            requested_quorum,
             counts_hints,
             uncontended,
             writes_at_start,
@@ -84,18 +84,19 @@ impl QuorumChecker {
         let mut context_grew = false;
         match replaces {
             Some(context) => {
-                let first = state.first_contexts.iter().find(|(known_dot, _)| known_dot == dot);
+                let first =
+                    state.first_attempt_contexts.iter().find(|(known_dot, _)| known_dot == dot);
                 context_grew = first.is_some_and(|(_, first)| !first.includes(context));
                 if first.is_none() {
                     let excess =
-                        (state.first_contexts.len() + 1).saturating_sub(MAX_TRACKED_WRITES);
-                    state.first_contexts.drain(..excess);
-                    state.first_contexts.push((*dot, context.clone()));
+                        (state.first_attempt_contexts.len() + 1).saturating_sub(MAX_TRACKED_WRITES);
+                    state.first_attempt_contexts.drain(..excess);
+                    state.first_attempt_contexts.push((*dot, context.clone()));
                 }
                 // A write supersedes all earlier writes of its client, observed or not.
                 let previous_dot = Dot { actor: dot.actor, counter: dot.counter.saturating_sub(1) };
-                state.replaced.join(context);
-                state.replaced.observe(previous_dot);
+                state.superseded_dots.join(context);
+                state.superseded_dots.observe(previous_dot);
             }
             // The store uses LWW. Preloaded writes were recorded before the checker could know
             // that, so mark them too.
@@ -158,7 +159,8 @@ impl QuorumChecker {
         // The claimed copies must exist, unless they have since been lost or purged with a
         // tombstone.
         let lww = state.lww;
-        let contains_write = |cells: &Cells| has_write(cells, (dot, version, lww), &state.replaced);
+        let contains_write =
+            |cells: &Cells| has_write(cells, (dot, version, lww), &state.superseded_dots);
         let replica_copies =
             state.holders.iter().filter(|(_, cells)| contains_write(cells)).count();
         let had_write = |node: &&NodeId| {
@@ -277,7 +279,7 @@ impl QuorumChecker {
         let last = state.last_write.clone().filter(was_last_at_invocation);
         if let Some(last) = last.filter(|last| no_new_writes && intersects(&last.quorum)) {
             self.coverage.checked_reads += 1;
-            self.coverage.local_reads += u64::from(pending.local_replicas.is_some());
+            self.coverage.local_quorum_reads += u64::from(pending.local_replicas.is_some());
             let observed_last_write =
                 versions.contains(&last.version) || last.is_delete && live_count == 0;
             if !observed_last_write {

@@ -6,7 +6,7 @@ use crate::record::Cells;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_quorum::Dot;
-use shardlab_quorum::level::overlaps;
+use shardlab_quorum::level::quorums_intersect;
 
 /// The copies of an acknowledged write: overall and, for `LOCAL_QUORUM`, within one region.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,9 +88,9 @@ impl WriteQuorum {
         let read_quorum = read_quorum as usize;
         let intersects_locally = |(replicas, count): &(Rc<[NodeId]>, CopyCount)| {
             read_region_replicas == Some(replicas)
-                && overlaps(read_quorum, count.guaranteed() as usize, replicas.len())
+                && quorums_intersect(read_quorum, count.guaranteed() as usize, replicas.len())
         };
-        overlaps(read_quorum, self.overall.guaranteed() as usize, replica_count)
+        quorums_intersect(read_quorum, self.overall.guaranteed() as usize, replica_count)
             || self.local.as_ref().is_some_and(intersects_locally)
     }
 }

@@ -69,9 +69,9 @@ pub(super) struct KeyState {
     pub(super) deleted: Vec<DeletedVersion>,
     pub(super) lww: bool,
     /// Union of the writers' causal contexts: every dot that was legitimately superseded.
-    pub(super) replaced: VersionVector,
+    pub(super) superseded_dots: VersionVector,
     /// The causal context of each recent write's first attempt. A retry must not supersede more.
-    pub(super) first_contexts: Vec<(Dot, VersionVector)>,
+    pub(super) first_attempt_contexts: Vec<(Dot, VersionVector)>,
     /// Distinguishes duplicates of acknowledged writes from new writes.
     pub(super) acked_dots: VersionVector,
     /// Union of the causal contexts of purged tombstones.
@@ -93,7 +93,7 @@ pub(super) struct PendingOp {
     /// `None` for a read.
     pub(super) write_version: Option<Version>,
     /// Quorum size that the client requested.
-    pub(super) required: u32,
+    pub(super) requested_quorum: u32,
     /// Whether hints count toward the quorum.
     pub(super) counts_hints: bool,
     /// For a write, whether no other write of the key was pending at invocation.
@@ -115,7 +115,7 @@ impl PendingOp {
     /// The requested quorum size; for `LOCAL_QUORUM`, a majority of the local replicas.
     pub(super) fn required_copies(&self) -> u32 {
         let local_replicas = self.local_replicas.as_ref();
-        local_replicas.map_or(self.required, |local_replicas| {
+        local_replicas.map_or(self.requested_quorum, |local_replicas| {
             ConsistencyLevel::LocalQuorum
                 .required_responses(local_replicas.len(), local_replicas.len()) as u32
         })
@@ -138,8 +138,8 @@ impl KeyState {
             last_write: None,
             deleted: Vec::new(),
             lww: false,
-            replaced: VersionVector::default(),
-            first_contexts: Vec::new(),
+            superseded_dots: VersionVector::default(),
+            first_attempt_contexts: Vec::new(),
             acked_dots: VersionVector::default(),
             purged: VersionVector::default(),
             max_purged_version: Version(0),
@@ -165,7 +165,7 @@ impl KeyState {
 
     /// Removes `node`, which now stores `cells`, from `lost_on` of every write that they contain.
     pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
-        let replaced = &self.replaced;
+        let replaced = &self.superseded_dots;
         for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, replaced)) {
             acked.lost_on.retain(|lost| *lost != node);
         }
@@ -221,7 +221,7 @@ pub(super) fn record_losses(lost: &mut Vec<NodeId>, before: &[NodeId], after: &[
 }
 
 pub(super) fn is_on_any_disk(state: &KeyState, acked: &AckedWrite) -> bool {
-    let contains_write = |cells: &Cells| has_acked_write(cells, acked, &state.replaced);
+    let contains_write = |cells: &Cells| has_acked_write(cells, acked, &state.superseded_dots);
     let stored = state.holders.iter().any(|(_, cells)| contains_write(cells));
     stored || state.hints.iter().any(|(_, _, cells)| contains_write(cells))
 }

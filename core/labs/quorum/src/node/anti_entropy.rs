@@ -96,7 +96,7 @@ impl Node {
     ) {
         let local = self.merkle_tree(from, ctx);
         let Some(diff) = local.difference(tree) else { return };
-        let (differing_leaves, hashes_compared) = (diff.leaves.len() as u32, diff.compared);
+        let (differing_leaves, hashes_compared) = (diff.leaves.len() as u32, diff.hashes_compared);
         ctx.trace(QuorumEvent::TreesCompared {
             peer: from,
             differing_leaves,

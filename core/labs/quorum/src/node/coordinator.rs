@@ -488,7 +488,7 @@ impl Node {
         let sloppy = self.config.spec.sloppy;
         let Some(put) = self.puts.get(&token) else { return };
         let has_hint = put.hint_placements.iter().any(|(_, other)| *other == replica);
-        if has_hint || !self.config.spec.hints || replica == ctx.id {
+        if has_hint || !self.config.spec.hinted_handoff || replica == ctx.id {
             return;
         }
         let (key, record, counts_for_quorum) =

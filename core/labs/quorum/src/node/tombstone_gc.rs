@@ -73,7 +73,7 @@ impl Node {
                 // A hint for the key is still stored or may be in flight, so the purge must wait.
                 continue;
             }
-            let mut waiting: Vec<NodeId> = match self.config.spec.hints {
+            let mut waiting: Vec<NodeId> = match self.config.spec.hinted_handoff {
                 true => self.config.layout.nodes().collect(),
                 false => self.config.layout.preference_list(&record.key).replicas,
             };

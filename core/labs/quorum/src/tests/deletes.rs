@@ -45,7 +45,7 @@ fn tombstones_are_purged_without_resurrection() {
 }
 
 fn delete_while_replica_down(bugs: &[Bug]) -> TestCluster {
-    let spec = Spec { hints: false, ..default_spec() };
+    let spec = Spec { hinted_handoff: false, ..default_spec() };
     let mut cluster = TestCluster::new(8, 3, spec, bugs);
     cluster.put(0, "x", "one");
     cluster.crash(cluster.replicas("x")[2]);
@@ -68,15 +68,19 @@ fn no_tombstones_bug_resurrects_key() {
 
 #[test]
 fn skewed_replica_stores_seemingly_expired_tombstone() {
-    let spec =
-        Spec { hints: false, anti_entropy_interval: None, read_repair: false, ..default_spec() };
+    let spec = Spec {
+        hinted_handoff: false,
+        anti_entropy_interval: None,
+        read_repair: false,
+        ..default_spec()
+    };
     let mut cluster = TestCluster::new(18, 3, spec, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[2]);
     cluster.put(0, "x", "one");
     cluster.start(replicas[2]);
     // With its clock a minute ahead, this replica sees a new tombstone as already expired.
-    cluster.with_world(|world, out| world.skew(replicas[2], 60_000_000, out));
+    cluster.with_world(|world, out| world.skew_clock(replicas[2], 60_000_000, out));
     cluster.crash(replicas[1]);
     cluster.delete(0, "x");
     cluster.crash(replicas[0]);

@@ -175,7 +175,7 @@ fn hints_counted_toward_write_quorum_never_expire_or_resurrect_deleted_keys() {
         "an undelivered hint should block the purge"
     );
     let skew_micros = -60_000_000;
-    cluster.with_world(|world, out| world.skew(hint_holder, skew_micros, out));
+    cluster.with_world(|world, out| world.skew_clock(hint_holder, skew_micros, out));
     cluster.start(hint_holder);
     cluster.run(Duration::seconds(8));
     assert!(cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))) >= 3);
@@ -208,7 +208,7 @@ fn write_is_hinted_once() {
 }
 
 #[test]
-fn hint_satisfies_level_any_in_strict_store() {
+fn hint_satisfies_level_any_without_sloppy_quorum() {
     let mut cluster = TestCluster::new(24, 5, default_spec(), &[]);
     for replica in cluster.replicas("x") {
         cluster.crash(replica);

@@ -62,7 +62,7 @@ impl CheckerFixture {
 
     fn with_quorum(quorum: RequestedQuorum) -> Self {
         let (mut cells, actor) = (Cells::default(), Actor(5));
-        let cell = Cell { version: Version::at(7), value: Value::Text("v".into()) };
+        let cell = Cell { version: Version::min_at(7), value: Value::Text("v".into()) };
         let dot = cells
             .write(&VersionVector::default(), actor, cell)
             .expect("the counter should not overflow");
@@ -79,14 +79,14 @@ impl CheckerFixture {
     }
 
     fn begin_write(&mut self, quorum: RequestedQuorum) {
-        let (key, version) = (Key::new("x"), Version::at(7));
+        let (key, version) = (Key::new("x"), Version::min_at(7));
         self.emit(
             WRITER,
             &QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
                 op: 1,
                 key,
                 version,
-                required: quorum.required,
+                requested_quorum: quorum.required,
                 counts_hints: quorum.counts_hints,
             })),
         );
@@ -94,7 +94,7 @@ impl CheckerFixture {
     }
 
     fn coordinate_write(&mut self, node: u32, replaces: Option<VersionVector>) {
-        let (dot, key, version) = (self.dot, Key::new("x"), Version::at(7));
+        let (dot, key, version) = (self.dot, Key::new("x"), Version::min_at(7));
         self.emit(
             node,
             &QuorumEvent::Coordinated(Box::new(CoordinatedWrite {
@@ -232,7 +232,8 @@ fn only_unrepaired_disk_loss_excuses_lost_write() {
 
 #[test]
 fn preloaded_records_are_checked() {
-    let item = Item { key: Key::new("x"), version: Version::at(1), value: Value::Text("v".into()) };
+    let item =
+        Item { key: Key::new("x"), version: Version::min_at(1), value: Value::Text("v".into()) };
     let record = Record::preloaded(item);
     let replicas: Rc<[NodeId]> = Rc::from([NodeId(0), NodeId(1)]);
     let boot = |checker: &mut QuorumChecker, node: u32, at_micros: u64, has_record: bool| {
@@ -303,7 +304,7 @@ fn requested_quorum_overrides_coordinator_claim() {
 #[test]
 fn client_crash_clears_pending_writes() {
     for crashes in [false, true] {
-        let (key, version) = (Key::new("x"), Version::at(3));
+        let (key, version) = (Key::new("x"), Version::min_at(3));
         let mut fixture =
             CheckerFixture { checker: QuorumChecker::default(), ..CheckerFixture::new() };
         // Another client's write is already pending.
@@ -313,7 +314,7 @@ fn client_crash_clears_pending_writes() {
                 op: 7,
                 key: key.clone(),
                 version,
-                required: 1,
+                requested_quorum: 1,
                 counts_hints: true,
             })),
         );
@@ -324,7 +325,7 @@ fn client_crash_clears_pending_writes() {
         (0..2).for_each(|node| fixture.store_record(node));
         fixture.acknowledge(2, 0);
         fixture.emit(THIRD_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key, required: 2 });
-        let versions = Rc::from([Version::at(7)]);
+        let versions = Rc::from([Version::min_at(7)]);
         fixture.emit(
             THIRD_CLIENT,
             &QuorumEvent::ReadCompleted { op: 1, versions, live_count: 1, copies: 2 },
@@ -344,7 +345,7 @@ fn sibling_dropped_without_successor_is_lost() {
     (0..2).for_each(|node| fixture.store_record(node));
     fixture.acknowledge(2, 0);
     let mut other = Cells::default();
-    let cell = Cell { version: Version::at(9), value: Value::Text("w".into()) };
+    let cell = Cell { version: Version::min_at(9), value: Value::Text("w".into()) };
     other.apply(fixture.cells.context(), Dot { actor: Actor(6), counter: 1 }, cell);
     // The new value's context covers the original, but no coordinator reported such a write.
     fixture.cells = Rc::new(other);
@@ -372,7 +373,7 @@ fn read_empty(fixture: &mut CheckerFixture) {
 /// All replicas purge the record, and the write is then coordinated again. The checker must still
 /// recognize its dot as acknowledged, and so report the empty read as stale.
 #[test]
-fn duplicate_of_acked_write_is_not_new() {
+fn duplicate_of_acked_write_does_not_excuse_stale_read() {
     for is_duplicate in [true, false] {
         let mut fixture = acknowledged_write();
         let record = Record { key: Key::new("x"), cells: fixture.cells.clone() };

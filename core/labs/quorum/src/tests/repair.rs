@@ -8,7 +8,7 @@ use super::*;
 
 #[test]
 fn wiped_disk_is_rebuilt() {
-    let spec = Spec { hints: false, read_repair: false, ..default_spec() };
+    let spec = Spec { hinted_handoff: false, read_repair: false, ..default_spec() };
     let mut cluster = TestCluster::new(5, 3, spec, &[]);
     for number in 0..40 {
         cluster.put(number % 2, &format!("k{number}"), "v");
@@ -38,7 +38,7 @@ fn wiped_disk_is_rebuilt() {
 
 /// A replica misses a write and is then repaired by reads.
 fn run_read_repair(seed: u64, bugs: &[Bug]) -> TestCluster {
-    let spec = Spec { hints: false, anti_entropy_interval: None, ..default_spec() };
+    let spec = Spec { hinted_handoff: false, anti_entropy_interval: None, ..default_spec() };
     let mut cluster = TestCluster::new(seed, 3, spec, bugs);
     for number in 0..4 {
         let key = format!("k{number}");
@@ -70,7 +70,7 @@ fn blind_repair_bug_overwrites_newer_values() {
 fn repair_completes_across_multiple_pages() {
     let spec = Spec {
         anti_entropy_interval: Some(Duration::millis(100)),
-        hints: false,
+        hinted_handoff: false,
         read_repair: false,
         ..default_spec()
     };
@@ -103,8 +103,12 @@ fn repair_completes_across_multiple_pages() {
 
 #[test]
 fn wiped_replica_refuses_reads_until_rebuilt() {
-    let spec =
-        Spec { hints: false, anti_entropy_interval: None, read_repair: false, ..default_spec() };
+    let spec = Spec {
+        hinted_handoff: false,
+        anti_entropy_interval: None,
+        read_repair: false,
+        ..default_spec()
+    };
     let mut cluster = TestCluster::new(23, 3, spec, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[2]);

@@ -52,7 +52,7 @@ impl TestCluster {
         let mut world = World::new(seed, LinkProfile::default());
         let config = Rc::new(spec.node_config(layout.clone(), &[]));
         for node in 0..NODES {
-            world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
+            world.add_node(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
@@ -66,7 +66,7 @@ impl TestCluster {
             let (timeout, deadline) = (Duration::millis(150), Duration::millis(600));
             let config = Rc::new(ClientConfig::new((timeout, deadline), router_config));
             let rng_stream = 100 + u64::from(client);
-            world.add(rng_stream, Config::Client(config), DiskProfile::default());
+            world.add_node(rng_stream, Config::Client(config), DiskProfile::default());
         }
         let mut cluster = Self { world, reads_by_version_count: BTreeMap::new(), failed_ops: 0 };
         for node in 0..NODES + CLIENTS {
@@ -122,7 +122,7 @@ impl TestCluster {
                 });
             }
             _ => {
-                self.with_world(World::heal);
+                self.with_world(World::heal_partitions);
                 for node in (0..NODES).map(NodeId) {
                     if self.world.power(node) == PowerState::Down {
                         self.with_world(|world, out| world.start(node, out));

@@ -103,7 +103,7 @@ impl TestCluster {
             write: Some(write_quorum),
             lww: true,
             read_repair: false,
-            hints: false,
+            hinted_handoff: false,
             anti_entropy_interval: None,
             ..Spec::default()
         };

@@ -47,7 +47,7 @@ fn scenario(seed: u64) -> String {
 }
 
 #[test]
-fn invariants_hold_for_all_seeds() {
+fn invariants_hold_in_random_scenarios() {
     let seeds = scale::seeds(8, 1..=300);
     let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));

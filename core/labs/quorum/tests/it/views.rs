@@ -38,7 +38,7 @@ fn hints_are_shown_until_delivered() {
     let pending = hints(during_outage.cluster_nodes(0));
     assert!(!pending.is_empty());
     for hint in &pending {
-        assert_eq!(during_outage.name(hint.target), "n2");
+        assert_eq!(during_outage.node_name(hint.target), "n2");
         assert_ne!(hint.holder, hint.target);
     }
     let total: u32 = pending.iter().map(|hint| hint.count).sum();

@@ -132,7 +132,7 @@ impl super::Replica {
                     })
                     .map(|_| ()),
                 LeaderCommand::Transfer(to) => {
-                    ctx.run_embedded(|raft_ctx| self.raft_mut().transfer(*to, raft_ctx))
+                    ctx.run_embedded(|raft_ctx| self.raft_mut().transfer_leadership(*to, raft_ctx))
                 }
             };
             // Only transient errors are retried, until the timeout.

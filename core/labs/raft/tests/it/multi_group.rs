@@ -155,7 +155,7 @@ impl<A: TestApp> FaultRun<A> {
                 raft: raft::Config { retained_entries: 4, ..raft::Config::default() },
                 ..Config::default()
             };
-            world.add(u64::from(host), Rc::new(config), DiskProfile::default());
+            world.add_node(u64::from(host), Rc::new(config), DiskProfile::default());
         }
         let checkers = (0..groups).map(|_| RaftChecker::new()).collect();
         let mut run = Self {
@@ -302,7 +302,7 @@ impl<A: TestApp> FaultRun<A> {
                     world.partition(NetworkPartition { left, right, one_way }, out);
                 });
             }
-            14 => self.with_world(World::heal),
+            14 => self.with_world(World::heal_partitions),
             15 => self.send_request(host, group, RaftRequest::Read { lease: false }),
             16 => {
                 for leader in self.leaders(group) {
@@ -357,7 +357,7 @@ impl<A: TestApp> FaultRun<A> {
     }
 
     fn heal_all(&mut self) {
-        self.with_world(World::heal);
+        self.with_world(World::heal_partitions);
         for host in (0..self.host_count).map(NodeId) {
             self.with_world(|world, out| world.resume(host, out));
             if self.world.power(host) == PowerState::Down {
@@ -428,7 +428,7 @@ impl<A: TestApp> FaultRun<A> {
                         "{:?} {:?} {last} commit {:?} quiesced {} {membership:?} {matched:?}",
                         node.role(),
                         node.term(),
-                        node.commit(),
+                        node.commit_index(),
                         replica.is_quiesced()
                     )
                 };

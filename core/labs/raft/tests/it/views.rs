@@ -193,7 +193,7 @@ fn discarding_future_statements_keeps_past_ones_and_is_undoable() {
 }
 
 #[test]
-fn raft_keywords_are_completed() {
+fn autocomplete_suggests_raft_keywords() {
     let completions = |line: &str| -> Vec<String> {
         let text = format!("raft a: 3 nodes\n{line}");
         let items = Session::open(LABS, "").complete(&text, text.len() as u32);
@@ -226,7 +226,7 @@ fn series_match_final_metrics() {
 }
 
 #[test]
-fn completed_transfer_is_not_replayed() {
+fn completed_leadership_transfer_is_not_replayed() {
     // Every replica receives the transfer command. A follower that kept it would run it again on
     // being elected after the partition. Each seed should have that one election and no transfer.
     let text = "end 4s\nraft 3 nodes\nat 500ms transfer leader to n1\nat 2s partition n1 | n2 n3\n";

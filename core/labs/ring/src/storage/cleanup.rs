@@ -75,7 +75,7 @@ impl Storage {
         // they were considered down. `reconcile_from` is the time from which that is possible, so
         // newer versions are offered even for keys that this node still owns.
         let min_version_to_reconcile =
-            self.reconcile_from.filter(|_| self.serves(me)).map(Version::at);
+            self.reconcile_from.filter(|_| self.serves(me)).map(Version::min_at);
         let mut by_owners: BTreeMap<Vec<NodeId>, KeyVersions> = BTreeMap::new();
         for item in self.items.iter() {
             let owners = map.owners(&item.key);

@@ -54,7 +54,7 @@ impl Storage {
     /// Replicates or rejects each pending write under the new map.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let request_ids: Vec<u32> = self.pending.keys().copied().collect();
-        let version_floor = Version::at(self.cluster_map.version_floor);
+        let version_floor = Version::min_at(self.cluster_map.version_floor);
         let (mut reversioned, mut local_request_ids) = (Vec::new(), Vec::new());
         for request_id in request_ids {
             let Some(mut write) = self.pending.remove(&request_id) else { continue };
@@ -119,7 +119,7 @@ impl Storage {
                 .member(node)
                 .filter(|member| member.status == RingMemberStatus::CatchingUp);
             lagging.map_or(Version(0), |member| {
-                Version::at((Time(member.synced_until) - CATCH_UP_MARGIN).0)
+                Version::min_at((Time(member.synced_until) - CATCH_UP_MARGIN).0)
             })
         };
         let mut by_target: BTreeMap<NodeId, Vec<Item>> = BTreeMap::new();

@@ -39,7 +39,7 @@ fn join(selector: GroupSelector) -> ControllerCommand {
 }
 
 #[test]
-fn epochs_are_consecutive_and_commands_idempotent() {
+fn epochs_are_consecutive_and_repeated_commands_are_rejected() {
     let mut controller = bootstrapped(2, 10);
     let join_g3 = join(GroupSelector::Group(GroupId(3)));
     let next = controller.execute(7, &join_g3).expect("join should succeed");

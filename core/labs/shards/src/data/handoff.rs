@@ -56,7 +56,7 @@ impl ClientStates {
 
     /// The first client beyond `max_bytes`. At least one client always fits.
     #[must_use]
-    pub fn first_overflowing(&self, max_bytes: u64) -> Option<ClientId> {
+    pub fn first_client_beyond(&self, max_bytes: u64) -> Option<ClientId> {
         let mut sizes: BTreeMap<ClientId, u64> = BTreeMap::new();
         let dedup_sizes = self.dedup_table.keys().map(|client| (*client, DEDUP_ENTRY_BYTES));
         for (client, bytes) in dedup_sizes.chain(self.locks.iter().flat_map(|it| it.sizes())) {

@@ -236,7 +236,7 @@ impl ShardData {
                 let now = request.timestamp.map(|now| now.max(*commit_ts));
                 let version = self.write(key, lock.value.clone(), now).version;
                 if now.is_some() {
-                    self.backdate(&BackdatedVersion {
+                    self.record_commit_timestamp(&BackdatedVersion {
                         key: key.clone(),
                         version,
                         commit_ts: *commit_ts,

@@ -141,7 +141,7 @@ impl ShardData {
 
     /// Records a commit timestamp. Only a read between that timestamp and the version's own needs
     /// it, so nothing is recorded if that interval is empty or lies below the GC horizon.
-    pub(super) fn backdate(&mut self, new: &BackdatedVersion) {
+    pub(super) fn record_commit_timestamp(&mut self, new: &BackdatedVersion) {
         if MvccTimestamp::from_version(new.version) <= new.commit_ts.max(self.window.gc_horizon) {
             return;
         }
@@ -358,7 +358,7 @@ mod tests {
         assert_eq!((left_old_versions, right_old_versions), (2, 2));
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
-        while !cursor.covers(&left) {
+        while !cursor.is_caught_up_with(&left) {
             let (mut items, next_cursor) =
                 left.next_batch(&cursor, 1).expect("cursor should not be ahead of the data");
             // The copy must not depend on the order in which versions arrive.

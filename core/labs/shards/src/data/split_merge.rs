@@ -35,7 +35,10 @@ impl ShardData {
                 self.retain_version(older.clone());
             }
             // A backdated version is visible from an earlier timestamp than its number encodes.
-            other.backdated_versions_of_key(&item.key).iter().for_each(|it| self.backdate(it));
+            other
+                .backdated_versions_of_key(&item.key)
+                .iter()
+                .for_each(|it| self.record_commit_timestamp(it));
         }
     }
 
@@ -62,7 +65,7 @@ impl ShardData {
 
     /// Size of non-deleted keys plus retained old versions.
     #[must_use]
-    pub fn live_bytes(&self) -> u64 {
+    pub fn live_and_history_bytes(&self) -> u64 {
         let live = self.items().filter(|item| item.value != Value::Tombstone);
         let (_, old_version_bytes) = self.history_size();
         live.map(Item::bytes).sum::<u64>() + old_version_bytes

@@ -29,11 +29,11 @@ pub(super) fn request(request: &ClientRequest) -> String {
 pub(super) fn status(result: &TxnStepResult) -> String {
     let status = match result.status {
         TxnStatus::Locked(_) => "is locked",
-        TxnStatus::Committed(..) if result.is_resolution() => {
+        TxnStatus::Committed(..) if result.is_resolved_by_leader() => {
             "is rolled forward because its primary committed"
         }
         TxnStatus::Committed(..) => "is committed",
-        TxnStatus::RolledBack if result.is_resolution() => "is rolled back",
+        TxnStatus::RolledBack if result.is_resolved_by_leader() => "is rolled back",
         TxnStatus::RolledBack => "is not locked; the transaction was rolled back",
         TxnStatus::Forgotten => "is not locked; the transaction record was dropped",
     };
@@ -44,7 +44,7 @@ pub(super) fn status(result: &TxnStepResult) -> String {
 pub(super) fn trigger(result: &TxnStepResult) -> Option<&'static str> {
     let is_primary = result.lock.as_ref()?.is_primary();
     match (result.status, is_primary) {
-        _ if result.is_resolution() => Some("lock-resolved"),
+        _ if result.is_resolved_by_leader() => Some("lock-resolved"),
         (TxnStatus::Locked(_), false) => Some("pair-locked"),
         (TxnStatus::Committed(..), true) => Some("pair-committed"),
         _ => None,
@@ -53,8 +53,11 @@ pub(super) fn trigger(result: &TxnStepResult) -> Option<&'static str> {
 
 /// The timeline lane, event kind and text of an applied step. Resolutions and rollbacks go in the
 /// protocol lane, apart from the routine events of the network lane.
-pub(super) fn applied(group: &str, result: &TxnStepResult) -> (TimelineLane, &'static str, String) {
-    let lane = if result.is_resolution() || result.status == TxnStatus::RolledBack {
+pub(super) fn describe_applied_step(
+    group: &str,
+    result: &TxnStepResult,
+) -> (TimelineLane, &'static str, String) {
+    let lane = if result.is_resolved_by_leader() || result.status == TxnStatus::RolledBack {
         TimelineLane::Protocol
     } else {
         TimelineLane::Network

@@ -46,7 +46,7 @@ impl AtomicityChecker {
     }
 
     /// The number of secondaries that are still locked although their primary has committed.
-    pub(super) fn pending_count(&self) -> usize {
+    pub(super) fn unresolved_secondary_count(&self) -> usize {
         self.secondaries.iter().filter(|(_, commit)| commit.is_some()).count()
     }
 

@@ -1,7 +1,7 @@
 //! Attributes operations and CPU time to keys. A message's time is divided evenly among its
 //! entries.
 //!
-//! `heat` is the load over time per shard, and `key_heat` per key. `overhead` is the CPU time that
+//! `heat` is the load over time per shard, and `key_heat` per key. `unattributed_cpu_time` is the CPU time that
 //! belongs to no key.
 
 use super::{ShardMetrics, ledger_id};
@@ -90,7 +90,7 @@ impl ShardMetrics {
             let share = Duration(remaining_micros / remaining_keys);
             remaining_micros -= share.0;
             let Some((key, config)) = key.zip(self.latest_config()) else {
-                self.overhead.0 += share.0;
+                self.unattributed_cpu_time.0 += share.0;
                 continue;
             };
             let (shard, by_range) = (config.shard(key), config.regions.is_some());
@@ -99,6 +99,6 @@ impl ShardMetrics {
                 self.key_heat.record_cpu(at, key.text().into(), share);
             }
         }
-        self.overhead.0 += remaining_micros;
+        self.unattributed_cpu_time.0 += remaining_micros;
     }
 }

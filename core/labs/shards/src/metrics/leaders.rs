@@ -68,14 +68,14 @@ impl ShardMetrics {
             self.begin_outage(*group, cluster.now());
         }
         for group in core::mem::replace(&mut self.partitioned, partitioned) {
-            if self.has_leader(group) {
+            if self.has_reachable_leader(group) {
                 self.outages.end(group, cluster.now());
             }
         }
     }
 
     /// True if the leader is running and reachable.
-    pub(super) fn has_leader(&self, group: GroupId) -> bool {
+    pub(super) fn has_reachable_leader(&self, group: GroupId) -> bool {
         let is_running =
             self.leaders.get(&group).is_some_and(|(_, node)| !self.paused_nodes.contains(node));
         is_running && !self.partitioned.contains(&group)

@@ -46,7 +46,9 @@ impl LockMetrics {
                         self.acquired += 1;
                     }
                     TxnStatus::Committed(..) if lock.is_primary() => *committed += 1,
-                    TxnStatus::Committed(..) => *rolled_forward += u64::from(step.is_resolution()),
+                    TxnStatus::Committed(..) => {
+                        *rolled_forward += u64::from(step.is_resolved_by_leader())
+                    }
                     TxnStatus::RolledBack | TxnStatus::Forgotten => *rolled_back += 1,
                 }
             }

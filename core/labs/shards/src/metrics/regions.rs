@@ -9,7 +9,7 @@ use crate::configuration::{ConfigChange, ShardId};
 use crate::store::OutgoingShard;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::number::imbalance;
+use shardlab_base::number::peak_to_mean_and_cv;
 use shardlab_base::{Duration, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
@@ -118,7 +118,7 @@ impl ShardMetrics {
             owned.map(|(_, load)| load).sum::<u64>()
         };
         let loads: Vec<u64> = config.groups.iter().map(|group| load(group.id)).collect();
-        let (peak_to_mean, _) = imbalance(&loads);
+        let (peak_to_mean, _) = peak_to_mean_and_cv(&loads);
         peak_to_mean
     }
 }
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn detects_key_returned_in_another_region() {
+    fn detects_key_reacquired_by_source_group_in_another_region() {
         let metrics = metrics_after_right_half_returns();
         let (from, to, data) = (GroupId(1), GroupId(2), Rc::default());
         let outgoing = OutgoingShard { shard: ShardId(0), epoch: 2, from, to, data };
@@ -185,7 +185,7 @@ mod tests {
         metrics.leaders.insert(GroupId(1), (Term(1), NodeId(5)));
         metrics.on_fault(NodeId(5), Fault::Crashed, Time(0));
         // One of the two keys, in millionths.
-        assert_eq!(metrics.outages.affected_share(Time(2_000_000)), 500_000);
+        assert_eq!(metrics.outages.unwritable_keys_ppm(Time(2_000_000)), 500_000);
     }
 
     #[test]

@@ -53,7 +53,7 @@ impl LoadTracker {
 
     /// Recent mean and peak operations per second; `None` during the first second.
     #[must_use]
-    pub fn rate(&self) -> Option<(u64, u64)> {
+    pub fn mean_and_peak_rate(&self) -> Option<(u64, u64)> {
         let counts = || self.history.iter().flatten();
         let peak = counts().max()?;
         Some((counts().sum::<u64>() / counts().count().max(1) as u64, *peak))
@@ -84,10 +84,10 @@ mod tests {
             }
         };
         send_requests(&mut tracker, 0, 1);
-        assert_eq!(tracker.rate(), None);
+        assert_eq!(tracker.mean_and_peak_rate(), None);
         send_requests(&mut tracker, 1, 3);
         assert_eq!(
-            (tracker.rate(), tracker.split_decision(Time(2_900_000))),
+            (tracker.mean_and_peak_rate(), tracker.split_decision(Time(2_900_000))),
             (Some((100, 100)), SplitDecision::InsufficientData)
         );
         send_requests(&mut tracker, 3, 5);
@@ -95,7 +95,7 @@ mod tests {
         // After a long idle period.
         tracker.advance_to(Time(60_000_000), 100);
         assert_eq!(
-            (tracker.rate(), tracker.split_decision(Time(60_000_000))),
+            (tracker.mean_and_peak_rate(), tracker.split_decision(Time(60_000_000))),
             (Some((0, 0)), SplitDecision::InsufficientData)
         );
     }

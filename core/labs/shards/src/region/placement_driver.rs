@@ -61,10 +61,10 @@ pub struct NodeHealth<'h> {
     /// True if the group last reported no migration in progress.
     pub is_settled: &'h dyn Fn(GroupId) -> bool,
     /// Responsive nodes that are not drained.
-    pub live: &'h [NodeId],
+    pub eligible_nodes: &'h [NodeId],
     pub is_down: &'h dyn Fn(NodeId) -> bool,
     /// A node that recently failed to take over leadership.
-    pub excluded: Option<NodeId>,
+    pub failed_transferee: Option<NodeId>,
 }
 
 /// Returns `None` while waiting for reports or joining groups.
@@ -97,7 +97,7 @@ pub fn next_action(
             Some(ControllerCommand::Move(surplus.report.shard, empty.id))
         }
         (_, Some(empty)) => Some(ControllerCommand::Leave(GroupSelector::Group(empty.id))),
-        (Some(_), None) => add_group(controller, config, health.live),
+        (Some(_), None) => add_group(controller, config, health.eligible_nodes),
         (None, None) => None,
     };
     if let Some(command) = command {
@@ -142,9 +142,12 @@ fn replacement_node(
 ) -> Option<NodeId> {
     let rank = |to: &NodeId| {
         let replicas = config.groups.iter().filter(|it| it.machines.contains(to)).count();
-        (config.topology.zones.colocation_after_move(&group.machines, from, *to), replicas)
+        (
+            config.topology.failure_domains.colocation_after_move(&group.machines, from, *to),
+            replicas,
+        )
     };
-    health.live.iter().copied().filter(|it| !group.machines.contains(it)).min_by_key(rank)
+    health.eligible_nodes.iter().copied().filter(|it| !group.machines.contains(it)).min_by_key(rank)
 }
 
 /// Moves a replica off a drained node, transferring leadership first to avoid an election timeout.
@@ -153,11 +156,13 @@ fn drain(
     group: &ReplicaGroup,
     health: &NodeHealth<'_>,
 ) -> Option<PlacementAction> {
-    let from = group.machines.iter().copied().find(|it| config.topology.is_drained(*it))?;
+    let from =
+        group.machines.iter().copied().find(|it| config.topology.is_marked_for_drain(*it))?;
     if group.capacity == 0 || !(health.is_settled)(group.id) {
         return None;
     }
-    let can_lead = |it: &NodeId| health.live.contains(it) && Some(*it) != health.excluded;
+    let can_lead =
+        |it: &NodeId| health.eligible_nodes.contains(it) && Some(*it) != health.failed_transferee;
     if (health.leader)(group.id)? == from
         && let Some(to) = group.machines.iter().copied().find(can_lead)
     {
@@ -182,7 +187,7 @@ fn diversify(
 ) -> Option<ControllerCommand> {
     group.machines.iter().find_map(|&from| {
         let (to, colocation) = (replacement_node(config, group, from, health)?, |to| {
-            config.topology.zones.colocation_after_move(&group.machines, from, to)
+            config.topology.failure_domains.colocation_after_move(&group.machines, from, to)
         });
         (colocation(to) < colocation(from)).then_some(ControllerCommand::MoveReplica(
             group.id,
@@ -210,7 +215,7 @@ fn add_group(
         capacity: 100,
         replicas: replicas as u32,
         machines: live.into(),
-        zones: config.topology.zones.clone(),
+        zones: config.topology.failure_domains.clone(),
     })
 }
 
@@ -221,9 +226,13 @@ fn balance_nodes(
     health: &NodeHealth<'_>,
     load: &dyn Fn(GroupId) -> u64,
 ) -> Option<PlacementAction> {
-    let machines: Vec<NodeId> =
-        health.live.iter().copied().filter(|it| Some(*it) != health.excluded).collect();
-    let zones = &config.topology.zones;
+    let machines: Vec<NodeId> = health
+        .eligible_nodes
+        .iter()
+        .copied()
+        .filter(|it| Some(*it) != health.failed_transferee)
+        .collect();
+    let zones = &config.topology.failure_domains;
     // Never trade domain diversity for balance.
     let keeps_diversity = |BalanceStep { region, from, to, .. }: BalanceStep<GroupId, NodeId>| {
         let colocation =

@@ -339,7 +339,7 @@ mod tests {
     const MEASURED_IDLE: Option<(u64, u64)> = Some((0, 0));
 
     #[test]
-    fn colocated_region_is_not_rebalanced() {
+    fn colocated_cold_regions_stay_in_place_and_merge_once_measured() {
         let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Count };
         let config = config_with_owners(&[1, 1]);
         let unmeasured =
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn region_does_not_oscillate_between_neighbours() {
+    fn merge_prefers_neighbour_in_same_group_over_moving_region() {
         let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Off };
         let config = config_with_owners(&[1, 2, 2]);
         let commands = |loads: [Option<(u64, u64)>; 3]| {

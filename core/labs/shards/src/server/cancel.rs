@@ -99,7 +99,7 @@ impl Server {
     }
 
     /// Size allowed for the next chunk; `None` if it must wait.
-    pub(super) fn throttle_budget(
+    pub(super) fn allowed_chunk_bytes(
         &mut self,
         bytes: u64,
         ctx: &mut ProcessContext<'_>,

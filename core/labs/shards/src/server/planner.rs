@@ -149,8 +149,9 @@ impl Planner {
                 .then_some((to, now))
                 .or(self.failed_transfer_target);
         }
-        let is_drained =
-            |machine| controller.latest_config().is_some_and(|it| it.topology.is_drained(machine));
+        let is_drained = |machine| {
+            controller.latest_config().is_some_and(|it| it.topology.is_marked_for_drain(machine))
+        };
         let live = self
             .last_seen
             .iter()
@@ -166,14 +167,14 @@ impl Planner {
         let health = NodeHealth {
             leader: &leader,
             is_settled: &|group| self.reports.get(&group).is_some_and(|(_, it)| it.is_settled),
-            live: &live,
+            eligible_nodes: &live,
             is_down: &|machine| {
                 self.last_seen
                     .get(&machine)
                     .or(self.first_polled.get(&machine))
                     .is_some_and(|at| now.since(*at) >= NODE_DOWN_AFTER)
             },
-            excluded: self
+            failed_transferee: self
                 .failed_transfer_target
                 .filter(|(_, at)| now.since(*at) < EXCLUSION_TIME)
                 .map(|(node, _)| node),
@@ -286,7 +287,7 @@ impl Server {
             let tracker =
                 self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
             tracker.advance_to(now, limits.split_load);
-            let bytes = local.data.live_bytes();
+            let bytes = local.data.live_and_history_bytes();
             let is_large = bytes > limits.split_bytes;
             let size_split_key = is_large
                 .then(|| split_key_by_size(&local.data.key_sizes(), limits.split_bytes))
@@ -294,7 +295,7 @@ impl Server {
             ShardReport {
                 shard,
                 bytes,
-                load: tracker.rate(),
+                load: tracker.mean_and_peak_rate(),
                 load_split: tracker.split_decision(now),
                 size_split_key,
             }

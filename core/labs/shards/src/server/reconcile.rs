@@ -39,7 +39,9 @@ impl Server {
     fn is_in_flight(&self, proposed: &Proposal, now: Time) -> bool {
         let is_unapplied = |entry_id: EntryId| {
             let node = self.local_leader(proposed.group).map(GroupReplica::node);
-            node.is_some_and(|node| node.term() == entry_id.term && node.applied() < entry_id.index)
+            node.is_some_and(|node| {
+                node.term() == entry_id.term && node.applied_index() < entry_id.index
+            })
         };
         now.since(proposed.at) < RETRY_INTERVAL || proposed.entry_id.is_some_and(is_unapplied)
     }

@@ -50,7 +50,7 @@ impl Server {
     }
 
     /// A redirect target for a group that has left this node.
-    pub(super) fn relocated_replica(
+    pub(super) fn redirect_target(
         &self,
         group: GroupId,
         op_id: u32,
@@ -90,8 +90,8 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(node) = self.local_leader(group).map(GroupReplica::node) else { return };
-        if !node.members().contains(from) && node.membership_index() <= node.commit() {
-            ctx.send(from, Message::RemoveReplica(group, node.commit()));
+        if !node.members().contains(from) && node.membership_index() <= node.commit_index() {
+            ctx.send(from, Message::RemoveReplica(group, node.commit_index()));
         }
     }
 

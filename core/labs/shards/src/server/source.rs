@@ -306,7 +306,7 @@ impl Server {
         let is_retransmission = transfer.unacked_recipient.is_some();
         let must_yield = is_retransmission
             && queue().any(|(first, last)| first < since && now.since(last) <= recent_window);
-        let budget = self.throttle_budget(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
+        let budget = self.allowed_chunk_bytes(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
         transfer.throttled_period = budget.is_none().then_some((since, now));
         budget
     }

@@ -31,7 +31,7 @@ impl IncomingShard {
             return (self.cursor.round, self.cursor.next_client)
                 == (chunk.start.round, chunk.start.next_client);
         }
-        self.cursor == chunk.start || self.has_dual_writes && self.cursor.is_within(chunk)
+        self.cursor == chunk.start || self.has_dual_writes && self.cursor.can_continue_with(chunk)
     }
 
     /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the

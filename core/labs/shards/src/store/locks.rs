@@ -31,7 +31,7 @@ impl TxnStepResult {
 
     /// True if a leader, rather than the client, released the lock.
     #[must_use]
-    pub fn is_resolution(&self) -> bool {
+    pub fn is_resolved_by_leader(&self) -> bool {
         let step = self.request.step.as_deref();
         self.lock.is_some() && matches!(step, Some(TxnStep::RollForward(_) | TxnStep::RollBack))
     }

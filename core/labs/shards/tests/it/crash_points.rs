@@ -113,7 +113,7 @@ fn group_leader_selector_restarts_the_crashed_node() {
         let mut machines_at_millis = |millis: u64| {
             session.seek(Time(millis * 1_000));
             session
-                .views::<Process>()
+                .lab_views::<Process>()
                 .find_map(inspect::store)
                 .expect("scenario should have a sharded store")
                 .machines
@@ -150,7 +150,7 @@ fn drop_accepts_group_leader_selector() {
 }
 
 #[test]
-fn group_used_as_node_warns_once() {
+fn confusing_groups_and_nodes_yields_one_diagnostic() {
     for (line, expected) in [
         ("at 1s crash g1", "use `g1.leader` for its leader"),
         ("at 1s partition controller | others", "use `controller.leader`"),

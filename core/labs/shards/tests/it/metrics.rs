@@ -47,7 +47,7 @@ fn run_checked(text: &str) -> Session {
 
 fn configurations(session: &Session) -> Vec<Configuration> {
     let metrics = session
-        .views::<Process>()
+        .lab_views::<Process>()
         .find_map(|it| it.lab_metrics())
         .expect("scenario should have a sharded store");
     metrics.configurations.iter().map(|(_, it)| (**it).clone()).collect()
@@ -294,7 +294,7 @@ fn balancer_converges_under_uniform_load() {
          traffic c: 300/s, 100% get, keys uniform of 400, 20 clients\nend 60s\nexpect group-load > 1.3",
     );
     let metrics = session
-        .views::<Process>()
+        .lab_views::<Process>()
         .find_map(|it| it.lab_metrics())
         .expect("scenario should have a sharded store");
     assert!(
@@ -347,7 +347,7 @@ fn migration_costs_other_groups_at_most_5_percent_throughput() {
              at 500ms traffic c: closed, 50% get 50% put, keys uniform of 500, values 50B, 50 clients\n{extra}end 2s\n"
         ));
         let metrics = session
-            .views::<Process>()
+            .lab_views::<Process>()
             .find_map(|it| it.lab_metrics())
             .expect("scenario should have a sharded store");
         // Skip s0 and s1, which belong to the migration's source and target groups.
@@ -367,7 +367,8 @@ fn heat_map_accounts_for_all_cpu_time() {
             "node message 30us\nshards 3 machines, 2 groups, {sharding}\nload 60 keys\n\
              at 1s traffic c: 200/s, 50% get 50% put, keys zipf 1.2, 8 clients\nat 1500ms move s0 to g2\nend 2s"
         ));
-        let view = session.views::<Process>().next().expect("scenario should have a sharded store");
+        let view =
+            session.lab_views::<Process>().next().expect("scenario should have a sharded store");
         let (max_columns, max_rows) = (8, 4);
         let map =
             HeatMap::build(view, (max_columns, max_rows), None).expect("heat map should exist");
@@ -468,7 +469,7 @@ fn blocked_drain_reports_reason_until_node_joins() {
     let text = "shards 3 machines, 2 groups, 2 shards, balance group-per-shard\nat 1s drain n1\n";
     let store = |session: &Session| {
         session
-            .views::<Process>()
+            .lab_views::<Process>()
             .find_map(inspect::store)
             .expect("scenario should have a sharded store")
     };
@@ -489,7 +490,7 @@ fn blocked_drain_reports_reason_until_node_joins() {
 }
 
 #[test]
-fn drain_requires_replica_removal_and_ignores_unrelated_groups() {
+fn drain_is_unsettled_until_replica_is_removed_and_ignores_unrelated_outages() {
     run_checked(
         "shards 2 machines, 1 group, 1 region, 1 replica, balance group-per-shard\nat 2s drain n1\nat 2100ms crash n2\nend 9s\nexpect not settled",
     );
@@ -499,7 +500,7 @@ fn drain_requires_replica_removal_and_ignores_unrelated_groups() {
 }
 
 #[test]
-fn restores_diversity_and_avoids_drained_nodes() {
+fn restores_rack_diversity_and_avoids_drained_nodes() {
     let store = "shards 6 machines, 1 group, 1 region, balance group-per-shard\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
                  at 2s drain n1\nat 2s drain n2\n";
     run_checked(&format!(

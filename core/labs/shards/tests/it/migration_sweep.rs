@@ -147,7 +147,7 @@ fn migrations_neither_lose_nor_leak_data() {
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn finds_each_planted_bug() {
+fn finds_each_planted_migration_bug() {
     let bug_names = [
         "serve-early",
         "keep-serving",
@@ -207,7 +207,8 @@ fn heat_map_counts_match_listed_operations() {
             ),
         );
         session.seek(session.end());
-        let view = session.views::<Process>().next().expect("scenario should have a sharded store");
+        let view =
+            session.lab_views::<Process>().next().expect("scenario should have a sharded store");
         let sum = |map: &HeatMap| {
             map.rows
                 .iter()

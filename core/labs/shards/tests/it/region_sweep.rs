@@ -175,7 +175,7 @@ expect   settled
 ";
 
 #[test]
-fn returning_half_is_not_lost() {
+fn split_half_moved_back_to_its_source_group_loses_no_data() {
     sweep(&scale::seeds(8, 1..=40), |seed| run_scenario(&format!("seed {seed}\n{RETURNING_HALF}")));
 }
 
@@ -249,7 +249,7 @@ fn leader_and_replica_moves_lose_no_data() {
         // replica. The view lists a group's shards as `tiles`.
         session.seek(session.end());
         let view = session
-            .views::<Process>()
+            .lab_views::<Process>()
             .next()
             .and_then(inspect::store)
             .expect("scenario should have a sharded store");

@@ -79,7 +79,7 @@ fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
 fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
     session.seek(session.end());
     while !session.compute(1_000_000) {}
-    let view = session.views::<Process>().next().expect("scenario should have a sharded store");
+    let view = session.lab_views::<Process>().next().expect("scenario should have a sharded store");
     let shard_counts = |it: &Configuration| {
         it.groups
             .iter()
@@ -169,8 +169,10 @@ mod mit {
         let mut stored_bytes = |millis| {
             // Called only to seek to `millis`.
             metric_at(&mut session, millis, "shard-moves");
-            let view =
-                session.views::<Process>().next().expect("scenario should have a sharded store");
+            let view = session
+                .lab_views::<Process>()
+                .next()
+                .expect("scenario should have a sharded store");
             let servers =
                 view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
                     Process::Server(server) => Some(server),
@@ -181,7 +183,7 @@ mod mit {
                 it.shards().map(|it| &it.1.data).chain(it.outgoing_shards().map(|it| &it.data))
             });
             // Each shard has three replicas.
-            data.map(|it| it.live_bytes()).sum::<u64>() / 3
+            data.map(|it| it.live_and_history_bytes()).sum::<u64>() / 3
         };
         let (before, after) = (stored_bytes(900), stored_bytes(3_000));
         assert!(
@@ -606,14 +608,14 @@ mod pd_simulator {
     }
 
     #[test]
-    fn split_ends_with_five_regions_in_each_group() {
+    fn split_ends_with_at_least_five_regions_in_each_group() {
         let shard_counts =
             final_shard_counts(&mut run_regions("1 region, split-size 5kB, balance count", "", 40));
         assert!(shard_counts.iter().all(|it| *it >= 5), "{shard_counts:?}");
     }
 
     #[test]
-    fn merge_ends_with_a_quarter_of_the_regions() {
+    fn merge_ends_with_at_most_a_quarter_of_the_regions() {
         run_regions("16 regions, split-size 80kB, balance off", "expect region-count <= 4", 40);
     }
 

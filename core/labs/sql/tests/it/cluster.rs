@@ -31,7 +31,7 @@ use shardlab_testkit_sql::concurrent;
 use crate::LABS;
 
 pub(crate) fn completed_statements(session: &Session) -> Vec<CompletedStatement> {
-    let view = session.views::<Process>().next().expect("a SQL cluster");
+    let view = session.lab_views::<Process>().next().expect("a SQL cluster");
     view.lab_metrics().expect("SQL metrics").completed.clone()
 }
 
@@ -131,7 +131,7 @@ fn sql_errors_have_scenario_spans() {
 }
 
 #[test]
-fn view_reports_shard_and_stage_costs() {
+fn view_reports_results_costs_and_completions() {
     let text = "sql 4 shards\nnode n3 slow 10x\nat 1s ann: run \"create table t (id int primary key, n int);\
         insert into t select i, i from generate_series(1, 4000) as i\"\n\
         at 2s ann: run \"select n, null from t where n > 100 order by n limit 60\"\n\
@@ -180,7 +180,7 @@ fn view_reports_shard_and_stage_costs() {
 }
 
 #[test]
-fn multiline_sql_round_trips() {
+fn scenario_line_preserves_sql_except_blank_lines_and_double_quotes() {
     let sql = "select id -- the key\nfrom t\n\nwhere id = 'a''b'";
     assert_eq!(command::validate(sql), Ok(1), "expected one statement");
     let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", command::to_scenario_line("you", sql));
@@ -646,7 +646,7 @@ static BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
 });
 
 #[test]
-fn dry_run_reports_progress_and_can_be_cancelled() {
+fn dry_run_leaves_cluster_unchanged_and_is_cancelled_over_budget() {
     let session = run_to_end(
         LABS,
         "sql 3 shards, 2 replicas\n\
@@ -662,7 +662,7 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
     let try_statement = |client, text| {
         ROWS_PROCESSED.set(0);
         let session = if client == "bob" { &before_crash } else { &session };
-        let view = session.views::<Process>().next().expect("a SQL cluster");
+        let view = session.lab_views::<Process>().next().expect("a SQL cluster");
         BUDGET.begin();
         let result = run_on_copy(view, (client, text), &BUDGET);
         let was_interrupted = BUDGET.end();

@@ -67,7 +67,7 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         let mut session = Session::open_with_budget(LABS, &text, test_budget());
         session.seek(Time(2_500_000));
         assert!(compute_all(&mut session) < 2 * ROW_THRESHOLD, "{line}");
-        let halt = session.halted().unwrap_or_else(|| panic!("expected a halt: {line}"));
+        let halt = session.halted_at().unwrap_or_else(|| panic!("expected a halt: {line}"));
         // Only the `when` line halts the run during startup.
         assert_eq!(session.startup_progress().is_some(), line.starts_with("when"), "{line}");
         assert!(
@@ -91,7 +91,11 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         session.lift_time_limit();
         compute_all(&mut session);
         assert_eq!(session.now(), Time(2_500_000), "the pending seek should complete: {line}");
-        assert_eq!((session.halted(), session.hash()), (None, uninterrupted.hash()), "{line}");
+        assert_eq!(
+            (session.halted_at(), session.trace_hash()),
+            (None, uninterrupted.trace_hash()),
+            "{line}"
+        );
         assert_eq!(session.verdicts(), uninterrupted.verdicts(), "{line}");
     }
 }
@@ -102,7 +106,9 @@ fn only_edits_before_a_halt_clear_it() {
     let mut session = Session::open_with_budget(LABS, &expensive_scenario, test_budget());
     compute_all(&mut session);
     session.edit(&format!("{expensive_scenario}at 2s crash n1\n"));
-    assert!(compute_all(&mut session) < ROW_THRESHOLD && session.halted() == Some(Time(1_000_000)));
+    assert!(
+        compute_all(&mut session) < ROW_THRESHOLD && session.halted_at() == Some(Time(1_000_000))
+    );
     // Comparing the trace with another scenario's also stops at the halt.
     let mut comparison = TraceDiff::new(&session, &expensive_scenario);
     let mut steps = (0..1_000).map(|_| comparison.step(&session, EVENTS_PER_STEP));
@@ -110,12 +116,15 @@ fn only_edits_before_a_halt_clear_it() {
     assert_eq!(found, Some(TraceDiffStatus::Halted(session.event_count())));
     session.edit(BASE_SCENARIO);
     compute_all(&mut session);
-    assert_eq!((session.halted(), session.hash()), (None, run_to_end(LABS, BASE_SCENARIO).hash()));
+    assert_eq!(
+        (session.halted_at(), session.trace_hash()),
+        (None, run_to_end(LABS, BASE_SCENARIO).trace_hash())
+    );
     // An edit revokes the override of the budget.
     session.lift_time_limit();
     session.edit(&expensive_scenario);
     compute_all(&mut session);
-    assert_eq!(session.halted(), Some(Time(1_000_000)));
+    assert_eq!(session.halted_at(), Some(Time(1_000_000)));
 }
 
 #[test]
@@ -131,7 +140,7 @@ fn high_per_row_cost_halts_run() {
     // Shrink the setup table from 2200 rows to 2, so that only the query is expensive.
     let mut session = Session::open_with_budget(LABS, &text.replace("2200", "2"), &SLOW_BUDGET);
     compute_all(&mut session);
-    assert_eq!(session.halted(), Some(Time(1_000_000)));
+    assert_eq!(session.halted_at(), Some(Time(1_000_000)));
     // Few rows, but long strings, whose processing is charged as additional rows.
     let long_string_query = "with recursive r (n, t) as (select 0, 'a' union all select n + 1, t || t from r where n < 17) \
         select count(*) from r, generate_series(1, 400) i where n = 17 and t like '%b' || i";
@@ -141,7 +150,7 @@ fn high_per_row_cost_halts_run() {
         test_budget(),
     );
     compute_all(&mut session);
-    assert_eq!(session.halted(), Some(Time(1_000_000)));
+    assert_eq!(session.halted_at(), Some(Time(1_000_000)));
 }
 
 #[test]
@@ -154,7 +163,10 @@ fn cheap_statements_are_time_sliced() {
     session.seek(Time(2_000_000));
     assert!(ROWS_PROCESSED.get() < ROW_THRESHOLD, "{} rows at once", ROWS_PROCESSED.get());
     assert!(compute_all(&mut session) < ROW_THRESHOLD);
-    assert_eq!((session.now(), session.hash()), (Time(2_000_000), run_to_end(LABS, &text).hash()));
+    assert_eq!(
+        (session.now(), session.trace_hash()),
+        (Time(2_000_000), run_to_end(LABS, &text).trace_hash())
+    );
 }
 
 #[test]
@@ -164,7 +176,7 @@ fn gallery_scenarios_stay_within_budget() {
         let mut session = Session::open_with_budget(LABS, &text, test_budget());
         if !session.clusters_of::<shardlab_lab_sql::Process>().is_empty() {
             compute_all(&mut session);
-            assert_eq!(session.halted(), None, "{name}");
+            assert_eq!(session.halted_at(), None, "{name}");
             checked += 1;
         }
     }

@@ -86,7 +86,7 @@ fn first_outcome(option: &str, sql: &str, partial_option: &str, fault: &str) -> 
 }
 
 #[test]
-fn every_plan_type_reports_the_unresponsive_shard() {
+fn every_plan_type_completes_or_reports_the_unresponsive_shard() {
     // One fault time per case in a quick test run, and three in a full one.
     let (injection_points, mut runs) = (scale::count(1, 3), 0);
     for (option, sql, plan_fragment) in PLAN_CASES {

@@ -84,14 +84,14 @@ fn planted_bugs_are_detected() {
 
 fn engine_view(scenario: &str) -> EngineView {
     run_strict(LABS, scenario)
-        .views::<Process>()
+        .lab_views::<Process>()
         .next()
         .and_then(engine)
         .expect("the scenario should have an engine")
 }
 
 #[test]
-fn amplification_matches_textbook_estimates() {
+fn amplification_is_near_textbook_estimates() {
     for (kind, reads) in [
         ("lsm levelled, memtable 16kB, fanout 4", "reads 20%"),
         ("lsm tiered, memtable 16kB, fanout 4", "reads 20%"),

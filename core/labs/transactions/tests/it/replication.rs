@@ -21,7 +21,7 @@ use crate::LABS;
 
 fn run(text: &str) -> (Session, DatabaseView) {
     let session = run_strict(LABS, text);
-    let db = session.views::<Process>().find_map(database).expect("a database");
+    let db = session.lab_views::<Process>().find_map(database).expect("a database");
     (session, db)
 }
 
@@ -154,7 +154,7 @@ fn session_commits_survive_a_crash() {
 
 /// The leader is partitioned while a commit is replicating, and the step is retransmitted.
 #[test]
-fn commit_is_acknowledged_only_after_majority_replication() {
+fn commit_outcome_matches_later_read_after_leader_partition() {
     for seed in 1..=30 {
         let (_, db) = run(&format!(
             "seed {seed}\nend 10s\ndatabase a: read-committed, x = 10, 3 replicas\nnetwork latency 5ms\n\
@@ -184,7 +184,7 @@ fn delete_before_crash_is_not_an_anomaly() {
 }
 
 #[test]
-fn throughput_holds_with_one_replica_down() {
+fn throughput_stays_above_70_percent_with_one_replica_down() {
     let commits = |fault: &str| {
         let (session, _) = run(&format!(
             "seed 2\nend 12s\ndatabase a: read-committed, 10 rows = 100, 30 clients add, backoff 1ms..20ms, 3 replicas\n\
@@ -246,7 +246,7 @@ fn history_includes_deposed_leader_responses() {
 /// A single client has no conflicts, so only the transaction that the crash interrupts can fail. It
 /// is unknown if the client had sent its commit, and aborted otherwise.
 #[test]
-fn unacknowledged_commit_is_unknown_not_aborted() {
+fn transaction_interrupted_by_crash_counts_as_either_aborted_or_unknown() {
     let mut unknown = 0;
     for crash_time_ms in 100..112 {
         let (session, _) = run(&format!(

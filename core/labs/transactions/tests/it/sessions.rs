@@ -14,7 +14,7 @@ use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, align_steps, database};
 use shardlab_lab_transactions::message::StepError;
 use shardlab_lab_transactions::message::StepResult;
-use shardlab_lab_transactions::view_model::zipf_exponent;
+use shardlab_lab_transactions::view_model::zipf_thousandths;
 use shardlab_lab_transactions::{columns, explain, hermitage, level};
 use shardlab_runtime::scenario::rewrite::Edit;
 use shardlab_runtime::scenario::{Command, When, parse};
@@ -27,11 +27,11 @@ const WRITE_SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b:
     t1: read x y\nt2: read x y\nt1: write x = 0\nt2: write y = 0\nt1: commit\nt2: commit\nend 8s\n";
 
 fn run_database(text: &str) -> Option<DatabaseView> {
-    run_strict(LABS, text).views::<Process>().find_map(database)
+    run_strict(LABS, text).lab_views::<Process>().find_map(database)
 }
 
 fn views(session: &Session) -> Vec<DatabaseView> {
-    session.views::<Process>().filter_map(database).collect()
+    session.lab_views::<Process>().filter_map(database).collect()
 }
 
 #[test]
@@ -153,10 +153,10 @@ fn view_excludes_future_events() {
     assert_eq!(before[0].transactions[0].status, TransactionStatus::Open);
     let x = &before[0].rows[0];
     assert_eq!((x.versions.len(), x.versions[1].status), (2, TransactionStatus::Open));
-    let hash = session.hash();
+    let hash = session.trace_hash();
     session.seek(session.end());
     assert_eq!(views(&session)[0].rows[0].versions[1].status, TransactionStatus::Committed);
-    assert_eq!(session.hash(), hash);
+    assert_eq!(session.trace_hash(), hash);
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn metric_value(session: &Session, name: &str) -> i64 {
 }
 
 #[test]
-fn transfers_preserve_total_under_faults() {
+fn only_unlocked_read_committed_transfers_lose_updates_under_faults() {
     let mut runs_with_drift = 0;
     let seeds = scale::seeds(4, 1..=40);
     for seed in &seeds {
@@ -375,7 +375,7 @@ fn restart_discards_old_snapshots() {
 }
 
 #[test]
-fn hermitage_table_matches_published_results() {
+fn hermitage_table_matches_published_results_except_known_differences() {
     for (_, level, _) in level::LEVELS {
         for (column, anomaly) in hermitage::ANOMALIES.into_iter().enumerate() {
             let cell = hermitage::cell(*level, column, run_database).expect("a database view");
@@ -506,7 +506,7 @@ fn row_count_and_skew_edits_change_contention() {
                 option: "zipf",
                 value: exponent_text,
             });
-            assert_eq!(zipf_exponent(&session), Some(exponent_thousandths));
+            assert_eq!(zipf_thousandths(&session), Some(exponent_thousandths));
             while !session.compute(1_000) {}
             assert_eq!(metric_value(&session, "drift"), 0, "{rows} rows");
             metric_value(&session, "commits")
@@ -590,12 +590,12 @@ fn commits_reach_disk_in_order() {
          expect strict-serializable\nexpect value(x) = 3\n",
     ] {
         let session = run_strict(LABS, &format!("{common_steps}{rest}"));
-        assert!(session.holds(), "{rest}{:?}", session.verdicts());
+        assert!(session.all_expectations_hold(), "{rest}{:?}", session.verdicts());
     }
 }
 
 #[test]
-fn steps_buffered_during_a_pause_are_reported_in_order() {
+fn steps_buffered_during_a_pause_stay_serializable() {
     let mut rng = shardlab_base::Rng::derive(15, 31);
     for level in ["serializable", "like locking serializable", "like cockroachdb"].repeat(100) {
         let mut text =

@@ -81,7 +81,7 @@ impl SwarmRun {
         let check_quorum = rng.bernoulli(700_000);
         let leases_enabled = check_quorum && rng.bernoulli(500_000);
         let mut config = Config {
-            members: Rc::new(Membership::from_voters((0..voters).map(NodeId))),
+            initial_members: Rc::new(Membership::from_voters((0..voters).map(NodeId))),
             pre_vote: rng.bernoulli(700_000),
             check_quorum,
             lease: leases_enabled.then_some(Duration::millis(120)),
@@ -98,12 +98,13 @@ impl SwarmRun {
         }
         assert_eq!(config.validate(), Ok(()));
         let voter_config = Rc::new(config);
-        let spare_config = Rc::new(Config { members: Rc::default(), ..(*voter_config).clone() });
+        let spare_config =
+            Rc::new(Config { initial_members: Rc::default(), ..(*voter_config).clone() });
         let mut world = World::new(seed, LinkProfile::default());
         let mut events = Vec::new();
         for node in 0..voters + spares {
             let config = if node < voters { &voter_config } else { &spare_config };
-            world.add(u64::from(node), config.clone(), DiskProfile::default());
+            world.add_node(u64::from(node), config.clone(), DiskProfile::default());
         }
         for node in 0..voters + spares {
             world.start(NodeId(node), &mut events);
@@ -178,7 +179,7 @@ impl SwarmRun {
         }
         if (memory.base(), memory.last()) != (disk.log.base(), disk.log.last())
             || disk.hard_state.term != raft.term()
-            || disk.replica != Some(raft.replica())
+            || disk.replica != Some(raft.replica_id())
         {
             let (in_memory, on_disk) = (memory.last(), disk.log.last());
             self.outcome.violations.push(format!(
@@ -229,10 +230,11 @@ impl SwarmRun {
             }
             if let Some(replica) = self.world.machine(event.node) {
                 let actual = (event.node, replica.checksum);
-                let expected = *self.checksums.entry(replica.node.applied()).or_insert(actual);
+                let expected =
+                    *self.checksums.entry(replica.node.applied_index()).or_insert(actual);
                 let (_, expected_checksum) = expected;
                 if expected_checksum != replica.checksum {
-                    let index = replica.node.applied().0;
+                    let index = replica.node.applied_index().0;
                     self.outcome
                         .violations
                         .push(format!("states differ at {index}: {actual:?} {expected:?}"));
@@ -262,7 +264,7 @@ impl SwarmRun {
     fn run_for(&mut self, duration: Duration) {
         let until = self.world.now() + duration;
         while self.world.next_due().is_some_and(|due| due <= until) {
-            if self.world.seq() > MAX_EVENTS {
+            if self.world.next_event_seq() > MAX_EVENTS {
                 self.report_storm();
                 return;
             }
@@ -347,8 +349,8 @@ impl SwarmRun {
                 .push(format!("{}: {violation:?}", violation.invariant.description()));
         }
         self.outcome.coverage = self.checker.coverage();
-        self.outcome.events = self.world.seq();
-        self.outcome.trace_hash = self.world.hash();
+        self.outcome.events = self.world.next_event_seq();
+        self.outcome.trace_hash = self.world.trace_hash();
         self.outcome
     }
 
@@ -423,7 +425,7 @@ impl SwarmRun {
         let initial_commit = self.committed;
         let until = self.world.now() + LIVENESS_TIMEOUT;
         let mut committed_at = Time::NEVER;
-        while self.world.now() < until && self.world.seq() <= MAX_EVENTS {
+        while self.world.now() < until && self.world.next_event_seq() <= MAX_EVENTS {
             self.propose_commands();
             self.run_for(Duration::millis(50));
             // Require more than a new leader's no-op, so that commands commit too.
@@ -448,11 +450,13 @@ impl SwarmRun {
     fn check_catch_up(&mut self) {
         let committed = self.committed;
         let until = self.world.now() + LIVENESS_TIMEOUT;
-        while self.world.now() < until && self.world.seq() <= MAX_EVENTS {
+        while self.world.now() < until && self.world.next_event_seq() <= MAX_EVENTS {
             self.run_for(Duration::millis(50));
             let leader = self.leaders().pop().and_then(|leader| self.world.machine(leader));
             let is_lagging = |node: NodeId| {
-                self.world.machine(node).is_none_or(|replica| replica.node.applied() < committed)
+                self.world
+                    .machine(node)
+                    .is_none_or(|replica| replica.node.applied_index() < committed)
             };
             if leader.is_some_and(|replica| !replica.node.members().all_nodes().any(is_lagging)) {
                 return;
@@ -476,10 +480,10 @@ impl SwarmRun {
             let (last, incoming) = (node.log().last(), node.incoming_snapshot());
             format!(
                 "{:?} {:?} {} last {last} commit {} {:?} {incoming:?}",
-                node.replica(),
+                node.replica_id(),
                 node.role(),
                 node.term().0,
-                node.commit().0,
+                node.commit_index().0,
                 node.members()
             )
         };

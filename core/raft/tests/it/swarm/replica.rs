@@ -49,7 +49,7 @@ impl Replica {
         if let Some(snapshot) = self.node.take_unapplied_snapshot() {
             self.checksum = snapshot.state;
         }
-        while let Some((_, entry)) = self.node.next_committed() {
+        while let Some((_, entry)) = self.node.take_next_committed() {
             if let EntryData::Command(number) = entry.data {
                 self.checksum.count += 1;
                 self.checksum.digest = mix(self.checksum.digest ^ u64::from(number));
@@ -90,14 +90,14 @@ impl Machine for Replica {
     }
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
-        // A read is answered later, when `next_read` yields its result.
+        // A read is answered later, when `take_completed_read` yields its result.
         let mut read = None;
         ctx.run_embedded(|ctx: &mut Context<'_, Node<TestPayload>>| match input {
             Input::Message { from, message } => self.node.receive(from, &message, ctx),
             Input::Timer(timer) => self.node.on_timer(timer, ctx),
             Input::WriteFailed(_) => ctx.halt(),
             Input::Request { request: TestCommand::Compact, .. } => {
-                self.node.compact(self.node.applied(), self.checksum, ctx);
+                self.node.compact(self.node.applied_index(), self.checksum, ctx);
             }
             Input::Request { id, request: TestCommand::Raft(request) } => {
                 let result = match request {
@@ -111,13 +111,15 @@ impl Machine for Replica {
                     Request::Read { lease } => {
                         read = Some(id);
                         let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
-                        self.node.read(read_id, client_token, lease, ctx);
+                        self.node.request_read_index(read_id, client_token, lease, ctx);
                         Ok(Reply::Accepted)
                     }
                     Request::Members { voters, learners } => {
                         self.node.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
                     }
-                    Request::Transfer(to) => self.node.transfer(to, ctx).map(|()| Reply::Accepted),
+                    Request::Transfer(to) => {
+                        self.node.transfer_leadership(to, ctx).map(|()| Reply::Accepted)
+                    }
                 };
                 if read.is_none() {
                     ctx.reply(id, result.unwrap_or_else(Reply::Refused));
@@ -125,7 +127,7 @@ impl Machine for Replica {
             }
         });
         self.apply_committed();
-        while let Some((read_id, index)) = self.node.next_read() {
+        while let Some((read_id, index)) = self.node.take_completed_read() {
             let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
             ctx.reply(shardlab_base::machine::RequestId(read_id as u32), reply);
         }

@@ -11,7 +11,7 @@ use shardlab_storage::{Key, Version};
 impl ReplicaLedger {
     /// Whether any write was ever acknowledged, even if since deleted or lost.
     #[must_use]
-    pub fn has_acknowledged(&self) -> bool {
+    pub fn has_acked_writes(&self) -> bool {
         self.entries.iter().any(|entry| entry.highest_acked_version > Version(0))
     }
 
@@ -25,7 +25,7 @@ impl ReplicaLedger {
 
     /// Number of live keys: acknowledged and not deleted.
     #[must_use]
-    pub fn keys(&self) -> u64 {
+    pub fn live_key_count(&self) -> u64 {
         self.keys
     }
 
@@ -60,7 +60,7 @@ impl ReplicaLedger {
 
     /// Total data streamed, including repairs.
     #[must_use]
-    pub fn copied(&self) -> TransferStats {
+    pub fn total_transferred(&self) -> TransferStats {
         self.copied
     }
 
@@ -115,7 +115,7 @@ impl ReplicaLedger {
 
     /// Key counts in `buckets` equal arcs of the ring.
     #[must_use]
-    pub fn density(&self, buckets: usize) -> Vec<u32> {
+    pub fn keys_per_arc(&self, buckets: usize) -> Vec<u32> {
         let mut counts = alloc::vec![0; buckets.max(1)];
         for entry in self.entries.iter() {
             let index = (u128::from(entry.key.position()) * counts.len() as u128) >> 64;

@@ -52,11 +52,11 @@ impl FaultSchedule {
 
     /// True if one more disk may be lost now.
     fn tolerates_disk_loss(&self, targets: &NemesisTargets, node_index: usize, at: Time) -> bool {
-        // With `skips_down_replicas`, writes are acknowledged without the replicas that are down.
+        // With `acks_without_down_replicas`, writes are acknowledged without the replicas that are down.
         // Such a replica lacks those writes until it has caught up, so it counts as a lost disk.
         let catch_up = CATCH_UP_TIME;
         let is_lagging = |node: &NodeFaults| {
-            targets.skips_down_replicas
+            targets.acks_without_down_replicas
                 && node.down_until + catch_up > at
                 && node.down_until > Time::ZERO
         };
@@ -66,7 +66,7 @@ impl FaultSchedule {
         // A partition or lost heartbeats can make any replica appear down and be skipped. The
         // number of copies of a recent write is then unknown, so no disk may be lost.
         let is_recent = |until: Time| until > Time::ZERO && until + catch_up > at;
-        if targets.skips_down_replicas
+        if targets.acks_without_down_replicas
             && (is_recent(self.partitioned_until) || is_recent(self.lossy_until))
         {
             return false;

@@ -24,7 +24,7 @@ pub(super) struct NemesisTargets {
     /// Time to re-replicate a lost disk; `None` without automatic repair.
     pub(super) repair_time: Option<Duration>,
     /// Writes are acknowledged without replicas that are down.
-    pub(super) skips_down_replicas: bool,
+    pub(super) acks_without_down_replicas: bool,
     pub(super) uses_wall_clock: bool,
     pub(super) may_crash: bool,
     /// Initial capacity of each node's disk, in bytes; `None` if unlimited.
@@ -48,9 +48,9 @@ impl NemesisTargets {
                 .map(|it| it.lab_spec.capabilities().repair_time())
                 .min()
                 .flatten(),
-            skips_down_replicas: scenario
+            acks_without_down_replicas: scenario
                 .active_clusters()
-                .any(|it| it.lab_spec.lab().skips_down_replicas),
+                .any(|it| it.lab_spec.lab().acks_without_down_replicas),
             uses_wall_clock: scenario.active_clusters().any(|it| {
                 it.lab_spec.capabilities().uses_wall_clock(&it.common, activity(scenario))
             }),

@@ -27,8 +27,8 @@ pub(super) fn inject(
         Command::Wipe(_) => run.world.wipe(node, out),
         Command::Corrupt(_) => run.world.corrupt(node, out),
         Command::Tear(_) => run.world.enable_torn_writes(node, out),
-        Command::Skew { offset_micros: offset, .. } => run.world.skew(node, *offset, out),
-        Command::Drift { drift_ppm: drift, .. } => run.world.drift(node, *drift, out),
+        Command::Skew { offset_micros: offset, .. } => run.world.skew_clock(node, *offset, out),
+        Command::Drift { drift_ppm: drift, .. } => run.world.set_clock_drift(node, *drift, out),
         Command::Disk(_, change) => {
             let mut profile = run.world.disk(node);
             apply_disk_change(&mut profile, change);

@@ -27,9 +27,9 @@ pub(super) fn apply(
                 one_way: *one_way,
             };
             run.world.partition(partition, out);
-            run.world.name_partition(side_names(left, right), side_names(right, left));
+            run.world.name_last_partition_sides(side_names(left, right), side_names(right, left));
         }
-        Command::Heal => run.world.heal(out),
+        Command::Heal => run.world.heal_partitions(out),
         Command::Link { from, to, bidirectional, change } => {
             let (sources, targets) = if from.is_empty() && to.is_empty() {
                 (NodeSelector::AllExcept(Vec::new()), NodeSelector::AllExcept(Vec::new()))
@@ -38,10 +38,10 @@ pub(super) fn apply(
             };
             let rule = LinkRule { from: sources.clone(), to: targets.clone(), change: *change };
             run.world.add_rule(rule, out);
-            run.world.name_rule(side_names(from, to), side_names(to, from));
+            run.world.name_last_rule_sides(side_names(from, to), side_names(to, from));
             if *bidirectional {
                 run.world.add_rule(LinkRule { from: targets, to: sources, change: *change }, out);
-                run.world.name_rule(side_names(to, from), side_names(from, to));
+                run.world.name_last_rule_sides(side_names(to, from), side_names(from, to));
             }
         }
         // `number` is the one-based position of an in-flight message on the link, by arrival time.

@@ -136,7 +136,7 @@ impl HistoryFileCheck {
                     violation.counterexample.len()
                 )
             }
-            (verdict, None) => match view_model::holds(verdict) {
+            (verdict, None) => match view_model::is_linearizable(verdict) {
                 Some(true) => String::from(view_model::LINEARIZABLE_REASON),
                 _ => {
                     String::from("The checker exhausted its budget, so linearizability is unknown.")

@@ -130,7 +130,7 @@ impl CheckedHistory {
     /// Whether the history is linearizable; `None` if the budget ran out. A history without
     /// responses yields `false`, so that a run that tested nothing cannot pass.
     fn holds(&self) -> Option<bool> {
-        let holds = view_model::holds(self.checker.verdict());
+        let holds = view_model::is_linearizable(self.checker.verdict());
         holds.map(|holds| holds && self.has_responses())
     }
 
@@ -235,7 +235,7 @@ pub fn verdict(
         })
         .filter(|checked| target_cluster.is_some() || !checked.history().operations.is_empty())
         .collect();
-    verdict.at = run.ended;
+    verdict.at = run.ended_at;
     // Report the first violation, else an unknown result, else a history without responses.
     let reported = candidates.iter().find(|it| it.checker.violation().is_some());
     let reported = reported.or_else(|| candidates.iter().find(|it| it.holds().is_none()));
@@ -244,7 +244,7 @@ pub fn verdict(
         .or(candidates.first());
     let Some(reported) = reported else {
         verdict.basis = VerdictBasis::Vacuous;
-        if let Some(truncated) = run.truncated {
+        if let Some(truncated) = run.truncation {
             verdict.basis = VerdictBasis::Truncated;
             verdict.at = None;
             verdict.reason = undecided_reason(&truncated, "No client had issued an operation yet.");
@@ -267,7 +267,7 @@ pub fn verdict(
         Some(_) => VerdictBasis::Measured,
         None => VerdictBasis::BudgetExhausted,
     };
-    if let Some(truncated) = run.truncated.filter(|_| reported.checker.violation().is_none()) {
+    if let Some(truncated) = run.truncation.filter(|_| reported.checker.violation().is_none()) {
         // A linearizable prefix says nothing about the rest of the run.
         verdict.holds = None;
         verdict.at = None;

@@ -102,7 +102,7 @@ pub fn history_view(
     let key_label = |index: usize| history.format_keys(&checker.partitions()[index].keys);
     let mut view = OperationHistoryView {
         verdict: checker.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
-        holds: holds(checker.verdict()),
+        holds: is_linearizable(checker.verdict()),
         reason,
         operations: history.operations.len() as u32,
         keys: checker.partitions().iter().map(|partition| partition.keys.len() as u32).sum(),
@@ -122,8 +122,8 @@ pub fn history_view(
     view.key_operations = operation_count(chosen) as u32;
     let violation = violation.filter(|_| is_violated(chosen));
     // With a violation, only the history before the culprit's return has a linearization.
-    let linearization =
-        violation.map_or(partition.order.as_slice(), |it| it.prefix_linearization.as_slice());
+    let linearization = violation
+        .map_or(partition.linearization.as_slice(), |it| it.prefix_linearization.as_slice());
     let states = states(history, &partition.keys, linearization);
     let is_multi_key = partition.keys.len() > 1;
     let position_in_order = |index: u32| linearization.iter().position(|it| *it == index);
@@ -221,7 +221,7 @@ fn truncate_start(text: &str) -> String {
 
 /// Whether the verdict is linearizable; `None` if unknown.
 #[must_use]
-pub fn holds(verdict: Option<Verdict>) -> Option<bool> {
+pub fn is_linearizable(verdict: Option<Verdict>) -> Option<bool> {
     match verdict {
         Some(Verdict::Linearizable) => Some(true),
         Some(Verdict::NotLinearizable) => Some(false),

@@ -214,9 +214,11 @@ fn effects(
                 }
             }
             let settings = [
-                change.write.map(|it| it == base.access_latency || it == default.access_latency),
-                change.sync.map(|it| it == base.sync_latency || it == default.sync_latency),
-                change.depth.map(|it| it == base.sync_depth || it == default.sync_depth),
+                change
+                    .write_latency
+                    .map(|it| it == base.access_latency || it == default.access_latency),
+                change.sync_latency.map(|it| it == base.sync_latency || it == default.sync_latency),
+                change.sync_depth.map(|it| it == base.sync_depth || it == default.sync_depth),
                 change.group_commit.map(|it| it == base.group_commit || it == default.group_commit),
                 change.bandwidth.map(|it| it == base.bandwidth || it == 0),
                 change.durability_lag.map(|it| it == base.durability_lag || it.is_none()),

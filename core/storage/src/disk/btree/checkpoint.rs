@@ -27,13 +27,13 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// `superblock.journal` is `None` only under a deliberately planted bug; the in-place writes
+    /// `superblock.journal_file` is `None` only under a deliberately planted bug; the in-place writes
     /// then precede the superblock.
     #[must_use]
     pub fn new(pages: &[FileChange], superblock: Superblock) -> Self {
         let mut steps = VecDeque::new();
         let count = pages.len() as u32;
-        if let Some(file) = superblock.journal {
+        if let Some(file) = superblock.journal_file {
             let copies = pages.iter().zip(0..).filter_map(|(change, block)| match change {
                 FileChange::Write(_, page) => {
                     Some(FileChange::Write(BlockAddr { file, block }, page.clone()))
@@ -47,7 +47,7 @@ impl Checkpoint {
             steps.push_back(CheckpointStep::Superblock(superblock));
         }
         steps.extend(pages.chunks(PAGES_PER_IO).map(|chunk| CheckpointStep::Pages(chunk.to_vec())));
-        if superblock.journal.is_none() {
+        if superblock.journal_file.is_none() {
             steps.push_back(CheckpointStep::Superblock(superblock));
         }
         Self { page_count: count, total_steps: steps.len() as u32, steps }

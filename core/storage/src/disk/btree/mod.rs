@@ -82,8 +82,10 @@ impl Btree {
             Some(Block::Superblock(superblock)) => Some(*superblock),
             _ => None,
         };
-        let newest =
-            [superblock(0), superblock(1)].into_iter().flatten().max_by_key(|it| it.number);
+        let newest = [superblock(0), superblock(1)]
+            .into_iter()
+            .flatten()
+            .max_by_key(|it| it.checkpoint_number);
         let superblock = newest.unwrap_or(Superblock { next_page: 1, ..Superblock::default() });
         let mut pool =
             BufferPool::new((config.cache_bytes / u64::from(config.page_bytes.max(1))) as usize);
@@ -92,7 +94,8 @@ impl Btree {
         }
         let mut bytes_read = Superblock::BYTES;
         // Redo in-place writes that may not have completed.
-        for block in superblock.journal.into_iter().flat_map(|file| files.intact_prefix(file)) {
+        for block in superblock.journal_file.into_iter().flat_map(|file| files.intact_prefix(file))
+        {
             if let Block::Page(page) = block {
                 bytes_read += block.bytes();
                 pool.put(page.clone(), DIRTY);
@@ -105,14 +108,14 @@ impl Btree {
         let is_live = |file: &u32| {
             *file < FIRST_DYNAMIC_FILE
                 || wal_segments.contains(file)
-                || superblock.journal == Some(*file)
+                || superblock.journal_file == Some(*file)
         };
         let garbage =
             file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
         let pending_file_removals = garbage.collect();
         let new_wal_segment =
             file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
-        let seq = entries.iter().map(|entry| entry.seq).fold(superblock.seq, u32::max);
+        let seq = entries.iter().map(|entry| entry.seq).fold(superblock.last_seq, u32::max);
         let mut tree = Self {
             wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack),
             config,
@@ -256,7 +259,12 @@ impl Btree {
                 Ok(found) => found,
                 Err(id) => {
                     let bytes = u64::from(self.config.page_bytes);
-                    return self.pending_reads.wait(task, page_addr(id), bytes, &mut out.reads);
+                    return self.pending_reads.wait_for_block(
+                        task,
+                        page_addr(id),
+                        bytes,
+                        &mut out.reads,
+                    );
                 }
             };
             task.cost.blocks_accessed += accessed;
@@ -271,15 +279,19 @@ impl Btree {
                 let response = StorageResponse::Found(found.ok().map(|index| entries[index]));
                 // Delay the response until the write that it reveals is durable.
                 let depends_on = self.wal.last_unsynced(key, key);
-                return self.wal.respond(task.op_id, response, task.cost, depends_on, out);
+                return self
+                    .wal
+                    .respond_when_durable(task.op_id, response, task.cost, depends_on, out);
             };
-            task.found.extend(entries.iter().filter(|entry| entry.key >= task.resume_key));
-            if task.found.len() >= count as usize || high == Key::MAX {
-                task.found.truncate(count as usize);
-                let last = task.found.last().map_or(Key::MAX, |entry| entry.key);
+            task.scan_results.extend(entries.iter().filter(|entry| entry.key >= task.resume_key));
+            if task.scan_results.len() >= count as usize || high == Key::MAX {
+                task.scan_results.truncate(count as usize);
+                let last = task.scan_results.last().map_or(Key::MAX, |entry| entry.key);
                 let depends_on = self.wal.last_unsynced(from, last);
-                let response = StorageResponse::Scanned(task.found);
-                return self.wal.respond(task.op_id, response, task.cost, depends_on, out);
+                let response = StorageResponse::Scanned(task.scan_results);
+                return self
+                    .wal
+                    .respond_when_durable(task.op_id, response, task.cost, depends_on, out);
             }
             task.resume_key = high + 1;
         }
@@ -299,7 +311,7 @@ impl Btree {
         let entry = self.wal.append(task.op.key(), len);
         self.put(entry);
         let response = StorageResponse::Written(entry);
-        self.wal.respond(task.op_id, response, task.cost, Some(entry.seq), out);
+        self.wal.respond_when_durable(task.op_id, response, task.cost, Some(entry.seq), out);
     }
 
     /// Whether pages that cannot be evicted, being dirty or part of the running checkpoint, fill
@@ -327,7 +339,7 @@ impl Btree {
         self.checkpoint_io_in_flight &= !batch.has_checkpoint_step;
         if let Some(superblock) = batch.superblock {
             let previous = core::mem::replace(&mut self.superblock, superblock);
-            self.pending_file_removals.extend(previous.journal.map(FileChange::Remove));
+            self.pending_file_removals.extend(previous.journal_file.map(FileChange::Remove));
             self.wal.truncate_before(superblock.first_wal_segment, &mut self.pending_file_removals);
         }
         self.advance(out);
@@ -335,7 +347,7 @@ impl Btree {
 
     /// Advances the checkpoint, retries stalled writes and emits the write batch.
     fn advance(&mut self, out: &mut EngineOutput) {
-        let is_checkpoint_due = self.wal.bytes >= self.config.max_wal_bytes
+        let is_checkpoint_due = self.wal.active_segment_bytes >= self.config.max_wal_bytes
             || self.pool.dirty_pages * 2 >= self.pool.capacity();
         if self.checkpoint.is_none() && is_checkpoint_due {
             self.begin_checkpoint(out);
@@ -351,7 +363,8 @@ impl Btree {
                 Some(CheckpointStep::Superblock(superblock)) => {
                     (self.batch.has_checkpoint_step, self.batch.superblock) =
                         (true, Some(superblock));
-                    let addr = BlockAddr { file: ROOT_FILE, block: superblock.number % 2 };
+                    let addr =
+                        BlockAddr { file: ROOT_FILE, block: superblock.checkpoint_number % 2 };
                     out.changes.push(FileChange::Write(addr, Block::Superblock(superblock)));
                 }
                 None => {
@@ -386,12 +399,12 @@ impl Btree {
         let pages = self.pool.begin_checkpoint();
         out.events.push(BackgroundEvent::CheckpointStarted { pages: pages.len() as u32 });
         let superblock = Superblock {
-            number: self.superblock.number + 1,
+            checkpoint_number: self.superblock.checkpoint_number + 1,
             root_page: self.root_page,
             next_page: self.next_page,
             first_wal_segment: wal_segment,
-            seq: self.wal.seq,
-            journal: (!self.bugs.no_journal).then_some(wal_segment + 1),
+            last_seq: self.wal.last_seq,
+            journal_file: (!self.bugs.no_journal).then_some(wal_segment + 1),
         };
         self.checkpoint = Some(Checkpoint::new(&pages, superblock));
     }
@@ -430,6 +443,6 @@ impl Btree {
     /// WAL bytes written since the last checkpoint began.
     #[must_use]
     pub fn wal_bytes(&self) -> u64 {
-        self.wal.bytes
+        self.wal.active_segment_bytes
     }
 }

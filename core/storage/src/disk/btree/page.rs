@@ -36,16 +36,16 @@ pub struct Page {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Superblock {
     /// Checkpoint number; recovery uses the highest.
-    pub number: u32,
+    pub checkpoint_number: u32,
     pub root_page: PageId,
     /// The next page ID to allocate.
     pub next_page: PageId,
     /// Recovery replays the WAL from this segment.
     pub first_wal_segment: u32,
     /// Highest sequence number covered by the checkpoint.
-    pub seq: u32,
+    pub last_seq: u32,
     /// The doublewrite file, which holds copies of this checkpoint's pages.
-    pub journal: Option<u32>,
+    pub journal_file: Option<u32>,
 }
 
 impl Superblock {

@@ -18,7 +18,7 @@ const BLOCKS_PER_IO: u32 = 16;
 #[derive(Clone, Debug)]
 pub struct Job {
     /// `None` for a flush.
-    pub plan: Option<CompactionPlan>,
+    pub compaction_plan: Option<CompactionPlan>,
     pub output: SortedRun,
     /// For a flush, the first WAL segment still needed afterwards.
     pub first_wal_segment: Option<u32>,
@@ -34,11 +34,11 @@ pub struct Job {
 }
 
 impl Job {
-    fn new(plan: Option<CompactionPlan>, first_wal_segment: Option<u32>) -> Self {
+    fn new(compaction_plan: Option<CompactionPlan>, first_wal_segment: Option<u32>) -> Self {
         let (output, input_entries) = (SortedRun::new(), Vec::new());
         let (reads, write_batches) = (VecDeque::new(), VecDeque::new());
         Self {
-            plan,
+            compaction_plan,
             output,
             first_wal_segment,
             io_in_flight: false,
@@ -75,7 +75,7 @@ impl Job {
         }
         let mut total_bytes = 0;
         for table in &plan.inputs {
-            let blocks = table.index.len() as u32;
+            let blocks = table.block_first_keys.len() as u32;
             total_bytes += table.bytes;
             for block in (0..blocks).step_by(BLOCKS_PER_IO as usize) {
                 let count = BLOCKS_PER_IO.min(blocks - block);
@@ -101,7 +101,7 @@ impl Job {
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
                 // A flush produces one table. A compaction cuts its tables at the memtable size.
-                self.plan.is_none() || bytes <= config.memtable_bytes
+                self.compaction_plan.is_none() || bytes <= config.memtable_bytes
             };
             let count = entries.iter().take_while(fits).count().max(1);
             let (table_entries, rest) = entries.split_at(count);
@@ -140,7 +140,7 @@ impl Job {
         }
         let mut entries = core::mem::take(&mut self.input_entries);
         sort_and_keep_newest(&mut entries);
-        if let Some(plan) = &self.plan {
+        if let Some(plan) = &self.compaction_plan {
             let (_, bugs) = options;
             // A tombstone (no `value_len`) is kept only if it may hide an entry in a deeper level.
             let keep = |entry: &Entry| {

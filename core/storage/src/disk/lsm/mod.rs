@@ -101,7 +101,7 @@ impl Lsm {
         let newest = [manifest_in_slot(0), manifest_in_slot(1)]
             .into_iter()
             .flatten()
-            .max_by_key(|it| it.number);
+            .max_by_key(|it| it.version);
         let manifest = newest.map_or_else(Manifest::default, |it| (**it).clone());
         let mut bytes_read = manifest.bytes();
         let mut levels = Levels::default();
@@ -117,7 +117,7 @@ impl Lsm {
         let (entries, wal_segments) =
             Wal::recover(files, manifest.first_wal_segment.max(FIRST_DYNAMIC_FILE));
         let mut memtable = Memtable::default();
-        let mut seq = manifest.seq;
+        let mut seq = manifest.max_seq;
         for entry in entries {
             bytes_read += entry.bytes();
             seq = seq.max(entry.seq);
@@ -177,7 +177,7 @@ impl Lsm {
         let entry = self.wal.append(op.key(), value_len);
         self.memtable.put(entry);
         // The WAL holds the response back until the entry is durable.
-        self.wal.respond(
+        self.wal.respond_when_durable(
             op_id,
             StorageResponse::Written(entry),
             IoCost::default(),
@@ -284,7 +284,7 @@ impl Lsm {
             self.frozen = None;
             self.wal.truncate_before(file, &mut self.pending_deletes);
         }
-        let inputs = job.plan.iter().flat_map(|plan| &plan.inputs);
+        let inputs = job.compaction_plan.iter().flat_map(|plan| &plan.inputs);
         // A table that only moved to another level is both input and output, and must be kept.
         for table in inputs.filter(|table| !job.output.iter().any(|it| it.file == table.file)) {
             self.cache.evict_file(table.file);
@@ -356,7 +356,7 @@ impl Lsm {
             out.changes.extend(chunk);
         } else {
             let bytes = job.output.iter().map(|table| table.bytes).sum();
-            out.events.push(match &job.plan {
+            out.events.push(match &job.compaction_plan {
                 None => BackgroundEvent::Flushed { bytes },
                 Some(plan) => BackgroundEvent::Compacted {
                     source_level: plan.source_level as u32,
@@ -370,7 +370,7 @@ impl Lsm {
     fn write_manifest(&mut self, job_index: usize, out: &mut EngineOutput) {
         let Some(job) = &self.jobs[job_index] else { return };
         let mut levels = self.levels.clone();
-        match &job.plan {
+        match &job.compaction_plan {
             None => levels.apply_flush(job.output.clone()),
             Some(plan) => levels.apply_compaction(plan, job.output.clone(), &self.config),
         }
@@ -380,12 +380,12 @@ impl Lsm {
             runs.iter().map(addrs).collect()
         };
         self.manifest = Manifest {
-            number: self.manifest.number + 1,
+            version: self.manifest.version + 1,
             first_wal_segment: job.first_wal_segment.unwrap_or(self.manifest.first_wal_segment),
-            seq: self.wal.seq,
+            max_seq: self.wal.last_seq,
             levels: levels.runs.iter().map(addrs).collect(),
         };
-        let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.number % 2 };
+        let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.version % 2 };
         out.changes.push(FileChange::Write(addr, Block::Manifest(Rc::new(self.manifest.clone()))));
         self.next_levels = Some(levels);
         self.batch.has_job_write[job_index] = true;
@@ -412,7 +412,7 @@ impl Lsm {
     #[must_use]
     pub fn compaction_progress(&self) -> Option<(&levels::CompactionPlan, u64, u64)> {
         let job = self.jobs[COMPACTION].as_ref()?;
-        Some((job.plan.as_ref()?, job.done_bytes, job.total_bytes))
+        Some((job.compaction_plan.as_ref()?, job.done_bytes, job.total_bytes))
     }
 
     /// Bytes done and total bytes.
@@ -429,7 +429,7 @@ impl Lsm {
     /// WAL bytes written for the active memtable.
     #[must_use]
     pub fn wal_bytes(&self) -> u64 {
-        self.wal.bytes
+        self.wal.active_segment_bytes
     }
 
     #[must_use]

@@ -2,7 +2,7 @@
 //!
 //! An entry without a `value_len` is a tombstone. A response waits until the latest write to the
 //! keys that it covers is durable in the WAL.
-//! `wal.respond` does the waiting.
+//! `wal.respond_when_durable` does the waiting.
 //!
 //! `frozen` is the immutable memtable that is being flushed. A `Task` is a read in progress; it is
 //! parked on a cache miss and runs again once the block is loaded.
@@ -29,11 +29,11 @@ impl Lsm {
             StorageOp::Scan { start: from, limit: count } => {
                 match self.scan(&mut task, count as usize, &mut blocks_accessed) {
                     Ok(()) => {
-                        let found = core::mem::take(&mut task.found);
+                        let found = core::mem::take(&mut task.scan_results);
                         let last = found.last().map_or(Key::MAX, |entry| entry.key);
                         task.cost.blocks_accessed = task.cost.blocks_accessed.max(blocks_accessed);
                         let unsynced_seq = self.wal.last_unsynced(from, last);
-                        self.wal.respond(
+                        self.wal.respond_when_durable(
                             task.op_id,
                             StorageResponse::Scanned(found),
                             task.cost,
@@ -53,14 +53,20 @@ impl Lsm {
                         let response =
                             StorageResponse::Found(found.filter(|entry| entry.value_len.is_some()));
                         let unsynced_seq = self.wal.last_unsynced(key, key);
-                        self.wal.respond(task.op_id, response, task.cost, unsynced_seq, out);
+                        self.wal.respond_when_durable(
+                            task.op_id,
+                            response,
+                            task.cost,
+                            unsynced_seq,
+                            out,
+                        );
                         return;
                     }
                     Err(addr) => addr,
                 }
             }
         };
-        self.pending_reads.wait(
+        self.pending_reads.wait_for_block(
             task,
             uncached_block,
             u64::from(self.config.block_bytes),
@@ -133,7 +139,7 @@ impl Lsm {
                 let Some(table) = run.get(index) else { continue };
                 let addr = table.block(from);
                 // `table.index` holds the first key of each block.
-                let next = table.index.get(addr.block as usize + 1);
+                let next = table.block_first_keys.get(addr.block as usize + 1);
                 let next = next.copied().or_else(|| run.get(index + 1).map(|next| next.first_key));
                 complete_through =
                     complete_through.min(next.map_or(Key::MAX, |next| next.saturating_sub(1)));
@@ -146,10 +152,10 @@ impl Lsm {
             }
             batch.retain(|entry| entry.key <= complete_through);
             sort_and_keep_newest(&mut batch);
-            task.found.extend(batch.iter().filter(|entry| entry.value_len.is_some()));
+            task.scan_results.extend(batch.iter().filter(|entry| entry.value_len.is_some()));
             task.cost.blocks_accessed += core::mem::take(blocks_accessed);
-            if task.found.len() >= count || complete_through == Key::MAX {
-                task.found.truncate(count);
+            if task.scan_results.len() >= count || complete_through == Key::MAX {
+                task.scan_results.truncate(count);
                 return Ok(());
             }
             task.resume_key = complete_through + 1;

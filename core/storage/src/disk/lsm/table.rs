@@ -17,7 +17,7 @@ pub struct SsTable {
     pub first_key: Key,
     pub last_key: Key,
     /// The first key of each block.
-    pub index: Vec<Key>,
+    pub block_first_keys: Vec<Key>,
     pub filter: BloomFilter,
     pub entries: u32,
     pub tombstones: u32,
@@ -43,7 +43,7 @@ impl SsTable {
         filter_omits_tombstones: bool,
     ) -> BuiltTable {
         let mut changes = Vec::new();
-        let mut index = Vec::new();
+        let mut block_first_keys = Vec::new();
         let mut rest = entries;
         while let Some(first) = rest.first() {
             let mut bytes = 0;
@@ -53,9 +53,9 @@ impl SsTable {
             };
             let count = rest.iter().take_while(fits).count().max(1);
             let (block, tail) = rest.split_at(count);
-            let addr = BlockAddr { file, block: index.len() as u32 };
+            let addr = BlockAddr { file, block: block_first_keys.len() as u32 };
             changes.push(FileChange::Write(addr, Block::Data(block.into())));
-            index.push(first.key);
+            block_first_keys.push(first.key);
             rest = tail;
         }
         let filter_keys: Vec<Key> = entries
@@ -71,7 +71,7 @@ impl SsTable {
             entries: entries.len() as u32,
             tombstones: entries.iter().filter(|entry| entry.value_len.is_none()).count() as u32,
             bytes: entry::bytes(entries),
-            index,
+            block_first_keys,
         });
         changes.push(FileChange::Write(table.footer_addr(), Block::Table(table.clone())));
         BuiltTable { table, changes }
@@ -79,12 +79,12 @@ impl SsTable {
 
     #[must_use]
     pub fn footer_addr(&self) -> BlockAddr {
-        BlockAddr { file: self.file, block: self.index.len() as u32 }
+        BlockAddr { file: self.file, block: self.block_first_keys.len() as u32 }
     }
 
     #[must_use]
     pub fn footer_bytes(&self) -> u64 {
-        HEADER_BYTES + self.index.len() as u64 * FIELD_BYTES + self.filter.bytes()
+        HEADER_BYTES + self.block_first_keys.len() as u64 * FIELD_BYTES + self.filter.bytes()
     }
 
     #[must_use]
@@ -95,7 +95,7 @@ impl SsTable {
     /// The data block that covers `key`.
     #[must_use]
     pub fn block(&self, key: Key) -> BlockAddr {
-        let upper = self.index.partition_point(|first| *first <= key);
+        let upper = self.block_first_keys.partition_point(|first| *first <= key);
         BlockAddr { file: self.file, block: upper.saturating_sub(1) as u32 }
     }
 }
@@ -104,11 +104,11 @@ impl SsTable {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Manifest {
     /// The manifest's version. Recovery uses the manifest with the highest one.
-    pub number: u32,
+    pub version: u32,
     /// Recovery replays the WAL from this segment.
     pub first_wal_segment: u32,
     /// Upper bound on the sequence numbers in the tables.
-    pub seq: u32,
+    pub max_seq: u32,
     /// Footer addresses by level and run, newest run first.
     pub levels: Vec<Vec<Vec<BlockAddr>>>,
 }

@@ -96,7 +96,7 @@ fn detects_planted_read_bugs() {
 }
 
 #[test]
-fn concurrent_reads_are_never_stale() {
+fn entries_found_by_concurrent_reads_are_never_stale() {
     for (name, config) in configs() {
         for seed in 0..6 {
             let mut rng = Rng::derive(seed, 2);

@@ -33,8 +33,8 @@ pub fn MessagePanel(
                 ("From".to_owned(), from),
                 ("To".to_owned(), to),
                 ("Size".to_owned(), unit::bytes(f64::from(in_flight.bytes))),
-                ("Sent at".to_owned(), unit::clock(in_flight.sent_at.0)),
-                ("Arrives at".to_owned(), unit::clock(in_flight.due.0)),
+                ("Sent at".to_owned(), unit::precise_timestamp(in_flight.sent_at.0)),
+                ("Arrives at".to_owned(), unit::precise_timestamp(in_flight.due.0)),
             ]
         })
     });

@@ -71,7 +71,7 @@ fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
 #[component]
 fn EventPanel(player: Player, seq: u32) -> impl IntoView {
     // A shared URL may name an event that has not been simulated yet.
-    let event = player.watch_run(move |session| session.event(seq));
+    let event = player.watch_whole_run(move |session| session.event(seq));
     move || event_panel(player, seq, event.get())
 }
 

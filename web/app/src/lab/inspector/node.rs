@@ -52,7 +52,8 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     });
     // The CSS class and the label of the node's status.
     let status_badge = Memo::new(move |_| {
-        let lab_badge = lab_details.with(|details| details.as_ref().map(|details| details.state));
+        let lab_badge =
+            lab_details.with(|details| details.as_ref().map(|details| details.status_badge));
         lab_badge
             .or_else(|| {
                 node_snapshot.with(|node_snapshot| {
@@ -66,7 +67,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     let show_causes = RwSignal::new(false);
     let recent_events = Memo::new(move |_| {
         // Refresh only a few times a second during playback.
-        player.throttled_revision.track();
+        player.coarse_revision.track();
         let id = node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(|node| node.id));
         id.map_or_else(Vec::new, |id| {
             player.read(|session| {

@@ -52,7 +52,7 @@ impl Capture {
     /// The trace hash, in hexadecimal.
     #[must_use]
     pub fn trace(&self) -> String {
-        format!("{:016x}", self.player.read(Session::hash))
+        format!("{:016x}", self.player.read(Session::trace_hash))
     }
 
     /// The verdict for the card, or `undefined` if the run measures nothing.
@@ -89,6 +89,6 @@ fn card_verdict(session: &Session) -> Option<CardVerdict> {
         sign: sign.to_owned(),
         measured: verdict.measured.clone(),
         expectation: verdict.text.clone(),
-        summary: verdicts::summary(&all_verdicts, session.truncated().is_some()),
+        summary: verdicts::summary(&all_verdicts, session.truncation().is_some()),
     })
 }

@@ -79,7 +79,7 @@ pub(super) fn history_diagram(
 
 /// Markers for the faults within the visible time range, taken from the playback timeline's lanes.
 fn faults(state: HistoryState, layout: Memo<HistoryLayout>) -> impl IntoView {
-    state.player.lanes.with(|lanes| {
+    state.player.timeline_lanes.with(|lanes| {
         layout.with(|layout| {
             let visible_faults =
                 lanes.faults.iter().filter(|fault| layout.scale.contains(fault.at.0));
@@ -170,7 +170,7 @@ fn operation_bar(
 /// The operation's position in the linearization. Hidden from screen readers, since the bar's label
 /// includes it.
 fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl IntoView + use<>> {
-    let (point_x, position) = geometry.point.zip(bar.linearization_position)?;
+    let (point_x, position) = geometry.linearization_x.zip(bar.linearization_position)?;
     let middle = format!(
         "translate({},{})",
         format_px(CLIENT_COLUMN_WIDTH + point_x),

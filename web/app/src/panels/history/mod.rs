@@ -19,7 +19,7 @@ use shardlab_layout::unit;
 use shardlab_ui::player::session::{MAX_HISTORY_BARS, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
-use shardlab_worker::history::{ImportError, Selection, to_layout};
+use shardlab_worker::history::{ImportError, Selection, to_history_report};
 
 /// Context that makes the next history view start with its import form open. That view resets it.
 #[derive(Clone, Copy)]
@@ -80,7 +80,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
         focused: RwSignal::new(None),
         is_awaiting_import: RwSignal::new(open_import),
     };
-    let clusters = player.watch_run(|session| {
+    let clusters = player.watch_whole_run(|session| {
         let scenario = session.scenario();
         let with_name = |index: usize| {
             (index, scenario.clusters.get(index).map_or_else(String::new, |it| it.name.clone()))
@@ -111,9 +111,9 @@ pub fn HistoryView(player: Player) -> impl IntoView {
         let cluster = state.cluster.get();
         player
             .read(|session| session.history(cluster, key.as_deref(), counterexample_only))
-            .map(to_layout)
+            .map(to_history_report)
     });
-    let is_checked = player.watch_run(Session::is_check_complete);
+    let is_checked = player.watch_whole_run(Session::is_history_check_complete);
     let checked_operations = move || state.import.progress.with(|(checked, _)| *checked);
     let total_operations = move || state.import.progress.with(|(_, total)| *total);
     view! {
@@ -277,7 +277,7 @@ fn operation_details(
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
         {(!is_imported).then(|| view! {
-            <Button label="Show causes" class="small" data_role="history-causes" on_press=move |()| state.player.select(SelectedItem::Event(return_event_seq), extend_selection) />
+            <Button label="Show causes" class="small" data_role="history-causes" on_press=move |()| state.player.toggle_selection(SelectedItem::Event(return_event_seq), extend_selection) />
         })}
     }
 }

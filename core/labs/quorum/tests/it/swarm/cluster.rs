@@ -77,7 +77,7 @@ impl SwarmRun {
             lww: rng.bernoulli(500_000),
             sloppy: rng.bernoulli(400_000),
             read_repair: rng.bernoulli(700_000),
-            hints: rng.bernoulli(800_000),
+            hinted_handoff: rng.bernoulli(800_000),
             anti_entropy_interval: Some(Duration::millis(300)),
             gc_grace: Duration::seconds(2),
             hint_ttl: Duration::millis(1_500),
@@ -100,7 +100,7 @@ impl SwarmRun {
         let mut world = World::new(seed, links);
         let config = Rc::new(spec.node_config(layout.clone(), bugs));
         for node in 0..nodes {
-            world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
+            world.add_node(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
@@ -116,7 +116,7 @@ impl SwarmRun {
             let config =
                 Rc::new(ClientConfig::new((attempt_timeout, operation_deadline), router_config));
             let rng_stream = 100 + u64::from(client);
-            world.add(rng_stream, Config::Client(config), DiskProfile::default());
+            world.add_node(rng_stream, Config::Client(config), DiskProfile::default());
         }
         let (checker, coverage) = (QuorumChecker::default(), Coverage::default());
         let may_lose_disk = spec.write_quorum() > 1;
@@ -221,7 +221,7 @@ impl SwarmRun {
                 };
                 self.with_world(|world, out| world.partition(partition, out));
             }
-            7 | 8 => self.with_world(World::heal),
+            7 | 8 => self.with_world(World::heal_partitions),
             9 if self.may_lose_disk => {
                 // An acknowledged write may be on only W disks. With W > 1 it survives the loss of
                 // one, so a run wipes at most one.
@@ -258,11 +258,11 @@ impl SwarmRun {
         for _ in 0..SCHEDULE_STEPS {
             run.step();
         }
-        run.with_world(World::heal);
+        run.with_world(World::heal_partitions);
         let clocks_to_reset = if run.has_extra_faults { run.nodes + CLIENTS } else { 0 };
         for node in (0..clocks_to_reset).map(NodeId) {
             let drift_ppm = 0;
-            run.with_world(|world, out| world.drift(node, drift_ppm, out));
+            run.with_world(|world, out| world.set_clock_drift(node, drift_ppm, out));
         }
         for node in (0..run.nodes).map(NodeId) {
             run.with_world(|world, out| world.resume(node, out));
@@ -277,7 +277,7 @@ impl SwarmRun {
         let checker_coverage = run.checker.coverage();
         (run.coverage.checked_reads, run.coverage.lost_copies) =
             (checker_coverage.checked_reads, checker_coverage.lost_copies);
-        run.coverage.local_reads = checker_coverage.local_reads;
+        run.coverage.local_reads = checker_coverage.local_quorum_reads;
         (run.coverage.reconverged, run.coverage.reads_after_delete) =
             (checker_coverage.reconverged, checker_coverage.reads_after_delete);
         run

@@ -142,11 +142,11 @@ impl SwarmRun {
                 let offset_micros = self.rng.below(10_000_000) as i64 - 5_000_000;
                 match kind {
                     ExtraFault::ClockSkew => {
-                        self.with_world(|world, out| world.skew(target, offset_micros, out));
+                        self.with_world(|world, out| world.skew_clock(target, offset_micros, out));
                     }
                     _ => self.with_world(|world, out| {
                         let drift_ppm = (offset_micros / 100) as i32;
-                        world.drift(target, drift_ppm, out);
+                        world.set_clock_drift(target, drift_ppm, out);
                     }),
                 }
             }
@@ -193,7 +193,7 @@ impl SwarmRun {
                 };
                 self.with_world(|world, out| world.partition(partition, out));
                 (0..3).for_each(|_| self.submit_op_and_run_ms(250));
-                self.with_world(World::heal);
+                self.with_world(World::heal_partitions);
             }
         }
     }

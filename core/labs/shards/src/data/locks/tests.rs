@@ -61,7 +61,7 @@ fn assert_rolls_forward(mut data: ShardData) {
 }
 
 #[test]
-fn steps_are_idempotent() {
+fn late_steps_do_not_change_a_decided_transaction() {
     let mut data = half_committed();
     assert!(data.apply_txn_step(&request(2, "x", 40), &prewrite()).is_err());
     let digest = data.digest();

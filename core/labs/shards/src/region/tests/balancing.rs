@@ -111,7 +111,7 @@ fn hot_writes_balance_owner_and_replica_counts_within_two() {
 }
 
 #[test]
-fn loads_converge_within_15_percent() {
+fn no_store_ends_more_than_15_percent_above_mean_load() {
     // Seven stores and 7,000 operations a second, all of them on one store at first.
     for seed in 0..20 {
         let mut rng = Rng::derive(seed, 1);
@@ -136,7 +136,7 @@ fn loads_converge_within_15_percent() {
 }
 
 #[test]
-fn hot_region_does_not_bounce() {
+fn region_moves_only_if_balance_improves() {
     let region =
         |id, load, owner| RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() };
     let cluster = [region(1, 100, 1), region(2, 10, 2)];

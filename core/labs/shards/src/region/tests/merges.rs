@@ -47,7 +47,7 @@ fn merging_reduces_small_regions_to_a_quarter() {
 }
 
 #[test]
-fn hot_or_recent_regions_do_not_merge() {
+fn large_hot_or_recently_changed_regions_do_not_merge() {
     let cold = stats(MB, 100);
     assert_eq!(check_merge(&cold, &cold, &LIMITS), Ok(()));
     assert_eq!(check_merge(&cold, &stats(21 * MB, 0), &LIMITS), Err(MergeBlocker::Large));

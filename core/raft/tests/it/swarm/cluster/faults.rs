@@ -37,7 +37,7 @@ impl SwarmRun {
                 self.world
                     .partition(NetworkPartition { left, right, one_way: true }, &mut self.events);
             }
-            3 | 4 => self.world.heal(&mut self.events),
+            3 | 4 => self.world.heal_partitions(&mut self.events),
             5 | 6 if self.lying_disk != Some(node) => {
                 if self.rng.bernoulli(400_000) {
                     self.world.enable_torn_writes(node, &mut self.events);
@@ -115,7 +115,7 @@ impl SwarmRun {
             _ if self.leases_enabled && self.rng.bernoulli(500_000) => {
                 // A drift of at most 2 % is within the safety margin of leader leases.
                 let drift_ppm = self.rng.between(0, 40_000) as i32 - 20_000;
-                self.world.drift(node, drift_ppm, &mut self.events);
+                self.world.set_clock_drift(node, drift_ppm, &mut self.events);
             }
             _ => {
                 let (from, to) = (node, self.random_node());
@@ -151,7 +151,7 @@ impl SwarmRun {
         others.rotate_left(rotation);
         let candidate = others[0];
         let minority = others[others.len() - others.len() / 2..].to_vec();
-        self.world.heal(&mut self.events);
+        self.world.heal_partitions(&mut self.events);
         for node in others.iter().copied() {
             self.world.start(node, &mut self.events);
             self.world.resume(node, &mut self.events);
@@ -234,7 +234,7 @@ impl SwarmRun {
         let minority_size = lagging.len() / 2;
         lagging.retain(|other| *other != leader && *other != node);
         lagging.truncate(minority_size);
-        self.world.heal(&mut self.events);
+        self.world.heal_partitions(&mut self.events);
         let (left, right) =
             (NodeSelector::Only(lagging.clone()), NodeSelector::AllExcept(lagging.clone()));
         self.world.partition(NetworkPartition { left, right, one_way: false }, &mut self.events);
@@ -260,7 +260,7 @@ impl SwarmRun {
         if self.rng.bernoulli(700_000) {
             self.world.crash(leader, &mut self.events);
         }
-        self.world.heal(&mut self.events);
+        self.world.heal_partitions(&mut self.events);
         self.world.start(node, &mut self.events);
         if let Some(candidate) = lagging.first() {
             self.submit(*candidate, TestCommand::Raft(Request::Campaign));
@@ -292,7 +292,7 @@ impl SwarmRun {
     }
 
     pub(super) fn heal_all(&mut self) {
-        self.world.heal(&mut self.events);
+        self.world.heal_partitions(&mut self.events);
         let healthy = LinkProfile::default();
         let change = LinkChange {
             loss_ppm: Some(healthy.loss_ppm),
