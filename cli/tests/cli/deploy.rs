@@ -171,7 +171,7 @@ fn github_matrix_matches_full_sweep() {
     let list = workflow.split_once("part: [").and_then(|(_, rest)| rest.split_once(']'));
     let count = list.map_or(0, |(list, _)| list.split(',').count());
     // The sweep step is located by the end of the comment above it.
-    let command = folded_block_after(&workflow, "the job has done its work.\n      - run: >-");
+    let command = folded_block_after(&workflow, "does not fail the job.\n      - run: >-");
     let command = command.replace("target/fast/shardlab", "shardlab");
     for index in 0..count {
         let variables = [

@@ -18,7 +18,7 @@ impl Engine {
     pub fn commit(&mut self, id: TransactionId) -> StatementStatus {
         match self.transactions.get_mut(id.index()) {
             Some(txn) if !txn.ended_by_client && txn.active_statement.is_none() => {
-                txn.ended_by_client = true
+                txn.ended_by_client = true;
             }
             Some(_) | None => return StatementStatus::Failed(TxnError::InvalidState),
         }

@@ -421,7 +421,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
                 StatementStatus::Done(output) => histories[index].push((statement, output)),
                 StatementStatus::Blocked(_) => blocked_statements[index] = Some(statement),
                 outcome @ StatementStatus::Failed(_) => {
-                    had_conflict_abort |= is_conflict_abort(&outcome)
+                    had_conflict_abort |= is_conflict_abort(&outcome);
                 }
             }
         }

@@ -67,7 +67,7 @@ impl MetricsCollector for RaftMetrics {
                 }
             }
             ReplicaEvent::Restored { items, .. } => {
-                common.ledger.reset_from_disk(node, items.iter(), at)
+                common.ledger.reset_from_disk(node, items.iter(), at);
             }
             ReplicaEvent::TooStale { .. } | ReplicaEvent::CommandRejected(_) => {}
         }

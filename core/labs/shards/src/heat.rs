@@ -177,7 +177,7 @@ impl HeatMap {
         for pending_op in view.metrics.client.pending_as_failed(now) {
             match metrics.is_range_sharded() {
                 true => {
-                    key_heat.record_wait(now, &pending_op.key.text().into(), pending_op.latency)
+                    key_heat.record_wait(now, &pending_op.key.text().into(), pending_op.latency);
                 }
                 false => {
                     shard_heat.record_wait(now, &latest.shard(&pending_op.key), pending_op.latency);

@@ -178,7 +178,7 @@ impl ClientMetrics {
         }
         match outcome {
             Outcome::Written(item) => {
-                self.record_acked_write(item, (pending.started_at, now), common)
+                self.record_acked_write(item, (pending.started_at, now), common);
             }
             Outcome::Found(item) => {
                 missed_write_at = self.stale_since(

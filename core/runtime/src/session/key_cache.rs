@@ -221,7 +221,7 @@ impl KeyCacheBuilder {
                     self.key_cache.key_sets.push((loads.into_iter().cloned().collect(), set));
                 }
                 None => {
-                    self.done += COST_PER_KEY * (self.key_set_builder.count() - keys_before) as u64
+                    self.done += COST_PER_KEY * (self.key_set_builder.count() - keys_before) as u64;
                 }
             }
             return false;

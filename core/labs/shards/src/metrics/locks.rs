@@ -47,7 +47,7 @@ impl LockMetrics {
                     }
                     TxnStatus::Committed(..) if lock.is_primary() => *committed += 1,
                     TxnStatus::Committed(..) => {
-                        *rolled_forward += u64::from(step.is_resolved_by_leader())
+                        *rolled_forward += u64::from(step.is_resolved_by_leader());
                     }
                     TxnStatus::RolledBack | TxnStatus::Forgotten => *rolled_back += 1,
                 }
