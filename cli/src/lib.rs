@@ -2,6 +2,9 @@
 //!
 //! Each subcommand has a `clap` argument struct and a function that returns whether its checks
 //! passed (exit status 0 or 1), or an error if it could not run (exit status 2).
+//!
+//! `node` is a node for Maelstrom, Jepsen's test harness, and `router` is a minimal version of that
+//! harness. `vectors` checks published test vectors.
 
 pub mod check;
 pub mod error;

@@ -110,10 +110,11 @@ impl<'a> TextFuzzer<'a> {
 
     fn random_char(&mut self) -> char {
         match self.rng.below(12) {
-            // Any 21-bit code point. The last arm yields printable ASCII.
+            // Any 21-bit value; invalid code points become the replacement character.
             0 => char::from_u32(self.rng.next_u64() as u32 & 0x001f_ffff).unwrap_or('\u{fffd}'),
             1 => '\n',
             2 => ' ',
+            // Printable ASCII.
             _ => char::from(self.rng.between(0x20, 0x7e) as u8),
         }
     }

@@ -14,7 +14,7 @@ use harness::{bench, e2e, previews, screenshots};
 enum Task {
     /// Run end-to-end flows against a built page.
     E2e(e2e::runner::Options),
-    /// Check test vectors and histories against the wasm build.
+    /// Check that the wasm build reproduces test vectors and known verdicts on recorded histories.
     Vectors(e2e::vectors::Options),
     /// Test the built JavaScript package.
     Package { dist: PathBuf },

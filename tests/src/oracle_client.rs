@@ -46,7 +46,7 @@ impl OracleClient {
         Ok(failures)
     }
 
-    /// Computes the engine's answer to each test vector request.
+    /// Checks each test vector request. A response starts with `ok`, `differs` or `unknown`.
     pub fn evaluate(&mut self, requests: &[String]) -> Result<Vec<String>, String> {
         match self {
             Self::Native => {
@@ -68,7 +68,7 @@ impl OracleClient {
         }
     }
 
-    /// Returns the checker's verdict as JSON.
+    /// Returns the checker's verdict as JSON. `work_budget` limits the number of search steps.
     pub fn check_history(
         &mut self,
         format: &str,

@@ -104,7 +104,8 @@ impl Client {
     #[must_use]
     pub fn open(server: &Server) -> Self {
         let mut shell = Command::new("sh");
-        // Print bare rows (no psqlrc, notices of success, alignment or headers) and errors.
+        // Ignore psqlrc (-X), omit command tags (-q), and print rows unaligned (-A) without headers
+        // (-t). Errors go to the same stream.
         let psql = "exec psql -X -q -A -t -v VERBOSITY=terse -U postgres -d postgres 2>&1";
         shell.args(["-c", psql]).env("PGHOST", server.dir());
         shell.stdin(Stdio::piped()).stdout(Stdio::piped());

@@ -148,6 +148,7 @@ fn screenshot(
     let metrics =
         json!({ "width": width, "height": page_height, "deviceScaleFactor": 1, "mobile": phone });
     window.devtools("Emulation.setDeviceMetricsOverride", &metrics)?;
+    // Let the page lay itself out at the new size.
     std::thread::sleep(Duration::from_millis(400));
     window.screenshot(file)
 }

@@ -28,7 +28,7 @@ pub const BLANK: &str = "/blank";
 pub const GO_OFFLINE: &str = "/offline";
 /// Restores normal service.
 pub const GO_ONLINE: &str = "/online";
-/// Simulates a new build until `GO_ONLINE` is requested.
+/// Until `GO_ONLINE` is requested, simulates a new build by changing the hashes in file names.
 pub const REDEPLOY: &str = "/redeploy";
 
 #[derive(Debug, Default)]
@@ -145,7 +145,7 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
     let Ok(copy) = stream.try_clone() else { return };
     let mut lines = BufReader::new(copy).lines().map_while(Result::ok);
     let request = lines.next().unwrap_or_default();
-    // Read and discard the request headers.
+    // Read and discard the request headers, at most 200 lines.
     for _ in lines.by_ref().take_while(|line| !line.is_empty()).take(200) {}
     let path = request.split(' ').nth(1).unwrap_or("/");
     for (control_path, offline, redeployed) in
@@ -157,6 +157,7 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
         }
     }
     let redeployed = state.redeployed.load(Ordering::Relaxed);
+    // After a redeploy, the browser asks for reversed hashes; reversing again finds the real file.
     let original_path =
         if redeployed { reverse_build_hashes(path.as_bytes(), dist) } else { path.into() };
     let (found, fault) = locate(dist, &String::from_utf8_lossy(&original_path)).unzip();
@@ -222,7 +223,7 @@ enum Fault {
     Delayed,
     /// The second half of the body is delayed.
     Stalled,
-    /// The bindings are from another build, whose imports have other names.
+    /// The JavaScript bindings do not match the wasm module's imports, as if from another build.
     WrongBuild,
 }
 

@@ -30,6 +30,7 @@ fn transaction_step_on_a_ring_is_rejected() {
 
 #[test]
 fn quorum_views_of_a_ring_are_empty() {
+    // `cluster_nodes` takes a cluster index; the ring is the only cluster.
     let ring = open(LABS, "ring 3 nodes\n");
     assert_eq!(
         (merkle_diffs(ring.cluster_nodes(0)), key_replicas(ring.cluster_nodes(0), "x")),

@@ -11,7 +11,7 @@ use shardlab_testkit::scale;
 
 /// Total number of inputs in a quick or a full run, divided among the tests.
 fn input_count() -> u64 {
-    scale::count(10_000, 1_000_000)
+    scale::count(/* quick */ 10_000, /* full */ 1_000_000)
 }
 
 fn seed_corpus() -> Vec<String> {
@@ -27,7 +27,7 @@ fn fuzz_in_parallel(count: u64, attempt: impl Fn(&mut TextFuzzer<'_>) + Sync) {
         for core in 0..cores {
             let (examples, attempt) = (&examples, &attempt);
             scope.spawn(move || {
-                let mut fuzzer = TextFuzzer::new(examples, 7 + core);
+                let mut fuzzer = TextFuzzer::new(examples, /* seed */ 7 + core);
                 for _ in 0..count / cores {
                     attempt(&mut fuzzer);
                 }

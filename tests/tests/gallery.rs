@@ -1,6 +1,8 @@
 //! Every gallery scenario meets its expectations and has a pinned, reproducible trace.
 //!
-//! `scale::step(quick, full)` is a sampling stride: one for quick test runs, one for full runs.
+//! The *gallery* is the set of example scenarios, with one directory per lab (simulated system).
+//! `scale::step(quick, full)` returns the sampling stride `quick` in a quick test run and `full` in
+//! a full one.
 //! A *verdict* is the result of one `expect` line. `run_headless` runs a scenario to its end
 //! without keeping the checkpoints that seeking needs.
 
@@ -54,7 +56,8 @@ fn check_lab(lab: &str) {
     insta::assert_snapshot!(format!("{lab}_traces"), rows.concat());
 }
 
-/// Events, metrics and verdicts all have a description. The quick scale samples long traces.
+/// Events and metrics have display text, and verdicts have consistent reasons. A quick test run
+/// checks only every 20th chunk of events.
 fn assert_described(name: &str, session: &Session) {
     const CHUNK: u32 = 1_000;
     for from in (0..session.event_count()).step_by(CHUNK as usize * scale::step(20, 1)) {
@@ -83,7 +86,8 @@ fn previews_are_up_to_date() {
     );
 }
 
-/// A lab's *pinned cases* are checked-in scenarios, each of which exposes a planted bug.
+/// A lab's *pinned cases* are checked-in scenarios, each of which exposes a planted bug (a
+/// deliberate protocol error). Their runs must pass `assert_described` too.
 #[test]
 fn planted_bug_scenarios_have_descriptions() {
     for lab in DIRECTORIES {
@@ -133,13 +137,15 @@ fn every_scenario_is_tested_and_has_a_unique_title() {
     let on_disk = harness::paths::files(&files::root().join("static/scenarios"));
     assert_eq!(gallery.len(), on_disk.len(), "add the new directory to `lab_tests!`");
     for (name, text) in gallery {
-        assert!(titles.insert(scenario::parse(LABS, &text).0.title), "{name} repeats a title");
+        let (parsed, _diagnostics) = scenario::parse(LABS, &text);
+        assert!(titles.insert(parsed.title), "{name} repeats a title");
     }
 }
 
 #[test]
 fn summaries_have_question_and_answer() {
     for (name, text) in gallery() {
+        // `open_incremental` defers the expensive setup, which the summary line does not need.
         let summary = Session::open_incremental(LABS, &text).summary();
         assert!(summary.contains("? ") && summary.ends_with('.'), "{name}: {summary}");
     }
@@ -186,7 +192,8 @@ fn trace_is_stable_under_seeking_printing_and_reordering() {
     assert!(differing.is_empty(), "the trace changed under:\n{}", differing.join("\n"));
 }
 
-/// Reorders the `at` statements, keeping each with its continuation and `after` lines.
+/// Reorders the `at <time>` statements, which must not affect the run. Each keeps its indented
+/// continuation lines, and its `after` lines, whose times are relative to it.
 fn reorder_timed_statements(text: &str) -> String {
     let mut blocks: Vec<String> = Vec::new();
     for line in text.lines() {
@@ -205,7 +212,8 @@ fn reorder_timed_statements(text: &str) -> String {
     let positions: Vec<usize> =
         (0..blocks.len()).filter(|index| timestamp(&blocks[*index]).is_some()).collect();
     let mut timed: Vec<String> = positions.iter().map(|index| blocks[*index].clone()).collect();
-    // The sort is stable, so statements with the same timestamp keep their order.
+    // Descending text order is just an arbitrary permutation. The sort is stable, so statements
+    // with the same timestamp keep their order.
     timed.sort_by_key(|block| Reverse(timestamp(block)));
     for (position, block) in positions.into_iter().zip(timed) {
         blocks[position] = block;

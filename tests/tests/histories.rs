@@ -5,7 +5,8 @@ use harness::oracle_client::OracleClient;
 use shardlab_testkit::report_skipped;
 
 fn assert_verdicts(histories: &[KnownHistory]) {
-    // `Native` runs the checker outside a browser. `check` yields a message for a wrong verdict.
+    // `OracleClient` selects where our checker runs: `Native` is this process, not a browser.
+    // `check` returns `Ok(Some(message))` for a wrong verdict and `Ok(None)` for a correct one.
     let failures: Vec<String> = histories
         .iter()
         .filter_map(|it| it.check(&mut OracleClient::Native).transpose())

@@ -74,6 +74,7 @@ fn fixtures_match_postgres() {
             output += &format!("{statement};\n");
             output.extend(rows.iter().map(|row| format!("-- {row}\n")));
         }
+        // The fixture, rebuilt with PostgreSQL's results, must equal the checked-in file.
         crate::assert_recorded(&path, &output);
     }
 }

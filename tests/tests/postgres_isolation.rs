@@ -1,4 +1,5 @@
-//! Compares the isolation engine with PostgreSQL on random interleavings of sessions.
+//! Compares our isolation engine, an in-memory model of transactions over integer keys and values,
+//! with PostgreSQL on random interleavings of sessions.
 //!
 //! A *trial* runs one interleaving on both engines, with one transaction per session.
 //! `rng.bernoulli` takes a probability in parts per million.
@@ -22,6 +23,7 @@ fn condition(filter: Filter) -> String {
         Filter::Key(key) => format!("id = {key}"),
         Filter::Range { first, count } => format!("id >= {first} and id < {first} + {count}"),
         Filter::Keys(key_set) => {
+            // A `KeySet` is a bit set of the keys below 64.
             let keys: Vec<String> =
                 (0..64).filter(|key| key_set.contains(*key)).map(|key| key.to_string()).collect();
             format!("id in ({})", keys.join(", "))
@@ -55,6 +57,7 @@ fn sql(statement: Statement) -> String {
     }
 }
 
+/// Formats our result the way that `normalize_response` formats PostgreSQL's.
 fn format_status(status: &StatementStatus) -> String {
     match status {
         StatementStatus::Done(StatementOutput::Rows(rows)) => {
@@ -102,7 +105,7 @@ fn random_statement(rng: &mut Rng) -> Statement {
 #[derive(Debug, PartialEq, Eq)]
 enum TrialOutcome {
     Same,
-    /// The choice of deadlock victim depends on timing.
+    /// Only one engine reported a deadlock in a session; the choice of victim depends on timing.
     Deadlock,
     /// Several sessions were unblocked at once, so their order depends on timing.
     Race,
@@ -154,7 +157,7 @@ struct Trial<'c> {
     txn_ids: Vec<TransactionId>,
     waiting: Vec<bool>,
     transcript: Vec<String>,
-    /// Once this is not `Same`, only our engine continues.
+    /// Once this is not `Same`, PostgreSQL gets no more statements and our engine finishes alone.
     outcome: TrialOutcome,
     txn_histories: Vec<TxnHistory>,
     committed: Vec<TxnHistory>,
@@ -246,7 +249,7 @@ impl Trial<'_> {
 
 /// Returns the outcome, and whether our engine aborted a transaction because of a conflict.
 fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialOutcome, bool) {
-    let mut rng = Rng::derive(seed, 15);
+    let mut rng = Rng::derive(seed, /* stream */ 15);
     let (level, begin) = [
         (IsolationLevel::ReadCommitted, "begin isolation level read committed;"),
         (IsolationLevel::RepeatableRead, "begin isolation level repeatable read;"),
@@ -288,6 +291,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         };
         remaining_steps[session] -= 1;
         let id = trial.txn_ids[session];
+        // A session's last step ends its transaction.
         match remaining_steps[session] {
             0 if rng.bernoulli(150_000) => {
                 trial.engine.abort(id);
@@ -391,8 +395,8 @@ fn interleavings_match_postgres() {
         "{trials} trials: {same} identical, {timing_dependent} identical until a deadlock or \
          race; serialization failures: {failed_only_here} only here, {failed_only_in_postgres} only in PostgreSQL"
     );
-    // Percentage of the serializable trials, which are a third of all trials.
-    let rate = |count: u32| f64::from(count) * 300.0 / trials as f64;
+    // Every third seed runs at the serializable level.
+    let rate = |count: u32| 100.0 * f64::from(count) / (trials as f64 / 3.0);
     println!(
         "all serializable trials have a serial order; we aborted first in {:.2}%; PostgreSQL had \
          {false_positives} false positives ({:.2}%)",

@@ -7,7 +7,7 @@ use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::random::GeneratedQuery;
 use shardlab_testkit_sql::typed::{SHARDINGS, StatementGenerator, TABLES};
-use shardlab_testkit_sql::{cluster, reply};
+use shardlab_testkit_sql::{cluster, reply as execute};
 
 /// Sorts unordered rows and strips trailing zeros, because DISTINCT may keep either 1.0 or 1.00.
 fn normalize(rows: &[String], is_ordered: bool) -> Vec<String> {
@@ -61,14 +61,15 @@ fn reshard(cluster: &mut Cluster, generator: &mut StatementGenerator) -> String 
             generator.choose(&[common_key, common_key, other])
         );
     }
-    reply(cluster, &text);
+    execute(cluster, &text);
     text
 }
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn random_statements_match_postgres() {
-    let server = match Server::start("typed") {
+    let server_name = "typed";
+    let server = match Server::start(server_name) {
         Ok(server) => server,
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };
@@ -79,10 +80,13 @@ fn random_statements_match_postgres() {
         "create database c template template0 locale 'C';\n\\c c\n\\pset null NULL\nset jit = off;",
     );
     let (mut executed, mut non_empty, mut mismatches) = (0, 0, 0);
-    for seed in scale::seeds(2, 1..=6) {
+    let (quick_seed_count, full_seeds) = (2, 1..=6);
+    for seed in scale::seeds(quick_seed_count, full_seeds) {
         let mut generator = StatementGenerator::new(seed);
+        let setup_sql = "";
         // Each cluster is paired with the SQL of its latest `reshard`, for failure reports.
-        let mut clusters = [1, 2, 3, 5, 8].map(|shards| (cluster(shards, ""), String::new()));
+        let mut clusters =
+            [1, 2, 3, 5, 8].map(|shards| (cluster(shards, setup_sql), String::new()));
         client.query("drop table if exists t1, t2, t3;");
         for sql in TABLES.map(|it| generator.setup_statements(it)).concat() {
             let expected = query_postgres(&mut client, &sql);
@@ -113,10 +117,10 @@ fn random_statements_match_postgres() {
             non_empty += usize::from(!expected.is_empty());
             let mut mismatch = None;
             for (cluster, settings) in &mut clusters {
-                // Transactions take another path through gateway and shards.
-                reply(cluster, generator.choose(&["", "", "begin"]));
+                // Run a third of the statements in a transaction, which takes another code path.
+                execute(cluster, generator.choose(&["", "", "begin"]));
                 let rows = normalize(&query_cluster(cluster, &sql), is_ordered);
-                reply(cluster, "commit");
+                execute(cluster, "commit");
                 if rows != expected {
                     mismatch.get_or_insert((cluster.gateway().settings.shards, settings, rows));
                 }
@@ -130,5 +134,6 @@ fn random_statements_match_postgres() {
         }
     }
     println!("{executed} statements, {non_empty} with rows, {mismatches} differ");
+    // Empty results match trivially, so more than a third must have rows.
     assert!(mismatches == 0 && non_empty * 3 > executed);
 }

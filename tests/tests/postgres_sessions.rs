@@ -75,7 +75,8 @@ impl Trial<'_> {
         self.transcript.push(format!("{} {text}", index + 1));
         let parsed =
             parse(text, Dialect::Postgres).unwrap_or_else(|it| panic!("{}", it.render(text)));
-        let ours = match self.cluster.start(index as u32 + 1, &parsed[0].0) {
+        let (first_statement, _span) = &parsed[0];
+        let ours = match self.cluster.start(index as u32 + 1, first_statement) {
             Progress::Done(reply) => format_reply(&reply),
             Progress::Blocked => String::from("blocked"),
         };
@@ -116,6 +117,7 @@ fn run_trial(
         (rng.between(1, 5) as usize, DefaultSharding::ALL[rng.below(6) as usize]);
     let mut cluster =
         Cluster::new(Settings { shards, default_sharding: sharding, ..Settings::default() });
+    // Two seeds in five give our cluster global indexes, which must not change any result.
     let tables = if seed % 5 < 2 { with_global_indexes(&tables) } else { tables };
     cluster.run(&tables).expect("tables");
     let session_count = rng.between(2, 3) as usize;

@@ -14,8 +14,10 @@ const KEY_SPACE: u32 = 100_000;
 
 /// A fixed key stream with Zipf exponent 1.2.
 fn stream() -> Vec<u64> {
-    let keys = KeyGenerator::new("k{n}", KEY_SPACE, KeyDistribution::Zipf(1_200));
-    let mut rng = Rng::derive(15, 3);
+    let exponent_permille = 1_200;
+    let keys = KeyGenerator::new("k{n}", KEY_SPACE, KeyDistribution::Zipf(exponent_permille));
+    let (seed, rng_stream) = (15, 3);
+    let mut rng = Rng::derive(seed, rng_stream);
     let (write_count, client_index, client_count) = (0, 0, 1);
     (0..STREAM_LEN)
         .map(|_| keys.sample(OpKind::Get, &mut rng, write_count, (client_index, client_count)))
@@ -46,6 +48,8 @@ fn hyperloglog(table: &mut String) {
 }
 
 fn count_min(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut String) {
+    // Epsilon (the overestimate allowed, as a share of the stream length N) and delta (the
+    // probability of exceeding it), both in parts per million.
     for (error_ppm, failure_ppm) in [(10_000, 50_000), (1_000, 10_000)] {
         let mut sketch = CountMin::with_error_bound(error_ppm, failure_ppm);
         stream.iter().for_each(|key| sketch.add(mix(*key), 1));

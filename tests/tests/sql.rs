@@ -28,9 +28,10 @@ fn sharding_configs(dialect: Dialect) -> Vec<Settings> {
         DefaultSharding::HashLastColumn,
         DefaultSharding::Range,
         DefaultSharding::List,
+        // A reference table is copied to every shard.
         DefaultSharding::Reference,
     ]
-    .map(|it| (3, it));
+    .map(|sharding| (/* shards */ 3, sharding));
     hashed_by_primary_key.into_iter().chain(others).map(to_settings).collect()
 }
 
@@ -71,8 +72,10 @@ fn random_queries_match_sqlite() {
                 assert_eq!(cluster.run(&statement).err(), None, "{statement}");
             }
         }
-        // Force each join strategy in turn, with an index on every column. Clusters 2 and 3 are
-        // those hashed over 3 and 8 shards. Half of the copies also force two optimizations.
+        // Add one copy of a cluster per join strategy, with that strategy forced and an index on
+        // every column. The copies alternate between `clusters[2]` and `clusters[3]`, which are
+        // hashed over 3 and 8 shards. Half of them get global indexes; the others get shard-local
+        // indexes and also force semi-joins and eager aggregation.
         for (index, (strategy, _)) in JoinStrategy::ALL.iter().enumerate() {
             let mut forced = clusters[2 + index % 2].clone();
             let scope = if (seed + index as u64).is_multiple_of(2) { "global" } else { "local" };
@@ -134,7 +137,7 @@ fn global_index_maintenance_matches_sqlite() {
                 "{table}; create unique index a on t (a) global; create index b on t (b, a) global {index_mode}"
             ),
         );
-        let mut rng = Rng::derive(seed, 16);
+        let mut rng = Rng::derive(seed, /* stream */ 16);
         for _ in 0..300 {
             let [id, a, b] = [30, 30, 5].map(|bound| rng.below(bound));
             let text = match rng.below(14) {
@@ -149,6 +152,8 @@ fn global_index_maintenance_matches_sqlite() {
                 7 => format!("update t set a = {a}, b = {b} where id = {id}"),
                 8 => format!("delete from t where a in ({a}, {id})"),
                 9 => {
+                    // Reshard our table only, by a rule that the random `b` selects. Its contents
+                    // must still match SQLite's.
                     let sharding_rules = [
                         "hash (id)",
                         "ring (b)",

@@ -1,5 +1,8 @@
 //! TPC-H and CSV round trips. DuckDB's TPC-H results are recorded, so checking ours needs no
 //! DuckDB.
+//!
+//! `cluster` takes a shard count and setup SQL. Result rows are strings of `|`-separated cells.
+//! Tests marked "full tier" run only in `cargo xtask test --full`.
 
 use harness::paths;
 use shardlab::sql::Dialect;
@@ -28,6 +31,7 @@ fn recorded_tpch_results_match_duckdb() {
     let theirs: Vec<Vec<String>> = theirs.into_iter().map(|(_, rows)| rows).collect();
     if round_doubles(&theirs) != round_doubles(&recorded_results()) {
         let json = serde_json::to_string_pretty(&theirs).expect("strings serialize") + "\n";
+        // Fails, and saves DuckDB's output for review.
         crate::assert_recorded(&paths::root().join(RECORDED_RESULTS_PATH), &json);
     }
 }

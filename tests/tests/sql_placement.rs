@@ -38,6 +38,7 @@ fn shards_of(
 fn published_keys_land_on_their_shards() {
     assert_eq!(shards_of("citus", "text", 4, &["tomato", "petunia", "rose"]), [2, 1, 2]);
     assert_eq!(shards_of("postgres", "bigint", 4, &[1, 2, 3, 4, 5, 6, 12]), [0, 2, 1, 3, 1, 3, 0]);
+    // With 256 shards, the shard number is the top byte of Vitess's keyspace ID (the key's hash).
     assert_eq!(
         shards_of("vitess_hash", "int", 256, &[1, 2, 3, 4, 5, 6]),
         [0x16, 0x06, 0x4e, 0xd2, 0x70, 0xf0]
@@ -51,6 +52,7 @@ fn published_keys_land_on_their_shards() {
     // Vitess divides the top byte among seven shards; each pair of keys straddles a boundary.
     let boundary_keys = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
     assert_eq!(shards_of("vitess_numeric", "bigint", 7, &boundary_keys), [0, 1, 1, 2, 5, 6]);
+    // The real 1.0 must hash like the integer 1. With 65,536 shards, the top two bytes count.
     let rule = ShardingRule::Vendor(VendorHash::VitessHash, Type::BigInt);
     assert_eq!(rule.shard(&[Value::Real(1.0)], 65_536), 0x166b);
 }
@@ -101,6 +103,7 @@ fn hashing_matches_postgres() {
             );
             // The hash function for `bytea` is not callable from SQL.
             if !hash.is_empty() {
+                // Citus divides the signed 32-bit hash space into equal ranges, one per shard.
                 let hash_range =
                     format!("s + 1 = width_bucket({hash}, -2147483648, 2147483648, {shards})");
                 assert_eq!(

@@ -11,14 +11,16 @@ use shardlab_testkit_sql::{cluster, rows};
 const TABLE: &str =
     "create table t (id int primary key, n int); insert into t values (1, 0), (2, 0), (3, 0)";
 
-/// Steps have the form `session statement > result`. The statement `?` polls a blocked statement.
-/// The result `!` means an error, and `waits` that the statement blocks. `SUM`, `SET` and `BEGIN`
-/// in upper case are abbreviations; see `expand_macros`.
+/// Steps have the form `session statement > result`; without `> result`, the statement must succeed
+/// and return no rows. The statement `?` polls a blocked statement. The result `!` means an error,
+/// and `waits` that the statement blocks. Upper-case words are macros: `SUM` sums column `n`,
+/// `SET 2` sets `n = 1` in row 2, and `BEGIN` starts a serializable transaction.
 const SCRIPTS: [&str; 7] = [
     // A prepared transaction keeps its locks, and any session can commit it, but only once.
     "1 begin; 1 update t set n = 1; 1 prepare transaction 'a'; 1 SUM > 0; 2 update t set n = n + 1 > waits; 1 rollback;
     2 ? > waits; 3 commit prepared 'a'; 2 ?; 1 SUM > 6; 1 commit prepared 'a' > !",
-    // A duplicate name is rejected, as is COMMIT PREPARED inside a transaction.
+    // A duplicate name is rejected, as is COMMIT PREPARED inside a transaction. That error aborts
+    // the transaction, so preparing it as 'b' only rolls it back, and 'b' cannot be committed.
     "1 begin; 1 delete from t; 1 prepare transaction 'a'; 2 begin; 2 insert into t values (4, 4); 2 prepare transaction 'a' > !;
     2 begin; 2 commit prepared 'a' > !; 2 prepare transaction 'b'; 2 commit prepared 'b' > !; 2 rollback prepared 'a'; 1 SUM > 0",
     // Write skew: the transaction that is prepared wins.
@@ -27,8 +29,9 @@ const SCRIPTS: [&str; 7] = [
     // A deferrable reader waits for concurrent serializable writers. Session 1 commits without a
     // conflict, so the reader keeps its original snapshot and does not see the write.
     "1 BEGIN; 1 SET 1; 3 BEGIN read only deferrable; 3 SUM > waits; 1 commit; 3 ? > 0; 3 set transaction read write > !; 3 commit",
-    // The read-only anomaly of Fekete, O'Neil and O'Neil. Session 1 must precede session 2, yet the
-    // reader's first snapshot has only session 2's write. The reader takes a new one and sees both.
+    // The read-only anomaly of Fekete, O'Neil and O'Neil. Session 1 missed session 2's write, so it
+    // must serialize first. The reader's first snapshot has session 2's write without session 1's,
+    // which contradicts that order. The reader therefore takes a new snapshot and sees both.
     "1 BEGIN; 1 SUM > 0; 2 BEGIN; 2 SET 2; 2 commit; 3 BEGIN read only deferrable; 3 SUM > waits; 1 SET 1; 1 commit; 3 ? > 2;
     3 commit",
     // A rollback also ends the wait.
@@ -134,10 +137,11 @@ fn scripts_match_postgres() {
 /// serial order.
 #[test]
 fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
-    let (template, mut attempted_cycles) = (cluster(3, TABLE), 0);
+    let (template, mut attempted_cycles) = (cluster(/* shards */ 3, TABLE), 0);
+    // The larger count applies in the full test tier.
     let runs = scale::count(300, 1_500);
     for seed in 0..runs {
-        let (mut rng, mut cluster) = (Rng::derive(seed, 3), template.clone());
+        let (mut rng, mut cluster) = (Rng::derive(seed, /* stream */ 3), template.clone());
         let scripts = [1, 2, 3].map(|id| {
             let end = if rng.below(4) == 0 {
                 "commit".into()
@@ -146,6 +150,7 @@ fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
             };
             expand_macros(&format!("BEGIN;SUM where id = {};SET {id};{end}", id % 3 + 1))
         });
+        // Each session's statements are reversed, so that `pop` yields the next one.
         let mut remaining = scripts.each_ref().map(|it| it.rsplit(';').collect::<Vec<_>>());
         let mut zero_reads = 0;
         while remaining.iter().any(|it| !it.is_empty()) {
@@ -158,7 +163,8 @@ fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
                 remaining[index] = vec!["rollback"];
             }
         }
-        // Each transaction sets one row to 1, so the sum is the number of commits.
+        // Each transaction sets one row to 1, so the sum is the number of commits. At least one
+        // must commit, but not all three if they form a cycle.
         let committed = rows(&mut cluster, "select sum(n) from t");
         assert!(
             committed != ["0"] && (zero_reads < 3 || committed != ["3"]),

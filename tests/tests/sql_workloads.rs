@@ -5,6 +5,7 @@ use clap::ValueEnum;
 use harness::postgres::{Client, Server};
 use shardlab_cli::sql::workload::{WorkloadArgs, WorkloadKind, run};
 use shardlab_testkit::report_skipped;
+/// `scale` is the number of TPC-C warehouses, or thousands of customers or records.
 
 fn workload_config(name: WorkloadKind, scale: u64, transactions: u64) -> WorkloadArgs {
     WorkloadArgs {
@@ -39,6 +40,7 @@ fn run_all(mut client: Option<Client>) {
     for name in WorkloadKind::value_variants() {
         // The YCSB workloads each create `usertable`.
         client.iter_mut().for_each(|it| drop(it.query("drop table if exists usertable;")));
+        // `run` calls the closure with each statement and its result rows.
         let costs_by_txn_type = run(&workload_config(*name, 2, 100), &mut |sql, rows| {
             let Some(client) = &mut client else { return };
             // PostgreSQL has no SHARD BY clause, so end the CREATE TABLE statement in its place.
@@ -59,7 +61,7 @@ fn run_all(mut client: Option<Client>) {
 
 #[test]
 fn tpcc_cross_shard_rates_are_as_specified() {
-    for (kind, cost) in run(&workload_config(WorkloadKind::Tpcc, 3, 800), &mut |_, _| {})
+    for (kind, cost) in run(&workload_config(WorkloadKind::Tpcc, 3, 800), /* observer */ &mut |_, _| {})
         .expect("the workload runs")
     {
         let expected_percent = match kind {
@@ -67,8 +69,8 @@ fn tpcc_cross_shard_rates_are_as_specified() {
             "payment" => 11..20,
             _ => 0..1,
         };
-        // `multi_shard_commits` counts transactions that committed on several shards, and `scatters` counts
-        // statements that read from all shards.
+        // `multi_shard_commits` counts transactions that committed on several shards, and
+        // `scatters` counts statements that read from all shards.
         assert!(
             expected_percent.contains(&(100 * cost.multi_shard_commits / cost.count))
                 && cost.scatters == 0,

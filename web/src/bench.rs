@@ -20,11 +20,11 @@ pub fn bench_session(text: &str, events: u32) -> f64 {
     f64::from(benchmark::run_events(engines(), text, events).event_count())
 }
 
-/// Runs four queries over a million orders. Returns the best time of each in milliseconds.
+/// Runs four queries over a table of a million orders. Returns each best time in milliseconds.
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_sql(rounds: u32) -> Vec<f64> {
-    // Calls `time_sql` below through the entry points of the lazily loaded labs.
+    // Calls `time_sql` below by function pointer, to keep it in the lazily loaded wasm file.
     (loaded().time_sql)(rounds)
 }
 

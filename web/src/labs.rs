@@ -13,7 +13,7 @@ use shardlab_ui::lab::Labs;
 use shardlab_worker::Request;
 use wasm_bindgen::prelude::*;
 
-/// The start page runs only a ring.
+/// The start page's demo needs only the consistent hashing ring lab.
 pub(crate) static START_PAGE: Labs =
     Labs { engines: Registry::new(&[&shardlab::labs::ring::LAB]), views: &[&shardlab_ui_ring::UI] };
 
@@ -37,6 +37,7 @@ pub static LABS: Labs = Labs {
 #[derive(Clone, Copy)]
 pub(crate) struct EntryPoints {
     pub(crate) labs: &'static Labs,
+    /// Runs a background job inside a web worker.
     pub(crate) run_job: fn(Request) -> Pin<Box<dyn Future<Output = ()>>>,
     /// Runs the SQL benchmark for this many rounds and returns its timings.
     pub(crate) time_sql: fn(u32) -> Vec<f64>,

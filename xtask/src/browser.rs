@@ -53,6 +53,7 @@ impl Engine {
                 let macos = "/Applications/Firefox.app/Contents/MacOS/firefox";
                 (which("geckodriver")?, ["firefox-esr", "firefox", macos].iter().find_map(which)?)
             }
+            // WebKitGTK has no headless mode, so it also needs Xvfb, a virtual X display.
             Self::WebKit => (which("Xvfb").and(which("WebKitWebDriver"))?, find_mini_browser()?),
         };
         Some(Browser { engine: self, driver, binary })
@@ -130,6 +131,7 @@ fn find_system_chrome() -> Option<(PathBuf, PathBuf)> {
     which("chromedriver").zip(names.iter().find_map(which))
 }
 
+/// Returns the paths of the driver and the browser that `download_chrome` installed.
 fn find_cached_chrome() -> Option<(PathBuf, PathBuf)> {
     let files = shell::files(&tool_dir().join("chrome")).ok()?;
     let find = |name| {
@@ -175,6 +177,7 @@ fn apt_install(packages: &str) -> Result<()> {
     let sudo = if shell::is_root() { "" } else { "sudo -n" };
     let apt = |action: &str| {
         let line = format!("{sudo} env DEBIAN_FRONTEND=noninteractive apt-get -y -q {action}");
+        // The outer `env` merely runs `line`, whether or not that starts with `sudo`.
         stdout(command("env").args(line.split_whitespace())).map(drop)
     };
     let install = format!("install --no-install-recommends {packages}");

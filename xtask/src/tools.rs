@@ -203,7 +203,7 @@ impl NpmPackage {
     pub fn ensure_installed(self) -> Result<PathBuf> {
         let _lock = lock_cache()?;
         let prefix = tool_dir().join(self.0);
-        // npm writes the lockfile last.
+        // npm writes `package-lock.json` last, so it marks a complete installation.
         if !prefix.join("package-lock.json").exists() {
             eprintln!("Installing {} into {}", self.0, tool_dir().display());
             npm_install(self.0, &prefix)?;

@@ -16,7 +16,8 @@ fn computed_field(field: &str, value: impl Into<Value>) -> (String, Value) {
     (field.to_owned(), value.into())
 }
 
-/// Per-file checks: the SMHasher verification code and the CRC16 check value.
+/// Per-file checks: the SMHasher verification code and the CRC16 check value. SMHasher hashes keys
+/// of 0 to 255 bytes with seed `256 - len`, then hashes the concatenated digests with seed 0.
 pub(crate) fn header_checksums(_: &Value) -> Result<ComputedFields, VectorError> {
     let mut digests = Vec::new();
     for len in 0..256_u64 {
@@ -52,8 +53,9 @@ pub(crate) fn token(
         return Ok(vec![computed_field("token", random_partitioner_token(&key).to_string())]);
     }
     // Cassandra sign-extends the bytes after the last whole block, unlike standard Murmur3.
-    let cassandra_h1 = murmur(&key, 0, TailMode::Signed).0 as i64;
-    let standard_h1 = murmur(&key, 0, TailMode::Unsigned).0 as i64;
+    let seed = 0;
+    let cassandra_h1 = murmur(&key, seed, TailMode::Signed).0 as i64;
+    let standard_h1 = murmur(&key, seed, TailMode::Unsigned).0 as i64;
     Ok(vec![
         computed_field("token", cassandra_token(&key).to_string()),
         computed_field("raw_h1_signed", cassandra_h1.to_string()),
@@ -62,6 +64,7 @@ pub(crate) fn token(
     ])
 }
 
+/// An MD5 digest and three common ways to derive a 32-bit ring position from it.
 pub(crate) fn md5_ring(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let digest = md5(&vector.input()?);
     let [a, b, c, d] = [digest[0], digest[1], digest[2], digest[3]];

@@ -14,10 +14,12 @@ const STEPS_PER_SLICE: u64 = 1_000_000;
 
 /// Checks a history within `budget` search steps. `clock` returns microseconds.
 ///
-/// Invalid input yields `error` (the error message) and `line`. Otherwise the report has the
-/// `verdict`, `steps` (search steps) and `states` (search states visited). A violation adds
-/// `culprit` (the operation that cannot be linearized), `linearized_prefix` (the length of the
-/// linearized prefix) and `counterexample` (a minimal counterexample).
+/// Invalid input yields `error` and `line`. Otherwise the report has the `verdict`, `steps` (search
+/// steps) and `states` (search states visited). A violation adds `culprit` (the operation that
+/// cannot be linearized), `linearized_prefix` (how many operations could be) and a minimal
+/// `counterexample`.
+///
+/// An operation's `call_ref` and `return_ref` are the input lines of its invocation and response.
 pub(crate) fn check_history(
     format_name: &str,
     bytes: &[u8],
@@ -38,7 +40,8 @@ pub(crate) fn check_history(
     let mut checker = match LinearizabilityChecker::new(history.clone(), format.model(), budget) {
         Ok(checker) => checker,
         Err(unsupported) => {
-            let operation = &history.operations[unsupported.0 as usize];
+            let operation_index = unsupported.0 as usize;
+            let operation = &history.operations[operation_index];
             let problem = match operation.input {
                 Input::Transaction(_) => {
                     "use `elle-append` or `elle-register` to check transactions for cycles"

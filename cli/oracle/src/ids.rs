@@ -91,7 +91,7 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
         ulid::parse(vector.text("prev")?).map_err(|_| VectorError::field("prev", "a ULID"))?;
     let time = IdScheme::Ulid.components(previous).time;
     let next =
-        IdGenerator::resume_after(IdScheme::Ulid, previous).generate(time, &mut Rng::derive(1, 1));
+        IdGenerator::resume_after(IdScheme::Ulid, previous).generate(time, &mut Rng::derive(/* seed */ 1, /* stream */ 1));
     let expected = &vector.0["next"];
     let actual = match next {
         Ok(id) => json!(ulid::encode(id)),
@@ -156,8 +156,8 @@ fn decoded_fields(
         // UUIDv7 splits its random bits into 12 and 62.
         ("rand_a".to_owned(), json!(format!("{:03x}", parts.random >> 62))),
         ("rand_b".to_owned(), json!(format!("{:016x}", parts.random as u64 & ((1 << 62) - 1)))),
-        // Snowflake's node ID is 5 bits of datacenter and worker each; Discord's, worker and
-        // process.
+        // The 10-bit node ID has two 5-bit halves: datacenter and worker in Snowflake, worker and
+        // process in Discord.
         ("dc_or_worker5".to_owned(), json!(parts.node >> 5)),
         ("worker_or_process5".to_owned(), json!(parts.node & 31)),
         ("machine10".to_owned(), json!(parts.node)),
@@ -167,6 +167,7 @@ fn decoded_fields(
         ("shard".to_owned(), json!(parts.node)),
         ("shard13".to_owned(), json!(parts.node)),
     ];
+    // All of these are names for the timestamp in Unix seconds.
     for field in ["unix_s", "unix_ts_s", "unix_seconds", "taken_at", "known_second"] {
         fields.push((field.to_owned(), json!(timestamp_ms / 1_000)));
     }
@@ -179,6 +180,7 @@ fn decoded_fields(
     if let (Some(count), true) = (parse_number(&vector.0["seq"]), kind == IdScheme::Instagram) {
         fields.push(("seq_mod_1024".to_owned(), json!(count % 1_024)));
         let matches = count % 1_024 == parts.sequence;
+        // The ID holds only the counter's low bits, so echo the vector's counter if those agree.
         fields.push(("seq".to_owned(), json!(if matches { count } else { parts.sequence })));
     }
     check_dates(vector, timestamp_ms, &mut fields);

@@ -52,6 +52,7 @@ pub(crate) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErro
 }
 
 /// Field names follow the Maglev paper: `M` is the table size, and `B0`, `B1`, ... are backends.
+/// `table_all` is the lookup table with every backend present.
 pub(crate) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let size = vector.number("M")?;
     if !(2..=MAX_MAGLEV_SIZE).contains(&size)

@@ -1,4 +1,4 @@
-//! Typed access to the JSON fields of a test vector.
+//! Typed access to the JSON fields of a test vector: a known input with its expected output.
 
 use serde_json::Value;
 

@@ -33,7 +33,8 @@ pub(crate) fn check_history(
 }
 
 impl ElleReport {
-    /// Whether the history satisfies `level`; `None` if the search budget ran out first.
+    /// Whether the history satisfies `level`. `None` if no violation was found but the search for
+    /// dependency cycles hit its work limit.
     pub(crate) fn allows(&self, level: &str) -> Option<bool> {
         let known = LEVELS.iter().find(|known| **known == level);
         let allows = known.is_some_and(|level| self.analysis.allows(level));

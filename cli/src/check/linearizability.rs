@@ -48,6 +48,7 @@ impl LinearizabilityReport {
             number("operations"),
             format_duration(elapsed)
         );
+        // The culprit is the operation whose return first makes the history non-linearizable.
         if let Some(line) = self.json["culprit"]["line"].as_u64() {
             let description = self.json["culprit"]["description"].as_str().unwrap_or_default();
             let _ = write!(text, "   line {line}: {description} cannot be linearized");

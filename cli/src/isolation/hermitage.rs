@@ -32,8 +32,10 @@ const PRODUCT_KEYWORDS: [(&str, &str); 8] = [
 #[must_use]
 pub fn run_scenario(text: &str) -> Option<DatabaseView> {
     let mut session = Session::open(LABS, text);
-    while !session.compute(100_000) {}
+    let events_per_call = 100_000;
+    while !session.compute(events_per_call) {}
     session.seek(session.end());
+    // `Process` is the transactions lab's node type, so this finds that lab's first database.
     let view = session.lab_views::<Process>().find_map(database);
     view.filter(|_| session.diagnostics().is_empty())
 }
@@ -103,7 +105,7 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
     Ok(())
 }
 
-/// Runs a Hermitage checkout. Returns whether every difference has a known explanation.
+/// Compares our models with a Hermitage checkout. Returns whether every difference is explained.
 pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
     print_matrix(&fs::read(&checkout.join("README.md"))?, &mut differences)?;

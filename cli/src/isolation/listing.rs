@@ -57,7 +57,8 @@ struct ListingStep {
     step: String,
     waits: bool,
     fails: bool,
-    /// Rows the result must include. An empty list requires an empty result.
+    /// Rows the result must include. An empty list requires an empty result or, for a write, that
+    /// no row is affected.
     rows: Option<Vec<String>>,
 }
 

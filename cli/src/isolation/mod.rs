@@ -79,7 +79,7 @@ impl SpecResults {
     }
 }
 
-/// Returns whether all results match the published ones.
+/// Returns whether no test had a mismatch. Different or extra aborts pass if still serializable.
 pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
     let mut passed = true;
     let (mut total, mut matched, mut skipped) = (0, 0, 0);
@@ -159,7 +159,7 @@ pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usiz
         let mut runner = PermutationRunner::new(shards);
         match runner.run(spec, permutation) {
             Ok(None) => results.matched += 1,
-            Ok(Some(_))
+            Ok(Some(_mismatch))
                 if runner.has_serialization_failure()
                     && runner.check_serializable(spec, shards) =>
             {
@@ -210,7 +210,7 @@ fn normalize(
     (name, outcome): &(String, StepOutcome),
 ) -> (String, StepOutcome) {
     let mut steps = spec.sessions.iter().flat_map(|session| &session.steps);
-    let sql = steps.find(|step| step.0 == *name).map_or("", |step| step.1.as_str());
+    let sql = steps.find(|(step, _)| step == name).map_or("", |(_, sql)| sql.as_str());
     let mut outcome = outcome.clone();
     if let StepOutcome::Rows(rows) = &mut outcome
         && !sql.to_lowercase().contains("order by")
@@ -309,7 +309,7 @@ impl PermutationRunner {
         self.events.clear();
         for name in &permutation.steps {
             let step = |session: &spec::SpecSession| {
-                session.steps.iter().find(|step| step.0 == *name).map(|step| step.1.clone())
+                session.steps.iter().find(|(step, _)| step == name).map(|(_, sql)| sql.clone())
             };
             let found = spec.sessions.iter().enumerate();
             let found = found.filter_map(|(index, session)| Some((index, step(session)?))).next();
@@ -372,7 +372,7 @@ impl PermutationRunner {
     fn check_serializable(&mut self, spec: &IsolationSpec, shards: usize) -> bool {
         let commits = |index: usize| {
             let in_session =
-                |name: &str| spec.sessions[index].steps.iter().any(|step| step.0 == name);
+                |name: &str| spec.sessions[index].steps.iter().any(|(step, _)| step == name);
             let mut session_events = self.events.iter().filter(|(name, _)| in_session(name));
             !session_events.any(|(_, observed)| matches!(observed, StepOutcome::Failed(_)))
         };
@@ -386,12 +386,13 @@ impl PermutationRunner {
                 .iter()
                 .flat_map(|index| {
                     let in_session =
-                        |name: &String| spec.sessions[*index].steps.iter().any(|it| it.0 == *name);
+                        |name: &String| spec.sessions[*index].steps.iter().any(|(step, _)| step == name);
                     let started = self.started.iter().filter(|name| in_session(name));
                     started.cloned().collect::<Vec<_>>()
                 })
                 .collect();
             let steps = Permutation { steps: names, events: Vec::new() };
+            // The replay has no expected events, so the mismatch that `run` reports is ignored.
             let succeeded = replay.run(spec, &steps).is_ok();
             let replayed = replay.normalized_events(spec);
             succeeded

@@ -13,6 +13,7 @@ pub enum SpecError {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IsolationSpec {
+    /// SQL blocks that run before each permutation.
     pub setup: Vec<String>,
     pub sessions: Vec<SpecSession>,
 }
@@ -102,6 +103,7 @@ fn skip_trivia(text: &str) -> &str {
     rest
 }
 
+/// Splits off a bare or double-quoted word, and returns it with the remaining input.
 fn next_token(text: &str) -> (&str, &str) {
     if let Some((word, rest)) = text.strip_prefix('"').and_then(|text| text.split_once('"')) {
         return (word, rest);

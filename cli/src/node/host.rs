@@ -29,6 +29,7 @@ pub(super) enum HostOutput<S: Service> {
         reply: Reply,
         op_outcomes: Vec<Outcome>,
     },
+    /// A protocol event, which the machine traced as `NodeEvent::Lab`.
     Trace(S::TraceEvent),
 }
 
@@ -188,7 +189,7 @@ impl<S: Service> Host<S> {
                     outcomes.push(outcome);
                 }
                 Effect::Trace(NodeEvent::Lab(event)) => self.outbox.push(HostOutput::Trace(event)),
-                // No write is ever pending, so a fence is a no-op.
+                // A fence waits for pending writes, of which there are none here.
                 Effect::Fence | Effect::Trace(_) => {}
                 Effect::Halt => {
                     self.machines.remove(&node);

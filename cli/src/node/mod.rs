@@ -7,9 +7,9 @@
 //! or may not have taken effect.
 //!
 //! With `--shards` the protocol is extended: `{"type": "move", "shard": 3, "group": 1}` migrates a
-//! shard. Send it to all nodes, so that it reaches the controller's leader, and with one `msg_id`,
-//! so that it applies once. The sender gets a `moved` message when a shard arrives at its new
-//! group.
+//! shard. The *controller*, the Raft group that assigns shards, executes it. Send it to all nodes,
+//! so that it reaches the controller's leader, and with one `msg_id`, so that it applies once. The
+//! sender gets a `moved` message when a shard arrives at its new group.
 
 mod host;
 mod service;
@@ -139,6 +139,7 @@ struct MaelstromNode<S: Service> {
     host: Host<S>,
     name: String,
     node_names: Vec<String>,
+    /// The local client state machine of each Maelstrom client, by name.
     clients: BTreeMap<String, NodeId>,
     pending: BTreeMap<RequestId, PendingRequest>,
     outbox: Vec<Json>,
@@ -348,6 +349,9 @@ impl<S: Service> MaelstromNode<S> {
         }
         out.flush()
     }
+
+    /// Answers a pending request. `outcome` is that of the whole request, and `op_outcomes` has one
+    /// entry per operation of a transaction.
 
     fn complete(&mut self, id: RequestId, outcome: &Outcome, op_outcomes: &[Outcome]) {
         let Some(PendingRequest { client, msg_id, is_cas, txn }) = self.pending.remove(&id) else {

@@ -53,7 +53,8 @@ pub(super) trait Service {
     /// Builds an atomic request; `None` if the store cannot execute it.
     fn request(ops: Vec<Op>) -> Option<Request<Self>>;
 
-    /// Builds a migration request for the local controller; `None` if the store is unsharded.
+    /// Builds a request that tells this process's controller to move a shard to a group; `None` if
+    /// the store is unsharded. Both numbers are taken modulo the count of shards or groups.
     fn move_request(&self, _command_id: u64, _shard: u64, _group: u64) -> Option<Request<Self>> {
         None
     }
@@ -89,6 +90,7 @@ impl Service for Replicated {
         let config = ReplicaConfig {
             raft: Rc::new(raft_config),
             initial_voters: voters.collect(),
+            // Every replica is an initial member, so none has to join.
             join_as_voter: None,
             max_log_bytes: self.snapshot_bytes,
             preloaded: Rc::new([]),
@@ -149,7 +151,7 @@ impl Service for Sharded {
             .iter()
             .chain(&*layout.controllers)
             .filter(|it| it.0 % MAX_NODES == node_index);
-        let config = |node| Rc::new(spec.server_config(&layout, node, &[], BugSet::default()));
+        let config = |node| Rc::new(spec.server_config(&layout, node, /* preloaded items */ &[], BugSet::default()));
         local.map(|node| (*node, shards::Config::Server(config(*node)))).collect()
     }
 
@@ -159,9 +161,10 @@ impl Service for Sharded {
         let router_config = RouterConfig {
             controllers,
             initial_config,
+            // No circuit breaker and no stale reads.
             breaker_threshold: None,
             read_staleness: None,
-            // No puts are turned into two-key transactions.
+            // The fraction of puts that the client would extend into two-key transactions.
             txn_ppm: 0,
         };
         shards::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, router_config)))

@@ -29,13 +29,14 @@ pub(super) fn decode<M: DeserializeOwned>(json: &Json) -> Option<M> {
 /// Far more than any real message needs, and far less than a thread has.
 const MAX_STACK_BYTES: usize = 256 * 1024;
 
-/// Input that fails before the decoder overflows the stack. The command type of the sharded store's
-/// controller is recursive, and postcard has no depth limit.
+/// A postcard byte source that returns an error once decoding has used `MAX_STACK_BYTES` of stack.
+/// Some message types are recursive, and postcard has no depth limit of its own.
 struct StackLimited<'de> {
     bytes: Slice<'de>,
     stack_base: usize,
 }
 
+/// Approximates the stack pointer by the address of a local variable.
 fn stack_address() -> usize {
     let local = 0_u8;
     (&raw const local).addr()
@@ -110,7 +111,8 @@ mod tests {
              at 1s crash n2\nat 3s restart n2\n{commands}\nend 5s"
             ),
         );
-        let script = Script::new(scenario, Default::default(), Default::default());
+        let (files, key_cache) = (Default::default(), Default::default());
+        let script = Script::new(scenario, files, key_cache);
         let mut timeline = Timeline::new(&script);
         let (mut kinds, mut next_unchecked_seq) = (BTreeSet::new(), 0);
         // Inspect in-flight messages after each event, because the trace may keep only summaries.
@@ -121,6 +123,7 @@ mod tests {
             for (_, message) in
                 world.in_flight().filter(|(envelope, _)| envelope.send_seq >= next_unchecked_seq)
             {
+                // `get` downcasts the message to the message type of that kind of process.
                 if let Some(message) = message.get::<raft::Process>() {
                     assert_round_trip(message);
                     if kinds.insert(message.kind()) {
@@ -141,7 +144,8 @@ mod tests {
     #[test]
     fn messages_round_trip() {
         let moves = "at 1500ms move s0 to g2\nat 2s move s1 to g1\nat 2500ms join g3";
-        // Each case lists message kinds that the run must produce.
+        // Each case lists message kinds that the run must produce. The `moves` option selects how
+        // shards (`s0`) migrate between Raft groups (`g2`); `regions` are key-range shards.
         for (cluster_declaration, commands, expected) in [
             ("raft 3 nodes", "at 4s join n4", &["snapshot", "append"][..]),
             (

@@ -39,7 +39,10 @@ pub enum PlaceError {
 const LOOKUPS: usize = 200_000;
 /// The fastest of this many timing runs is reported.
 const TIMING_RUNS: usize = 5;
+/// Simulation events to process per call of `Session::compute`.
 const EVENTS_PER_STEP: u32 = 100_000;
+/// The generated scenario has a single cluster.
+const CLUSTER_INDEX: usize = 0;
 
 /// Arguments of `shardlab place`.
 #[derive(Debug, Clone, clap::Args)]
@@ -163,17 +166,17 @@ fn analyze(
     }
     let unsupported = || PlaceError::UnsupportedStrategy(strategy.into());
     let before =
-        placement::views::analysis_view(session.cluster_nodes(0)).ok_or_else(unsupported)?;
+        placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX)).ok_or_else(unsupported)?;
     while !session.compute(EVENTS_PER_STEP) {}
     session.seek(session.end());
     let after =
-        placement::views::analysis_view(session.cluster_nodes(0)).ok_or_else(unsupported)?;
-    let row = placement::views::comparison_row(session.cluster_nodes(0)).ok_or_else(unsupported)?;
+        placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX)).ok_or_else(unsupported)?;
+    let row = placement::views::comparison_row(session.cluster_nodes(CLUSTER_INDEX)).ok_or_else(unsupported)?;
     let lookup_ns = (0..TIMING_RUNS)
         .map(|_| {
             let started = Instant::now();
             let (count, _) = std::hint::black_box(placement::views::benchmark_lookups(
-                session.cluster_nodes(0),
+                session.cluster_nodes(CLUSTER_INDEX),
                 LOOKUPS,
             ));
             started.elapsed().as_nanos() as f64 / count.max(1) as f64

@@ -78,14 +78,15 @@ pub struct RebalanceArgs {
 #[derive(Debug, Default)]
 struct ClusterDescription {
     groups: Vec<(String, Host)>,
-    /// The zone name of each group. A zone's ID is the index of its first occurrence.
+    /// The zone name of each group; groups without one share the zone "". A zone's ID is the index
+    /// of its first occurrence.
     zones: Vec<String>,
     /// A replica's `host` indexes the concatenation of `groups` and `removed_groups`.
     replicas: Vec<Replica>,
     shard_count: u32,
     /// Whether any `shard` line was used, which selects the cost-based balancer.
     uses_cost_balancer: bool,
-    /// Owners without a `group` line.
+    /// Owners without a `group` line. They count as leaving the cluster, so their shards move away.
     removed_groups: Vec<String>,
 }
 
@@ -137,7 +138,7 @@ impl ClusterDescription {
         Ok(())
     }
 
-    /// Reads `g1*6`.
+    /// Reads `g1*6`: six consecutive shards owned by `g1`, each with one replica.
     fn parse_shard_run(&mut self, token: &str) -> Result<(), SyntaxError> {
         let (name, count) = token.split_once('*').unwrap_or((token, "1"));
         if token.parse::<u64>().is_ok() && self.groups.iter().all(|(known, _)| known != token) {
@@ -148,7 +149,7 @@ impl ClusterDescription {
             return Err(SyntaxError::TooManyShards);
         }
         for _ in 0..count {
-            self.add_shard(&[name], 1, &[]);
+            self.add_shard(&[name], /* cost */ 1, /* excluded */ &[]);
         }
         Ok(())
     }
@@ -202,6 +203,7 @@ impl ClusterDescription {
         rebalance(&self.replicas.iter().map(|it| it.host).collect::<Vec<_>>(), &members)
     }
 
+    /// The host index for `name`. An undeclared name is added to `removed_groups`.
     fn intern_owner(&mut self, name: &str) -> usize {
         if let Some(index) = self.groups.iter().position(|(known, _)| known == name) {
             return index;

@@ -57,9 +57,11 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
             .take(CHUNK_BYTES as u64)
             .read_to_end(&mut chunk)
             .map_err(fs::read_error(&args.file))?;
+        // `new` only inspects the first chunk; `read` must still be given it.
         let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
         let is_last_chunk = bytes_read == 0;
         sample.read(&chunk, is_last_chunk);
+        // An unfinished row that keeps growing indicates an unbalanced quote.
         if sample.pending_bytes() > CHUNK_BYTES {
             return Err(ShardKeyError::UnterminatedField(args.file.clone()));
         }
@@ -103,11 +105,13 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
                 // The most common value and its fraction of the rows.
                 "top": candidate.top_value.0,
                 "top_share": candidate.top_value.1,
+                // Max/mean rows per node; 1 is perfectly even.
                 "balance": candidate.imbalance,
                 "mean_fan_out": candidate.mean_fan_out,
                 "single_node_share": candidate.single_node_share,
-                // The share of all queries that the fullest node serves.
+                // The share of all queries that reach the node with the most rows.
                 "peak_query_share": candidate.busiest_node_query_share,
+                // The share of rows that move when resharding to `target_nodes`.
                 "moved": candidate.moved_share,
                 "monotonic": candidate.is_monotonic,
                 "flaw": shard_key::describe_flaw(candidate, &requirements),

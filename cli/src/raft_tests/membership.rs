@@ -60,6 +60,7 @@ impl MembershipHarness {
         }
     }
 
+    /// Updates `next_index` for added and removed nodes, then formats the state as etcd does.
     fn render(&mut self) -> String {
         let members = &self.members;
         let initial_next_index = (self.command_count - 1).max(1);

@@ -1,4 +1,5 @@
-//! Parser for the `datadriven` format: command and arguments, input, `----`, expected output.
+//! Parser for the `datadriven` format of etcd's Raft tests. Each entry has a line with a command
+//! and its arguments, optional input lines, `----`, and the expected output.
 
 /// A syntax error in a test file.
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +33,7 @@ impl TestEntry {
         let (_, values) = self.arguments.iter().find(|(known, _)| known == name)?;
         Some(values)
     }
+    /// One line for failure reports: the command and arguments, then each input line after " / ".
 
     pub(super) fn command_line(&self) -> String {
         let mut text = self.command.clone();

@@ -83,7 +83,8 @@ fn committed(
     let match_index_of = |node: NodeId| {
         indexes.iter().find(|(id, _)| *id == node).and_then(|(_, index)| *index).unwrap_or(0)
     };
-    // An empty configuration imposes no limit, which is represented as `u64::MAX`.
+    // `majority_value` is the highest index that a majority has reached. An empty configuration
+    // imposes no limit, which is represented as `u64::MAX`.
     let min_majority_index = quorum::majority_value(incoming, match_index_of)
         .min(quorum::majority_value(outgoing, match_index_of));
     let joint = quorum::joint_majority_index(incoming, outgoing, match_index_of).0;

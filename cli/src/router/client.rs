@@ -20,7 +20,8 @@ pub(super) enum Workload {
     TxnRwRegister,
 }
 
-/// Transactions use a window of keys that slides by one after this many writes, to bound lists.
+/// Transactions pick keys from a window that slides by one key after this many writes, so that no
+/// key's list grows without bound.
 const WRITES_PER_WINDOW_SHIFT: u64 = 32;
 
 #[derive(Clone, Copy)]
@@ -95,7 +96,7 @@ impl Clients {
             nodes: nodes.to_vec(),
             config,
             rng: Rng::derive(seed, RNG_STREAM),
-            recorder: HistoryRecorder::new(None),
+            recorder: HistoryRecorder::new(/* initial_value */ None),
             logical_time: 0,
             history_lines: Vec::new(),
             counts: [0; 3],

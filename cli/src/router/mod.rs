@@ -154,7 +154,7 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
     let mut nodes =
         NodeProcesses::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
     let mut network = Network {
-        rng: Rng::derive(args.seed, 1),
+        rng: Rng::derive(args.seed, /* stream */ 1),
         mean_latency_ms: args.latency.max(0.0),
         loss_percent: args.loss.clamp(0.0, 100.0),
         partition: Vec::new(),
@@ -187,8 +187,9 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
                 > args.move_interval.max(0.01) * f64::from(move_requests + 1);
         if is_move_due && now < end && nodes.all_ready() {
             move_requests += 1;
-            // The nodes reduce these numbers modulo their shard and group counts. Every node gets
-            // the request, and the shared `msg_id` makes it take effect once.
+            // Move a random shard to a random replica group. The nodes reduce these numbers modulo
+            // their shard and group counts. Every node gets the request, and the shared `msg_id`
+            // makes it take effect once.
             let [shard, group] = [(); 2].map(|()| network.rng.below(1 << 32));
             let body =
                 json!({ "type": "move", "msg_id": move_requests, "shard": shard, "group": group });

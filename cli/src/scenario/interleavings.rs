@@ -53,7 +53,7 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
     let mut databases: Vec<(String, OutcomeTally)> = Vec::new();
     for run_index in 0..run_count {
         let mut session = Session::open(LABS, &interleavings.text(run_index, is_sampled));
-        while !session.compute(10_000) {}
+        while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
         for (index, view) in session.lab_views::<Process>().filter_map(database).enumerate() {
             if databases.len() == index {
@@ -68,7 +68,7 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
     Ok(InterleavingReport { databases, run_count, interleavings })
 }
 
-/// Prints the outcome counts. No outcome counts as a failure, so this never returns `Ok(false)`.
+/// Prints the outcome counts. Returns `Ok(true)`, meaning success, even if there are anomalies.
 pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
     let report = explore(&fs::read(&args.file)?, args.limit)?;
     let is_sampled = report.is_sampled();

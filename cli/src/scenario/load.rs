@@ -9,7 +9,7 @@ use shardlab::session::key_source::Files;
 
 use super::ScenarioError;
 
-/// Opens a session, resolving key files relative to `file`.
+/// Opens a session, resolving key files relative to `scenario_path`.
 pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = Session::open(LABS, text);
     let missing = session.missing_files();
@@ -43,6 +43,7 @@ mod tests {
 
     #[test]
     fn missing_column_is_an_error() {
+        // `Cargo.toml` stands in for a CSV file: it has a column number 1, but none named `nope`.
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/a.lab");
         let text = |column: &str| {
             format!("place jump, 4 nodes\nload file \"Cargo.toml\" column \"{column}\"\n")

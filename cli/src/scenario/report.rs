@@ -38,8 +38,8 @@ pub struct RunReport {
     pub timeline: Vec<(u64, String)>,
     /// The static warnings, rendered with their source lines.
     pub rendered_warnings: String,
-    /// Static diagnostics, followed by run-time ones: ineffective statements and rejected or
-    /// pending commands.
+    /// Static warnings, followed by run-time ones: statements that had no effect, and commands that
+    /// the cluster rejected or had not completed by the end.
     pub warnings: Vec<Diagnostic>,
     /// Length of the static prefix of `warnings`.
     static_warning_count: usize,
@@ -54,8 +54,8 @@ pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> 
     if !errors.is_empty() {
         return Err(ScenarioError::Invalid { diagnostics: errors });
     }
-    // An empty scenario would pass vacuously. One that declares `column_layouts` is not empty: their
-    // vertical partitioning is analyzed without a cluster.
+    // A scenario without a cluster would pass vacuously. The exception is one that declares column
+    // layouts (vertical partitionings of a table), which are analyzed without a cluster.
     if session.scenario().cluster_names().next().is_none() && session.column_layouts().is_empty() {
         return Err(ScenarioError::NoCluster { file: file.into() });
     }
@@ -116,6 +116,7 @@ pub fn format_table(lines: &[Vec<String>]) -> String {
 
 impl RunReport {
     /// Maps warnings back to the original source if overriding the seed inserted a line.
+    /// `seeded` is the scenario text after that override.
     pub fn restore_line_numbers(&mut self, original: &str, seeded: &str) {
         if original.lines().count() == seeded.lines().count() {
             return;
@@ -315,10 +316,14 @@ mod tests {
     use super::*;
     use shardlab::LABS;
 
+    const HIDE_ZEROS: bool = false;
+    const INCLUDE_ZEROS: bool = true;
+
     #[test]
     fn lists_faults_and_captions() {
+        // The one-byte disk makes n1's first write fail, which halts the node.
         let text = "raft 3 nodes\nend 4s\ndisk n1 size 1B\nat 1s caption \"Look.\"\nat 2s wipe n2\nat 3s partition n3\n";
-        let formatted = run_scenario("a.lab", text).unwrap().render(false);
+        let formatted = run_scenario("a.lab", text).unwrap().render(HIDE_ZEROS);
         for expected in
             ["1.000 s  \"Look.\"", "2.000 s  n2 crashes", "n2 disk is wiped", "isolated: n3"]
         {
@@ -331,7 +336,7 @@ mod tests {
     fn metrics_table_hides_zeros_by_default() {
         let text = "ring a: 3 nodes\nring b: 4 nodes\nload 90 keys \"u{n}\"\nend 1s\n";
         let result = run_scenario("a.lab", text).unwrap();
-        let (short, long) = (result.render(false), result.render(true));
+        let (short, long) = (result.render(HIDE_ZEROS), result.render(INCLUDE_ZEROS));
         let row = |text: &str, metric_name: &str| -> Vec<String> {
             let line = text.lines().find(|line| line.trim_start().starts_with(metric_name));
             line.unwrap_or_default().split_whitespace().map(str::to_owned).collect()
@@ -348,7 +353,7 @@ mod tests {
         let result = run_scenario("a.lab", text).unwrap();
         assert!(result.holds, "{result:?}");
         let message = "not exercised: leader-completeness (no leader was elected after a commit)";
-        assert!(result.render(false).contains(message), "{}", result.render(false));
+        assert!(result.render(HIDE_ZEROS).contains(message), "{}", result.render(HIDE_ZEROS));
         assert_eq!(result.json()["verdicts"][0]["untested"], json!(["leader-completeness"]));
         assert_eq!(result.json()["verdicts"][1]["untested"], json!([]));
     }
@@ -360,7 +365,7 @@ mod tests {
                 .unwrap();
         let outcomes: Vec<_> = result.verdicts.iter().map(outcome).collect();
         assert_eq!((outcomes, result.holds), (vec![UNTESTED, "fails"], false));
-        assert!(result.render(false).contains("  UNTESTED  durable"), "{}", result.render(false));
+        assert!(result.render(HIDE_ZEROS).contains("  UNTESTED  durable"), "{}", result.render(HIDE_ZEROS));
         assert_eq!(result.json()["verdicts"][0]["outcome"], UNTESTED);
     }
 
@@ -376,14 +381,14 @@ mod tests {
             "WARNING line 5: command failed: n",
         ] {
             assert!(
-                result.render(false).contains(expected),
+                result.render(HIDE_ZEROS).contains(expected),
                 "{expected}: {}",
-                result.render(false)
+                result.render(HIDE_ZEROS)
             );
         }
         assert!(
             result.rendered_warnings.contains("a.lab:6:")
-                && !result.render(false).contains("`jump`"),
+                && !result.render(HIDE_ZEROS).contains("`jump`"),
             "{result:?}"
         );
         let lines = |result: &RunReport| -> Vec<Value> {

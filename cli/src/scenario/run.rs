@@ -72,7 +72,8 @@ fn write_trace(trace_file: &Path, scenario_path: &str, text: &str) -> Result<(),
     Ok(fs::write(trace_file, trace(&session))?)
 }
 
-/// One line per event: sequence number, time, cause, node and description.
+/// One line per event: sequence number, time, the sequence number of the event that caused it, node
+/// and description.
 #[must_use]
 pub fn trace(session: &Session) -> String {
     let (mut lines, mut next) = (String::new(), 0);

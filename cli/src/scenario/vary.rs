@@ -21,6 +21,8 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     let scenario = session.scenario();
     let parameter = &scenario.vary.as_ref()?.parameter;
     let attachments = super::load::open(file, text).ok()?.files();
+    // A placement sweep measures where keys go rather than requests. Clusters with a built-in
+    // workload, such as bank transfers, generate their own load and get the transaction metrics.
     let metric_names: &[&str] = match scenario.is_placement_sweep() {
         true => &PLACEMENT_METRICS,
         false
@@ -32,6 +34,7 @@ pub fn table(file: &str, text: &str) -> Option<String> {
         }
         false => &REQUEST_METRICS,
     };
+    // Active clusters are those that hold keys, generate a workload or elect a leader.
     let cluster_names: Vec<&str> =
         scenario.active_clusters().map(|spec| spec.name.as_str()).collect();
     let metrics: Vec<String> = match cluster_names.as_slice() {

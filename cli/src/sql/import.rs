@@ -6,7 +6,7 @@ use shardlab::sql::parse::statement::{CopyData, Insert, Statement};
 use shardlab::sql::value::{Type, cast};
 use shardlab::sql::{Cluster, Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv};
 
-/// Candidates for type inference, narrowest first.
+/// Candidates for type inference, narrowest first. `Decimal(None)` has no fixed precision or scale.
 const CANDIDATE_TYPES: [Type; 6] =
     [Type::BigInt, Type::Decimal(None), Type::Date, Type::Timestamp, Type::TimestampTz, Type::Uuid];
 
@@ -39,7 +39,9 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply
             let is_known =
                 |name: &str| existing.as_ref().is_some_and(|it| it.column_position(name).is_some());
             let header = cells.iter().map(|it| it.to_text(dialect));
+            // Fold names to lowercase like unquoted identifiers, unless they match a column as is.
             names.extend(header.map(|it| if is_known(&it) { it } else { it.to_lowercase() }));
+            // SQLite has no date, timestamp or UUID types.
             let candidates =
                 CANDIDATE_TYPES.into_iter().filter(|it| it.is_number() || !dialect.is_sqlite());
             types = vec![candidates.collect::<Vec<_>>(); cells.len()];

@@ -117,7 +117,7 @@ pub struct SqlArgs {
     /// Sharding of tables without a SHARD BY clause.
     #[arg(long, visible_alias = "strategy", value_enum, default_value_t = Placement::Key)]
     pub placement: Placement,
-    /// Convert a schema dump to a scenario instead of running it.
+    /// Convert a schema dump to a scenario (a simulator script) instead of running it.
     #[arg(long)]
     pub scenario: bool,
     /// Print only result rows, as CSV.
@@ -180,8 +180,9 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
         let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
         texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
-    // Convert the leading files, up to the last schema dump before any CSV file, as one text: a
-    // Vitess VSchema (sharding configuration) refers to tables that earlier files define.
+    // Schema dumps are converted together with all files before them, as one text, because a Vitess
+    // VSchema (sharding configuration) refers to tables that earlier files define. Only dumps that
+    // precede the first CSV file are converted.
     let is_schema_dump = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
     let can_import_schema = args.engine == DialectArg::Postgresql || args.scenario;
     let is_csv = |file: &PathBuf| {
@@ -305,7 +306,7 @@ pub fn to_csv(reply: &Reply, dialect: Dialect) -> String {
     records.filter(|it| !it.is_empty()).map(|it| csv::format_record(it, dialect)).collect()
 }
 
-/// Formats the result table and its network traffic.
+/// Formats the result table, then the command tag and the statement's traffic between nodes.
 fn render_reply(reply: &Reply, dialect: Dialect) -> String {
     let mut text = String::new();
     if !reply.columns.is_empty() {

@@ -112,6 +112,7 @@ pub fn check(cases: &[Case], settings: Settings) -> Vec<TestError> {
                 runner.with_hash_threshold(usize::from(is_hashed));
                 format_rows(&replies.pop().unwrap_or_default().rows, types, settings.dialect)
             }
+            // The affected-row count is unused, because `parse` rejects records that expect one.
             _ => DBOutput::StatementComplete(0),
         });
         slot.replace(Some(output));

@@ -137,7 +137,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         };
         part_from_index(
             index,
-            0,
+            /* first_index */ 0,
             count,
             format!("{PART_INDEX_VAR}={index} {PART_COUNT_VAR}={count}"),
         )
@@ -154,7 +154,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         };
         part_from_index(
             index,
-            0,
+            /* first_index */ 0,
             count,
             format!("{KUBERNETES_INDEX_VAR}={index} {PART_COUNT_VAR}={count}"),
         )
@@ -174,7 +174,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             if let Some(high) = high.filter(|high| *high >= count) {
                 return Err(JobArrayError::SlurmTooManyTasks { max: high, count });
             }
-            return part_from_index(task, 0, count, source).map(Some);
+            return part_from_index(task, /* first_index */ 0, count, source).map(Some);
         }
         let (step, count) = (self.number(&var_name("STEP"))?, self.number(&var_name("COUNT"))?);
         let unknown_size = || JobArrayError::SlurmUnknownSize { task };
@@ -193,7 +193,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             return Err(unknown_size());
         }
         let source = format!("{id}={task} {min}={low} {max}={high}");
-        part_from_index((task - low) / step, 0, ((high - low) / step).saturating_add(1), source)
+        part_from_index((task - low) / step, /* first_index */ 0, ((high - low) / step).saturating_add(1), source)
             .map(Some)
     }
 

@@ -111,6 +111,7 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
     } else {
         print!("{}", summary.render());
     }
+    // `first_missing_seeds` is a capped list of the seeds in the sweep's range that have no record.
     Ok(summary.all_recorded_passed() && summary.first_missing_seeds().is_empty())
 }
 
@@ -220,7 +221,7 @@ mod tests {
         ];
         let message = format_chain(&merge_files(files).unwrap_err());
         assert!(
-            message.starts_with("cannot merge six.jsonl with one.jsonl, two.jsonl: the"),
+            message.starts_with("cannot merge six.jsonl with one.jsonl, two.jsonl: the results"),
             "{message}"
         );
         let message =

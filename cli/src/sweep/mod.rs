@@ -2,6 +2,9 @@
 //!
 //! The seeds can be divided into *parts* that run on separate machines, such as the jobs of a CI
 //! matrix (a *job array*). `shardlab merge` combines their results.
+//!
+//! A seed without failures is *undecided* if an expectation got no verdict, and *untested* if the
+//! run never exercised an invariant.
 
 pub mod job_array;
 pub mod merge;
@@ -53,8 +56,8 @@ pub struct SweepArgs {
     /// Print one line of JSON per seed, in order, for `shardlab merge`.
     #[arg(long)]
     json: bool,
-    /// Reduce the first failing run to a minimal scenario that fails in the same way. Faults keep
-    /// their recovery steps, and expectations that held still hold.
+    /// Reduce the first failing run to a minimal scenario that fails in the same way. A fault is
+    /// never left without the statement that ends it, and expectations that held still hold.
     #[arg(long)]
     shrink: bool,
 }
@@ -99,6 +102,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     if !args.json {
         print!("{}", summary.render_counts());
         if let (true, Some(seed)) = (args.shrink, failing.first()) {
+            // `open_sibling` opens the new text with the data files that `session` has loaded.
             print!("{}", shrink_failure(session.open_sibling(&session.text_with_seed(*seed))));
             return Ok(false);
         }
@@ -148,6 +152,7 @@ fn shrink_failure(mut session: Session) -> String {
     let mut shrinker =
         Shrinker::new(LABS, session.text(), &failure.text).with_files(session.files());
     let bar = terminal::spinner("shrinking");
+    // `step` tries one reduction and returns true once shrinking is finished.
     while !shrinker.step() {
         bar.set_message(format!(
             "shrinking: {} attempts, {} statements left",
@@ -176,6 +181,7 @@ fn run_seed(
     let mut report = run_scenario(name, seeded_text)?;
     report.restore_line_numbers(original_text, seeded_text);
     let mut value = report.json();
+    // Despite its name, the field `text` holds only the digest of the scenario's text.
     value["text"] = json!(digest);
     value["range"] = json!([range.start, range.end]);
     Ok(value)

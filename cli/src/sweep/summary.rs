@@ -3,6 +3,8 @@
 //! The input is the output of `shardlab sweep --json`, one record per seed. A sweep may run in
 //! several *parts*, each with a subset of the seeds. A record's `verdicts` are the results of the
 //! scenario's `expect` lines, and `holds` is true for a verdict or a whole run that passed.
+//! `holds` is null if the result is unknown, and `outcome` names a verdict's result more exactly.
+//! `truncated` gives the reason why a run stopped early, and `hash` identifies its event trace.
 
 mod display;
 
@@ -61,10 +63,10 @@ impl SweepSummary {
     }
 
     pub(super) fn merge_all(
-        lines: impl IntoIterator<Item = Result<Self, SummaryError>>,
+        summaries: impl IntoIterator<Item = Result<Self, SummaryError>>,
     ) -> Result<Self, SummaryError> {
         let mut merged: Option<Self> = None;
-        for summary in lines {
+        for summary in summaries {
             match &mut merged {
                 None => merged = Some(summary?),
                 Some(accumulated) => accumulated.merge(summary?)?,
@@ -197,7 +199,7 @@ impl SweepSummary {
         counts
     }
 
-    /// Each metric's values, raw and formatted.
+    /// For each metric, its value in every seed, as a number and as display text.
     fn metrics(&self) -> BTreeMap<String, Vec<(f64, String)>> {
         let mut metrics: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
         for line in self.records_by_seed.values() {
@@ -264,7 +266,7 @@ pub(super) mod tests {
     use crate::error::format_chain;
     use serde_json::json;
 
-    /// A minimal `sweep --json` record for one seed.
+    /// A minimal record for one seed of a sweep over seeds 1 to 4. The scenario's hash is "a1".
     pub(in crate::sweep) fn seed_record(seed: u64, holds: bool) -> String {
         json!({
             "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": holds,

@@ -25,7 +25,7 @@ pub struct VectorReport {
     pub failures: Vec<String>,
 }
 
-/// Header fields that are themselves to be checked.
+/// Header fields that hold a hash function's published self-test value, which is checked too.
 const HEADER_CHECKSUMS: [&str; 2] = ["smhasher_verification", "crc16_check"];
 
 impl VectorFile {
@@ -45,7 +45,7 @@ impl VectorFile {
         Ok(Self { path: path.to_path_buf(), header, vectors })
     }
 
-    /// The vectors, followed by `null` if the header has checksums of its own.
+    /// The vectors, plus a `null` entry that requests a check of the header's checksums, if any.
     fn entries(&self) -> Vec<&Value> {
         let has_checksum = HEADER_CHECKSUMS.iter().any(|field| self.header.get(field).is_some());
         self.vectors.iter().chain(has_checksum.then_some(&Value::Null)).collect()

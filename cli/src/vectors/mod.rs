@@ -1,4 +1,4 @@
-//! `shardlab vectors`: checks the engine against published test vectors.
+//! `shardlab vectors`: checks Shardlab's algorithms, such as hashes, against published vectors.
 
 mod file;
 
@@ -17,7 +17,8 @@ pub enum VectorError {
     Json { path: PathBuf, source: serde_json::Error },
     #[error("{0}: expected `vectors` to be a non-empty array of objects")]
     NoVectors(PathBuf),
-    /// The engine answers each vector with one line; `first_response` is the first of them.
+    /// The checker knows none of the file's vectors, or did not answer each of them.
+    /// `first_response` is its one-line answer to the first vector.
     #[error("{path}: no vector was recognized ({first_response})")]
     Unrecognized { path: PathBuf, first_response: String },
 }

@@ -68,7 +68,8 @@ fn part_files(folder: &Path) -> Vec<String> {
 /// Some seeds of the scenario fail on purpose, so both commands exit with 1.
 fn assert_merge_matches_full_sweep(folder: &Path, part_count: usize) {
     let (full_output, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
-    // Cut off the reproducing scenarios, each under a `#` heading, which `merge` does not print.
+    // After its summary, `sweep` prints scenarios that reproduce the failures, each under a `#`
+    // heading. `merge` does not, so cut them off.
     let summary = full_output.split("\n\n#").next().unwrap_or_default();
     assert!(summary.contains("49 seeds") && code == Some(1), "{full_output}");
     let parts = part_files(folder);
@@ -157,7 +158,7 @@ fn slurm_array_supports_resubmission() {
     merge.extend(files.iter().map(String::as_str));
     let (stdout, _) = shardlab(&folder, &merge);
     assert!(stdout.contains("missing seeds: "), "{stdout}");
-    // `sbatch --array=3,7`
+    // Resubmit only those two tasks, as `sbatch --array=3,7` would.
     [3, 7].iter().for_each(|id| task(*id, 3, 7, 2));
     assert_merge_matches_full_sweep(&folder, count as usize);
 }

@@ -6,6 +6,8 @@ use std::process::Command;
 fn invalid_input_is_reported_with_its_cause() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("bad"), "nonsense\n").unwrap();
+    // In the arguments, `bad` is the file just written, and `missing` is a file that does not
+    // exist.
     for (args, expected) in [
         ("run missing", "cannot read missing: No such file"),
         ("run missing bad", "bad:1:1: error:"),

@@ -1,6 +1,9 @@
 //! `shardlab check`: counterexamples, budgets, large and malformed histories, exit statuses.
 //!
-//! `oracle` is the helper crate behind the command. The format `etcd` is Jepsen's text log.
+//! `oracle::check_history` is the checker that the command calls. The format `etcd` is the text log
+//! of Jepsen's etcd test. A report's `culprit` is the operation that cannot be linearized. The exit
+//! status is 0 if every history has the expected verdict (linearizable, unless `--expect no`), 1 if
+//! not, and 2 for unusable input.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -142,7 +145,8 @@ fn malformed_history_exits_2_with_location() {
         ("etcd", truncated.as_str(), "torn.log:2"),
         ("knossos-cas", &duplicate_completion, "twice.edn:3"),
         ("etcd", &write_temp_file("empty.log", ""), "empty.log:1"),
-        // Plain `elle` is rejected with a hint at the formats that check for cycles.
+        // `elle` is not a format name. The error suggests the formats that check transactions for
+        // dependency cycles.
         ("elle", &transactional, "cycles"),
         ("etcd", "/there/is/no/such.log", "such.log"),
     ] {
@@ -187,6 +191,7 @@ fn closed_pipe_does_not_panic() {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+    // Any subcommand that prints will do.
     let output = command.arg("keywords").stdout(writer).output().expect("the binary runs");
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
 }

@@ -48,7 +48,8 @@ fn migration_preserves_linearizability() {
             );
             let (code, stdout) = run_maelstrom(&arguments);
             assert!(stdout.lines().any(|line| line == "linearizable"), "{stdout}");
-            // The run fails if no shard moved. Also require at least one successful operation.
+            // The exit code is nonzero if no shard moved. The summary contains `: 0 ok` if no
+            // operation succeeded.
             code == Some(0) && !stdout.contains(": 0 ok")
         };
         assert!([3, 10, 30].into_iter().any(has_moved), "{strategy}");

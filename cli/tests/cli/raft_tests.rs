@@ -49,11 +49,14 @@ fn detects_wrong_expected_output() {
             TestFile::parse(&text.replacen(original, replacement, 1)).expect("the file parses");
         let failures = check(&test_file);
         assert_eq!(failures.len(), 1, "{replacement}: {failures:#?}");
+        // The reported line is that of the corrupted case, not simply the file's first.
         assert!(failures[0].line > 1 || text.starts_with(original));
     };
     let majorities = golden("majorities.txt");
     assert_detected(&majorities, "VotePending", "VoteWon");
     assert_detected(&majorities, "VoteLost", "VotePending");
+    // These corrupt `committed` output: an empty quorum's index, an ordinary commit index, and
+    // a bar in etcd's chart of acknowledged indexes.
     assert_detected(&majorities, "∞", "0");
     assert_detected(&majorities, "\n7\n", "\n8\n");
     assert_detected(&majorities, "xxx>      9    (id=1)", "xx>      9    (id=1)");

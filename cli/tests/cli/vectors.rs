@@ -77,12 +77,15 @@ fn rejects_malformed_files() {
         r#"{"vectors": [{"apples": 3}]}"#,
         r#"{"vectors": [{"key": "a"}]}"#,
         r#"{"vectors": [{"root": 3, "leaves_hex": ["0"]}]}"#,
+        // Maglev: the table size `M`, and the offset and skip of each node's permutation.
         r#"{"vectors": [{"M": 7, "offset_skip": [[0, 0]], "table_all": []}]}"#,
         r#"{"vectors": [{"M": 4294967311, "offset_skip": [[0, 1]], "table_all": []}]}"#,
+        // Jump hash: bucket counts that are out of range.
         r#"{"vectors": [{"key": "1", "buckets": "1..99999999999", "expect": []}]}"#,
         r#"{"vectors": [{"key": "1", "buckets": 0, "expect": 0}]}"#,
         r#"{"vectors": [{"key": "1", "buckets": 2147483648, "expect": 0}]}"#,
         r#"{"vectors": [{"key": "1", "buckets": "2147483647..=2147483648", "expect": [0, 0]}]}"#,
+        // Ketama, SipHash and ID formats.
         r#"{"vectors": [{"servers": {"a": "much"}, "points": 0}]}"#,
         r#"{"vectors": [{"key_hex": "00", "input_hex": "", "sip24": ""}]}"#,
         r#"{"vectors": [{"kind": "snowflake", "id": "-1"}]}"#,
@@ -95,6 +98,8 @@ fn rejects_malformed_files() {
 
 #[test]
 fn extreme_ketama_weights_do_not_panic() {
+    // `points` is the expected number of ring points. It is wrong on purpose, so a check that
+    // survives the weights reports exactly one failure.
     let failure_count = |weight: &str| {
         let text = format!(
             r#"{{"vectors": [{{"servers": {{"a": {weight}, "b": {weight}}}, "points": 1}}]}}"#

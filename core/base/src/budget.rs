@@ -1,13 +1,14 @@
-//! A wall-clock budget for one event, to keep the UI responsive.
+//! A wall-clock limit on computing one simulation event, such as a SQL query, to keep the UI live.
 //!
-//! Work that cannot yield reports its row count periodically. Once over budget it is interrupted
-//! and the caller discards the partial result. The clock thus affects when a result is computed,
-//! never its value.
+//! Work that cannot yield reports its row count periodically. Once over budget it is interrupted,
+//! and the caller discards the partial result; it may redo the work later without a limit. The
+//! wall clock thus affects when a result is computed, never its value.
 
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicBool, AtomicU32};
 
-/// The soft limit applies only above this many rows, so a slow host does not interrupt small jobs.
+/// `SOFT_LIMIT_MS` applies only above this many rows, so that a slow host does not interrupt
+/// small jobs.
 pub const ROW_THRESHOLD: u32 = 2_000_000;
 const SOFT_LIMIT_MS: u32 = 300;
 /// Applies regardless of row count, since single rows can be expensive.
@@ -16,8 +17,8 @@ const HARD_LIMIT_MS: u32 = 3_000;
 /// Tracks one computation at a time.
 #[derive(Debug)]
 pub struct ExecutionBudget {
-    /// Returns the time in milliseconds. Receives the number of new rows, so tests can fake a
-    /// clock.
+    /// Returns the time in milliseconds. Its argument is the number of rows being charged, which
+    /// lets a test's fake clock advance in proportion to the work done.
     clock: fn(u32) -> u32,
     rows: AtomicU32,
     /// Time of the first charge.

@@ -15,7 +15,7 @@ pub struct CowLog<T> {
     paged_len: usize,
     /// The page that is being filled.
     tail: AppendBuffer<T, PAGE_LEN>,
-    /// Offset of the first live item; at most one page.
+    /// Number of dropped items that are still stored before the first live one; at most a page.
     start: usize,
 }
 
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn matches_vec_and_clones_are_isolated() {
-        let mut rng = Rng::derive(1, 2);
+        let mut rng = Rng::derive(/* seed */ 1, /* stream */ 2);
         let (mut log, mut model) = (CowLog::default(), Vec::new());
         for _ in 0..3_000 {
             let (old_log, old_model) = (log.clone(), model.clone());

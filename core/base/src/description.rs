@@ -22,7 +22,8 @@ pub struct EventDescription {
     pub text: String,
     /// A shorter text for the timeline marker.
     pub marker_label: Option<String>,
-    /// The command that the event rejects, in scenario syntax. Used to find its source line.
+    /// If the event reports a rejected admin command, that command in scenario syntax. Used to find
+    /// its source line.
     pub rejected_command: Option<String>,
 }
 
@@ -43,6 +44,6 @@ pub enum TimelineMarker {
     LabelledWithNode,
     /// Like `LabelledWithNode`, for a rejected admin command.
     Rejected,
-    /// Shown only if a leader stepped down.
+    /// Like `LabelledWithNode`, but hidden unless the node lost its leadership in this event.
     IfWasLeader,
 }

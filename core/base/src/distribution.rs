@@ -25,6 +25,7 @@ pub enum DelayDistribution {
     },
 }
 
+// Implements `Hash` with fixed variant numbers, which keeps trace hashes stable.
 tagged!(DelayDistribution {
     0 Constant(payload),
     1 Uniform { low, high },
@@ -44,7 +45,9 @@ impl DelayDistribution {
         }
     }
 
-    /// Out of line so that `sample` stays small enough to inline.
+    /// Samples `Normal` or `LogNormal`; never called for the others. Out of line so that `sample`
+    /// stays small enough to inline. `Rng::normal` returns standard deviations times
+    /// `NORMAL_SCALE`.
     fn sample_gaussian(&self, rng: &mut Rng) -> Duration {
         match *self {
             Self::Constant(_) | Self::Uniform { .. } => self.median(),
@@ -91,7 +94,8 @@ mod tests {
             median: Duration::millis(10),
             p99: Duration::millis(80),
         };
-        let mut rng = Rng::derive(1, 9);
+        let (seed, stream) = (1, 9);
+        let mut rng = Rng::derive(seed, stream);
         let mut samples: Vec<u64> = (0..20_000).map(|_| distribution.sample(&mut rng).0).collect();
         samples.sort_unstable();
         assert!((9_500..10_500).contains(&samples[10_000]), "{}", samples[10_000]);

@@ -44,6 +44,8 @@ pub fn log2(number: u64) -> u64 {
     let integer_part = 63 - number.leading_zeros();
     let mut mantissa = number << (63 - integer_part);
     let mut result = u64::from(integer_part);
+    // The mantissa is in [1, 2). Squaring it doubles its logarithm, so the next fractional bit of
+    // the result is 1 if the square reaches 2.
     for _ in 0..32 {
         let square = u128::from(mantissa) * u128::from(mantissa);
         result <<= 1;
@@ -57,7 +59,7 @@ pub fn log2(number: u64) -> u64 {
     result
 }
 
-/// Fixed-point `2^power`, saturating on overflow.
+/// `2^power`, saturating on overflow. Both `power` and the result are in Q32.32 format.
 #[must_use]
 pub fn exp2(power: i64) -> u64 {
     let integer_part = power >> 32;
@@ -83,6 +85,7 @@ pub fn exp2(power: i64) -> u64 {
 /// Maps uniform random bits to a fixed-point exponential variate with mean 1.
 #[must_use]
 pub fn exponential(bits: u64) -> u64 {
+    // Inverse transform sampling: -ln(u), where u = uniform_53_bits / 2^53.
     let uniform_53_bits = (bits >> 11).max(1);
     let log = (53 << 32) - log2(uniform_53_bits);
     ((u128::from(log) * LN_2) >> 32) as u64
@@ -115,7 +118,8 @@ mod tests {
 
     #[test]
     fn exponential_variates_have_mean_one() {
-        let mut rng = crate::Rng::derive(3, 3);
+        let (seed, stream) = (3, 3);
+        let mut rng = crate::Rng::derive(seed, stream);
         // Samples keep 16 fractional bits, so a mean of one is 65,536.
         let sum: u64 = (0..20_000).map(|_| exponential(rng.next_u64()) >> 16).sum();
         assert!((63_000..68_000).contains(&(sum / 20_000)), "{}", sum / 20_000);

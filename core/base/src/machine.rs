@@ -47,7 +47,7 @@ pub trait Machine: Clone + Debug + Sized {
     fn new_disk(_config: &Self::Config) -> Self::Durable {
         Self::Durable::default()
     }
-    /// The disk after a wipe. Some protocols must distinguish it from a new one.
+    /// The disk after a fault erased it. Unlike a new node, this one may have forgotten promises.
     fn wiped_disk(_config: &Self::Config) -> Self::Durable {
         Self::Durable::default()
     }
@@ -61,8 +61,9 @@ pub trait Machine: Clone + Debug + Sized {
     fn message_entries(_message: &Self::Message) -> u64 {
         0
     }
-    /// A compact stand-in for the message in the trace. Its hash must cover `digest`, the digest of
-    /// the send event, so that different messages still give different traces.
+    /// A compact stand-in to store in the trace, or `None` to store the message itself. `digest`
+    /// is the hash of the send event with the full message. The stand-in's own hash must cover it,
+    /// so that different messages still give different traces.
     fn summarize_for_trace(_message: &Self::Message, _digest: u64) -> Option<Self::Message> {
         None
     }

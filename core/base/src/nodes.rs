@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Role {
-    /// A node that stores data, other than a `Replica`.
+    /// A data node in any kind of cluster except a single Raft group, which uses `Replica`.
     Storage,
     /// Owns the placement map.
     Controller,
@@ -141,7 +141,7 @@ impl NodeTable {
                 && !self.entries.iter().any(|other| has_name(other, name))
     }
 
-    /// Nodes that store data; the default targets of CPU cost settings.
+    /// The nodes that store data. A scenario's CPU costs apply to these unless it names others.
     pub fn data_nodes(&self) -> impl Iterator<Item = NodeId> {
         let stores_data = |entry: &NodeEntry| matches!(entry.role, Role::Storage | Role::Replica);
         (0..)

@@ -22,6 +22,9 @@ fn mul_wide_portable(a: u64, b: u64) -> (u64, u64) {
     let (a_high, a_low) = (a >> 32, a & LOW_MASK);
     let (b_high, b_low) = (b >> 32, b & LOW_MASK);
     let (high_by_low, low_by_high, low) = (a_high * b_low, a_low * b_high, a.wrapping_mul(b));
+    // Bits 32 to 63 sum the cross products' low halves and `a_low * b_low >> 32`, giving
+    // `(carry << 32) + (low >> 32)`. That last addend is below 2^32, so omitting it and rounding up
+    // (adding `LOW_MASK`) yields the same carry.
     let carry =
         ((high_by_low & LOW_MASK) + (low_by_high & LOW_MASK) + LOW_MASK - (low >> 32)) >> 32;
     (a_high * b_high + (high_by_low >> 32) + (low_by_high >> 32) + carry, low)

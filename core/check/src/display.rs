@@ -29,6 +29,7 @@ impl History {
     #[must_use]
     pub fn format_return(&self, op_index: u32) -> String {
         let Some(operation) = self.operations.get(op_index as usize) else { return String::new() };
+        // A successful batch has no result of its own; each of its accesses has one.
         match operation.is_batch() && operation.output == Output::Done {
             true => self.join_accesses(op_index, |access, _| self.format_output(access.output)),
             false => self.format_output(operation.output),
@@ -87,7 +88,7 @@ impl History {
             (Input::Get, Output::FoundVersioned { version, value: found }) => {
                 format!("{call} {equals}{} at version {version}", self.format_value(found))
             }
-            // A transaction's input is its whole text, so its result is shown in place of the call.
+            // A transaction's result repeats its text with the values read, so omit the call.
             (Input::Transaction(_), Output::Found(found)) => self.format_value(found),
             (_, Output::Done) => call,
             (_, output) => format!("{call} {}", self.format_output(output)),

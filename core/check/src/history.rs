@@ -19,7 +19,7 @@ pub enum Input {
         version: u32,
         value: Symbol,
     },
-    /// A transaction's text, for display only.
+    /// A transaction's text, for display only: the checker does not interpret it.
     Transaction(Symbol),
     /// An atomic batch, as a range of `History::accesses`.
     Batch {
@@ -41,7 +41,7 @@ pub enum Output {
     /// Indeterminate: the operation may take effect at any time after its call, or never.
     Unknown,
     Done,
-    /// The value read. For a compare-and-set, this implies that nothing was written.
+    /// The value read by a get, or the unexpected value that made a compare-and-set fail.
     Found(Symbol),
     /// The version and value read.
     FoundVersioned {
@@ -70,9 +70,9 @@ pub struct Operation {
     pub call_time: u32,
     /// Logical time of the return, or `OPEN`.
     pub return_time: u32,
-    /// Trace event or input line of the call.
+    /// Where the call is recorded: a trace event's number, or a line of an imported history.
     pub call_ref: u32,
-    /// Trace event or input line of the return; `call_ref` if there is none.
+    /// Likewise for the return; equals `call_ref` if the operation never returned.
     pub return_ref: u32,
 }
 
@@ -86,13 +86,16 @@ pub struct History {
     pub clients: Vec<Symbol>,
     /// Interned keys, values and client names.
     pub symbols: SymbolTable,
-    /// Applies to every key.
+    /// The value of every key before the first operation.
     pub initial_value: Symbol,
 }
 
 impl History {
-    /// Iterates over an operation's accesses. In a batch, comparisons see the state before the
-    /// batch, while reads see the batch's earlier writes.
+    /// Iterates over an operation's accesses. If a batch failed or is indeterminate, so is each
+    /// of its accesses.
+    ///
+    /// Within a batch, the condition of a conditional write sees the state before the batch,
+    /// whereas a `Get` sees the batch's earlier writes.
     pub fn accesses_of(&self, operation: &Operation) -> impl Iterator<Item = Access> + '_ {
         let Operation { key, input, output, .. } = *operation;
         let (offset, len) = match input {

@@ -12,8 +12,10 @@
 //! use shardlab_check::{ABSENT, HistoryRecorder, Input, Output};
 //! use shardlab_check::{Budget, LinearizabilityChecker, ModelKind, Verdict};
 //!
-//! let mut recorder = HistoryRecorder::new(None);
+//! let initial_value = None;
+//! let mut recorder = HistoryRecorder::new(initial_value);
 //! let (key, value) = (recorder.intern("x"), recorder.intern("1"));
+//! // The last argument locates the event in its source, such as a line of a file.
 //! recorder.call("writer", key, Input::Put(value), 1).unwrap();
 //! recorder.complete("writer", Output::Done, 2).unwrap();
 //! recorder.call("reader", key, Input::Get, 3).unwrap();

@@ -81,7 +81,7 @@ impl Model for KvEntry {
             (Input::Cas { expected, .. }, Output::Mismatch) => {
                 (!has_value(expected)).then(|| state.clone())
             }
-            // A failed compare-and-set may report the value that it found.
+            // A compare-and-set whose comparison was false may report the value that it found.
             (Input::Cas { expected, .. }, Output::Found(found)) => {
                 (found != expected && has_value(found)).then(|| state.clone())
             }
@@ -224,7 +224,8 @@ pub fn apply<M: Model>(
     Some(next)
 }
 
-/// Applies operations in `order`. The error is the position of the first illegal one.
+/// Applies the operations whose indexes in `history` are listed in `order`. The error is the
+/// position in `order` of the first illegal one.
 pub fn replay<M: Model>(
     model: &M,
     history: &History,

@@ -9,8 +9,8 @@ pub enum TemporalOperator {
     Always,
     /// At least once.
     Sometimes,
-    /// From some point to the end of the run, optionally starting within this duration of the last
-    /// fault.
+    /// Continuously from some point to the end of the run. With a duration, that point must be at
+    /// most this long after the last fault.
     Eventually(Option<Duration>),
 }
 

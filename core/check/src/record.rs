@@ -86,6 +86,7 @@ impl HistoryRecorder {
             call_time: self.time,
             return_time: OPEN,
             call_ref,
+            // A placeholder until the call returns.
             return_ref: call_ref,
         });
         self.time += 1;
@@ -93,7 +94,8 @@ impl HistoryRecorder {
         Ok(operation)
     }
 
-    /// Records the call of an atomic batch.
+    /// Records the call of an atomic batch of (key, input) pairs. They are stored as a range of
+    /// `History::accesses`; the operation itself carries only the first key.
     pub fn call_batch(
         &mut self,
         client: &str,
@@ -140,6 +142,7 @@ impl HistoryRecorder {
                 .all(|(access, output)| is_valid_output(access.input, *output));
         let (_, input) = self.pending_call(client)?;
         let Input::Batch { offset, .. } = input else {
+            // Not reached: `pending_batch` has already rejected any other input.
             return self.complete(client, Output::Done, return_ref);
         };
         if !valid {
@@ -237,6 +240,7 @@ impl HistoryRecorder {
 
 fn is_valid_output(input: Input, output: Output) -> bool {
     match (input, output) {
+        // A `Transaction` input is text for display, so there is nothing to validate against.
         (_, Output::Unknown | Output::Failed) | (Input::Transaction(_), _) => true,
         (Input::Get, output) => matches!(output, Output::Found(_) | Output::FoundVersioned { .. }),
         // A CAS that does not match may return the value that it found instead of `Mismatch`.
@@ -288,8 +292,9 @@ mod tests {
 
     #[test]
     fn rejects_ill_formed_histories() {
-        let mut recorder = HistoryRecorder::new(None);
+        let mut recorder = HistoryRecorder::new(/* initial_value */ None);
         let (x, one) = (recorder.intern("x"), recorder.intern("1"));
+        // The last argument of `call` and `complete` is an input line number.
         assert_eq!(
             recorder.complete("a", Output::Done, 1),
             Err(HistoryError::NoPendingCall { client: "a".into() })
@@ -309,7 +314,7 @@ mod tests {
 
     #[test]
     fn client_continues_after_unknown_outcome() {
-        let mut recorder = HistoryRecorder::new(None);
+        let mut recorder = HistoryRecorder::new(/* initial_value */ None);
         let (x, one) = (recorder.intern("x"), recorder.intern("1"));
         assert_eq!(recorder.call("a", x, Input::Put(one), 1), Ok(0));
         assert_eq!(recorder.complete("a", Output::Unknown, 2), Ok(0));

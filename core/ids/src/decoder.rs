@@ -75,7 +75,7 @@ const RFC_VARIANT: u8 = 0b10;
 const UNIX_EPOCH_TICKS: u64 = 0x01b2_1dd2_1381_4000;
 const TICKS_PER_MILLI: u64 = 10_000;
 
-/// From Twitter's epoch to the start of 2038.
+/// Unix milliseconds from Twitter's Snowflake epoch (2010) to the start of 2038.
 const PLAUSIBLE_TIMES: core::ops::Range<u64> = super::snowflake::TWITTER_EPOCH..2_145_916_800_000;
 
 /// Returns every valid interpretation, plausible ones first.

@@ -1,4 +1,7 @@
 //! Per-node ID generation.
+//!
+//! An ID is an integer made of bit fields, such as a timestamp, a node number, a sequence counter
+//! and random bits. An `IdScheme` defines the fields, and the *epoch* from which timestamps count.
 
 use super::layout::{FieldRole, IdComponents, low_bits, pack, width};
 use super::scheme::IdScheme;
@@ -162,6 +165,8 @@ impl IdGenerator {
         if time >> bits == 0 { Ok(time) } else { Err(GenerateError::TimeOutOfRange) }
     }
 
+    /// The sequence field for an ID at `time`, in milliseconds since the epoch. Fails if the clock
+    /// has regressed (unless trusted), or if this millisecond has used every value of the field.
     fn next_sequence(&mut self, time: u64) -> Result<u64, GenerateError> {
         let bits = width(self.scheme.fields(), |role| role == FieldRole::Sequence);
         let epoch = self.scheme.epoch().unwrap_or(0);
@@ -281,6 +286,7 @@ mod tests {
         generator.random = (1 << 80) - 2;
         let mut rng = rng();
         let last = generator.generate(NOW, &mut rng).unwrap();
+        // The random bits are the lowest ones, and are now all set.
         assert_eq!(last as u16, u16::MAX);
         assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Exhausted));
         assert!(generator.generate(NOW + 1, &mut rng).is_ok());

@@ -1,12 +1,13 @@
 //! Instagram's IDs: timestamp, logical shard and per-shard sequence.
 //!
-//! The published function wraps the sequence modulo 1,024 regardless of the clock. Here, the
-//! 1,025th ID in a millisecond waits for the next millisecond.
+//! Instagram's published `next_id` function wraps the sequence modulo 1,024 regardless of the
+//! clock. Our `IdGenerator` instead makes the 1,025th ID in a millisecond wait for the next one.
 
 use super::layout::{BitField, FieldRole};
 
-/// 2011-08-24T21:07:01.721Z, as in the published code.
+/// 2011-08-24T21:07:01.721Z in Unix milliseconds, as in the published code.
 pub const EPOCH: u64 = 1_314_220_021_721;
+/// Each field's name, width in bits and role, most significant first.
 
 pub const FIELDS: &[BitField] = &[
     BitField::new("time", 41, FieldRole::Time { epoch: EPOCH }),
@@ -23,7 +24,7 @@ mod tests {
     fn encodes_published_example() {
         let (user, shards, sequence_value) = (31_341, 2_000, 5_001);
         let parts = IdComponents {
-            time: 1_387_263_000,
+            time: 1_387_263_000, // Milliseconds since `EPOCH`.
             node: user % shards,
             sequence: sequence_value % 1_024,
             ..IdComponents::default()

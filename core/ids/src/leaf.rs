@@ -26,7 +26,7 @@ pub struct LeafPages {
     rightmost_inserts: u64,
     /// Distinct leaves touched per window of `WINDOW_INSERTS` inserts, summed over all windows.
     touches: u64,
-    /// `touches` at the end of the last complete window.
+    /// `touches` just before the first insert of the latest window.
     full_window_touches: u64,
 }
 
@@ -171,6 +171,7 @@ mod tests {
         }
         assert_eq!((leaves.leaf_count(), leaves.splits()), (100, 99));
         assert_eq!((leaves.fill_ppm(), leaves.rightmost_insert_ppm()), (1_000_000, 1_000_000));
+        // A window fills 10 leaves and also touches the one that the previous window filled last.
         assert!(
             leaves.leaves_per_window_millionths() <= 11_000_000,
             "{}",
@@ -181,7 +182,7 @@ mod tests {
     #[test]
     fn random_keys_fill_leaves_to_70_percent() {
         let mut leaves = LeafPages::new(100);
-        let mut rng = Rng::derive(2, 2);
+        let mut rng = Rng::derive(/* seed */ 2, /* stream */ 2);
         for _ in 0..100_000 {
             leaves.insert(u128::from(rng.next_u64()));
         }
@@ -200,7 +201,7 @@ mod tests {
     fn detects_duplicates_and_keeps_leaves_sorted() {
         for page_capacity in [0, 1, 2, 3, 5] {
             let mut leaves = LeafPages::new(page_capacity);
-            let mut rng = Rng::derive(page_capacity as u64, 9);
+            let mut rng = Rng::derive(page_capacity as u64, /* stream */ 9);
             let keys: Vec<u128> = (0..500).map(|_| u128::from(rng.below(300))).collect();
             let mut expected = alloc::collections::BTreeSet::new();
             for key in &keys {

@@ -86,10 +86,11 @@ impl IdScheme {
 
     #[must_use]
     pub fn bits(self) -> u32 {
-        width(self.fields(), |_| true)
+        let every_role = |_| true;
+        width(self.fields(), every_role)
     }
 
-    /// Returns 0 if the layout has no node field.
+    /// The number of distinct node or shard numbers; 0 if the layout has no field for them.
     #[must_use]
     pub fn max_nodes(self) -> u64 {
         match width(self.fields(), |role| role == FieldRole::Node) {

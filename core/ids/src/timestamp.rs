@@ -10,7 +10,8 @@ const CYCLE_MILLIS: u64 = 146_097 * 86_400_000;
 /// Formats milliseconds since the Unix epoch as `2022-06-28T16:07:40.105Z`.
 #[must_use]
 pub fn format_timestamp(millis: u64) -> String {
-    // jiff ends at the year 9999, but ULID and UUIDv7 timestamps reach 10889.
+    // jiff ends at the year 9999, but ULID and UUIDv7 timestamps reach 10889. Convert only the
+    // offset within a calendar cycle, and add the whole cycles to the year.
     let epoch = jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0);
     let time = epoch + Duration::from_millis(millis % CYCLE_MILLIS);
     let year = millis / CYCLE_MILLIS * 400 + time.year() as u64;

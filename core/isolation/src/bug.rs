@@ -13,11 +13,12 @@ pub enum Bug {
     UntrackedPredicateReads = 3,
     /// Write locks are released after the write instead of at the end of the transaction.
     EarlyUnlock = 4,
-    /// Two timestamp oracles; a transaction sees the other oracle's commits late.
+    /// Transactions are divided between two timestamp oracles, and see commits stamped by the other
+    /// oracle late.
     TwoOracles = 5,
     /// A writer's timestamp is not pushed past reads of the rows it overwrites.
     SkipTimestampPush = 6,
-    /// A pushed transaction commits without refreshing its reads.
+    /// A transaction whose timestamp was pushed commits without revalidating its reads.
     SkipReadRefresh = 7,
     /// SSI detects only dangerous structures of two transactions, not of three.
     TwoCyclesOnly = 8,

@@ -1,6 +1,6 @@
 //! Commit timestamps.
 //!
-//! By default a timestamp oracle counts commits. Calling `advance_clock_to` makes it a hybrid logical
+//! By default a timestamp oracle counts commits. `advance_clock_to` makes it a hybrid logical
 //! clock (Kulkarni et al., 2014): the high bits hold the largest wall time seen, the low bits count
 //! commits since. Timestamps stay monotonic when the wall clock steps back.
 
@@ -14,13 +14,14 @@ const LOGICAL_BITS: u32 = 10;
 pub struct Timestamp(pub(super) u64);
 
 impl Timestamp {
-    /// The oracle's timestamp after `commits` commits, excluding the initial load.
+    /// The oracle's timestamp after `commits` commits. The initial rows have timestamp 1.
     #[must_use]
     pub fn after_commits(commits: u64) -> Self {
         Self(commits.saturating_add(1))
     }
 
-    /// The first hybrid timestamp of a wall time in microseconds.
+    /// The first hybrid timestamp of a wall time in microseconds. Its logical counter is 1, so that
+    /// time zero sees the initial rows. The top bit stays clear, so that commits cannot overflow.
     #[must_use]
     pub fn from_wall_micros(micros: u64) -> Self {
         Self(micros.min(u64::MAX >> (LOGICAL_BITS + 1)) << LOGICAL_BITS | 1)

@@ -1,8 +1,11 @@
 //! Commit, optimistic validation and rollback.
 //!
-//! A transaction is `ended_by_client` once its client has requested commit or abort. The engine may have
-//! aborted it before that, which makes it inactive. `has_failed_statement` means that a statement failed and
-//! the transaction has stayed active only so that it can roll back to a savepoint.
+//! A transaction is `ended_by_client` once its client has requested commit or abort. The engine may
+//! have aborted it before that, which makes it inactive. `has_failed_statement` means that a
+//! statement failed and the transaction has stayed active only so that it can roll back to a
+//! savepoint.
+//!
+//! A `RowId` is a key and its *incarnation*, which tells a re-inserted row from the deleted one.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -78,6 +81,7 @@ impl Engine {
         let (validates_reads, ignores_deletes) =
             (self.rules(id).validates_reads, self.bugs.has(Bug::IgnoreConcurrentDeletes));
         let has_own_write = |row: &Row| row.versions.iter().any(|version| version.writer == id);
+        // At a level that does not validate reads, `txn.reads` holds only the reads for update.
         let needs_validation = |(key, _): &RowId, row: &Row| {
             txn.reads.iter().any(|filter| filter.covers_key(*key))
                 || !validates_reads && has_own_write(row)

@@ -54,6 +54,7 @@ impl StatementJournal {
     }
 
     pub(super) fn prune(&mut self, first_retained: TransactionId) {
+        // Remove every entry in the range; `BTreeMap` has no `drain`.
         self.entries.extract_if(..first_retained, |_, _| true).for_each(drop);
         self.reports.retain(|(id, _)| *id >= first_retained);
     }
@@ -66,9 +67,9 @@ impl StatementJournal {
         self.entries_of(id).next_back().map(|entry| entry.statement)
     }
 
-    /// The statement of `id` that most likely caused a conflict on `key`. In order of preference,
-    /// it wrote the row, locked it, read it, or locked other rows and so may hold a gap lock that
-    /// covers `key`. Ties go to the latest statement.
+    /// The statement of `id` that most likely caused a conflict on `key`. In order of preference:
+    /// one that wrote the row, one that locked it, one that read it, and one that locked other rows
+    /// and so may hold a gap lock that covers `key`. Ties go to the latest statement.
     fn conflicting_statement(&self, id: TransactionId, key: Key) -> Option<Statement> {
         let relevance = |entry: &&JournalEntry| {
             let covers_key =

@@ -43,7 +43,8 @@ impl Engine {
         })
     }
 
-    /// Aborts the younger of two transactions in place of a forbidden wait.
+    /// Aborts the younger of the requester `id` and the lock holder `other`, in place of a
+    /// forbidden wait. If the requester survives, its `active_statement` resumes.
     pub(super) fn abort_younger(
         &mut self,
         id: TransactionId,
@@ -54,6 +55,8 @@ impl Engine {
             return self.fail(id, TxnError::Died(other));
         }
         self.report_wound(other, id);
+        // A victim with a statement in progress is blocked, and that statement fails. An idle
+        // victim learns of the abort from its next statement.
         match self.transactions[other.index()].active_statement {
             Some(_) => self.aborted_waiters.push((other, TxnError::Wounded(id))),
             None => self.transactions[other.index()].pending_failure = Some(TxnError::Wounded(id)),

@@ -6,6 +6,10 @@
 //! a snapshot per row or statement at any level (`RowSnapshots`, `SnapshotPerStatement`), and make
 //! serializable snapshot isolation (SSI) overlook predicate reads (`UntrackedPredicateReads`) or
 //! conflicts among three transactions (`TwoCyclesOnly`).
+//!
+//! `read_filter` gives the predicate by which any statement, including a write, selects its rows.
+//! A transaction reads at its `snapshot` timestamp unless `read_ts` overrides it. Some isolation
+//! levels wait in the lock table; at the others, an uncommitted row version acts as the lock.
 
 use super::access::{Access, AccessLog, VersionId};
 use super::bug::{Bug, Bugs};
@@ -123,6 +127,7 @@ impl Engine {
             return StatementStatus::Failed(TxnError::InvalidState);
         }
         if transaction.state != TxnState::Active || transaction.has_failed_statement {
+            // `pending_failure` is the cause of an abort that happened between statements.
             return StatementStatus::Failed(
                 transaction.pending_failure.take().unwrap_or(TxnError::Aborted),
             );
@@ -167,6 +172,7 @@ impl Engine {
             return status;
         }
         let uses_lock_table = self.uses_lock_table(id, statement);
+        // A plain read that cannot block and needs no logging completes at once.
         if let Statement::Read(filter) = statement
             && !uses_lock_table
             && !self.access_log.is_enabled()
@@ -174,6 +180,7 @@ impl Engine {
         {
             let tracked = self.is_ssi_tracked(id)
                 && (filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedPredicateReads));
+            // `invisible_writers` wrote versions that the snapshot hides: SSI's rw-dependencies.
             let (rows, invisible_writers) = self.read(id, filter, tracked);
             let may_read =
                 !tracked || self.ssi.on_read(id, filter, &invisible_writers, &self.transactions);
@@ -191,6 +198,7 @@ impl Engine {
             | Statement::Delete(filter) => self.matching_rows(id, filter),
             Statement::Insert(..) => VecDeque::new(),
         };
+        // `FirstUpdaterWins` uses the lock table, but still finds its rows in the snapshot.
         let logs_reads = self.access_log.is_enabled()
             && (!uses_lock_table || rules.write_policy == WritePolicy::FirstUpdaterWins);
         let read_versions =
@@ -242,7 +250,8 @@ impl Engine {
                 return false;
             };
             if self.uses_lock_table(*id, active_statement.statement) {
-                // A lock granted meanwhile can create a wait that wound-wait or wait-die forbids.
+                // Also resume if a lock granted meanwhile has created a wait that wound-wait or
+                // wait-die forbids, so that the statement runs again and one side is aborted.
                 let blockers = self.locks.waits_for(*id);
                 return blockers.is_empty()
                     || self.first_forbidden_blocker(*id, &blockers).is_some();
@@ -309,9 +318,10 @@ impl Engine {
         StatementStatus::Failed(failure)
     }
 
-    /// Blocks on `other`, which holds the row, unless that would deadlock. `held_since` is the
-    /// latest version ID at the time `other` took the row; it tells whether a rollback of `other`
-    /// to a savepoint releases the row.
+    /// Blocks on `other`, which holds the row's lock, unless that would deadlock or violate
+    /// wound-wait or wait-die. `held_since` is the latest version ID at the time `other` locked the
+    /// row. Version IDs increase, so it shows whether `other` did so after a given savepoint, in
+    /// which case rolling back to that savepoint releases the row.
     pub(super) fn wait(
         &mut self,
         id: TransactionId,

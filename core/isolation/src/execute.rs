@@ -7,6 +7,9 @@
 //! `ActiveStatement::rows` holds the rows still to process, each with the version that was visible
 //! when the statement began. `access_log` feeds the isolation checker, and `journal` feeds conflict
 //! reports. `Bug::IgnoreConcurrentDeletes` is a planted bug, enabled to test that checker.
+//!
+//! An *optimistic* transaction keeps its writes private and validates them at commit, so it works
+//! on the version that it sees rather than on the row's newest.
 
 use super::access::AccessKind;
 use super::bug::Bug;
@@ -50,7 +53,8 @@ impl Engine {
         }
         while let Some((row_id, version_id)) = active_statement.rows.front().copied() {
             self.transactions[id.index()].current_key = row_id.0;
-            // The holder comes with the latest version ID at the time it took the lock.
+            // `holder` pairs the locking transaction with the latest version ID at the time it took
+            // the lock, which tells whether a savepoint rollback releases it.
             let holder = self.rows.get(&row_id).and_then(|row| self.lock_holder(id, row));
             if holder.is_some()
                 && let Some(updater) = self.concurrent_updater(id, (row_id, version_id))

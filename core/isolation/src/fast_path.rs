@@ -1,7 +1,7 @@
 //! Fast path for uncontended point reads and updates: one lookup, latest version only.
 //!
-//! Everything else, and every statement while the access log is enabled, takes the general path. A
-//! differential test compares the two.
+//! Everything else takes the general path. So does every statement while accesses are being logged
+//! or a planted bug is enabled. A differential test compares the two paths.
 //!
 //! A *frozen* transaction is old enough that its writes are visible to every snapshot.
 
@@ -50,8 +50,8 @@ impl Engine {
             _ => return None,
         };
         let uses_ssi = txn.level == IsolationLevel::Serializable;
-        // An update's write lock subsumes its read, unless a savepoint rollback could release the
-        // lock.
+        // SSI need not track an update's read: the write already excludes concurrent writers of the
+        // row. The exception is a write that a rollback to a savepoint could undo.
         let tracks_read = uses_ssi && (assignment.is_none() || !txn.savepoints.is_empty());
         let position = self.rows.position_of_key(key)?;
         let newest = self.rows.latest(position);
@@ -59,8 +59,8 @@ impl Engine {
         if assignment.is_some() && newest.is_locked {
             return None;
         }
-        // The latest version is visible, so the list of invisible writers is empty. The SSI hooks
-        // return false if the transaction must abort.
+        // `&[]` lists the writers of versions too new to see: none, because the latest is visible.
+        // `on_read` and `on_write` return false if the transaction must abort.
         if tracks_read && !self.ssi.on_read(id, Filter::Key(key), &[], &self.transactions) {
             return Some(self.fail(id, TxnError::SerializationFailure));
         }
@@ -111,7 +111,8 @@ impl Engine {
             row.versions.push(version);
             row.versions.len()
         });
-        // Two versions fit inline, and the next update prunes the older one.
+        // A row with two versions needs no garbage collection: they are stored without a heap
+        // allocation, and a later update prunes the older one.
         if version_count > 2 {
             self.gc_candidates.push(row_id);
         }

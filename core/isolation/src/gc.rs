@@ -43,13 +43,15 @@ impl Engine {
         self.transactions.prune(watermark);
         let first_retained = self.first_retained();
         self.ssi.prune(first_retained);
+        // The journal records statements for conflict reports.
         if let Some(journal) = &mut self.journal {
             journal.prune(first_retained);
         }
         watermark
     }
 
-    /// Prunes once the table has doubled, since every retained transaction slows the others.
+    /// Prunes once the transaction table has doubled since this method last pruned it, which keeps
+    /// scans of the table short at constant amortized cost.
     pub(super) fn maybe_prune_transactions(&mut self) {
         if self.transactions.iter().len() > self.prune_threshold {
             self.prune_transactions();
@@ -57,6 +59,7 @@ impl Engine {
         }
     }
 
+    /// The lowest transaction ID that has not been pruned.
     #[must_use]
     pub fn first_retained(&self) -> TransactionId {
         TransactionId(self.transactions.first_retained() as u32)

@@ -11,12 +11,15 @@
 //! | FoundationDB | snapshot | optimistic; read set validated at commit |
 //! | TiDB, optimistic | snapshot | optimistic; write set validated at commit |
 //! | CockroachDB | snapshot | restart or abort; timestamp ordering at serializable |
-//! | YugabyteDB | snapshot | as CockroachDB; no-wait from repeatable read up |
+//! | YugabyteDB | snapshot; locks if serializable | restart; no-wait from repeatable read up |
 //! | Memgraph | snapshot or uncommitted | no-wait; first writer wins at every level |
 //!
 //! With *first updater wins*, a writer waits for the row's lock and aborts if the row has changed
 //! since its snapshot. *First writer wins* is the same without waiting. *No-wait*, or
 //! *fail-on-conflict*, aborts a transaction instead of blocking it.
+//!
+//! After a concurrent update, *recheck* evaluates the predicate again on the row's newest version,
+//! and *restart* reruns the statement on a new snapshot.
 
 /// An isolation level as one product implements it. The first three are PostgreSQL's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -115,8 +118,9 @@ pub(super) enum WritePolicy {
     FirstUpdaterWins,
     /// Keeps writes private and validates at commit.
     Optimistic,
-    /// CockroachDB's write path, which levels without timestamp ordering also use. A statement
-    /// finds all its rows in the snapshot before writing any, and aborts or restarts on conflict.
+    /// A statement finds all its rows in the snapshot before writing any, and aborts or restarts on
+    /// conflict, as in CockroachDB. Transactions are ordered by timestamp only if the level also
+    /// has `validates_reads`.
     TimestampOrdered,
 }
 

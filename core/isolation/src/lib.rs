@@ -6,7 +6,7 @@
 //!
 //! The default rules are PostgreSQL's. READ COMMITTED takes a snapshot per statement and rechecks
 //! concurrently updated rows. REPEATABLE READ uses one snapshot and aborts on such rows (first
-//! updater wins). SERIALIZABLE adds `ssi`.
+//! updater wins). SERIALIZABLE adds serializable snapshot isolation (the `ssi` module).
 //!
 //! Other products use `locking`, `timestamp_ordering` or optimistic validation, as configured in
 //! `level`. Do not mix levels of different products in one engine.
@@ -21,6 +21,7 @@
 //! ```
 //! use shardlab_isolation::{Assignment, Engine, Filter, IsolationLevel, Statement};
 //!
+//! // One row, with key 1 and value 10.
 //! let mut engine = Engine::new([(1, 10)]);
 //! let reader = engine.begin(IsolationLevel::ReadCommitted);
 //! let writer = engine.begin(IsolationLevel::ReadCommitted);

@@ -37,12 +37,15 @@ impl Engine {
             let writer =
                 row.versions.last().map(|version| version.writer).filter(uses_implicit_locks);
             let holder = writer.or(row.locked_by.map(|(txn, _)| txn).filter(uses_implicit_locks));
-            locks.extend(holder.map(|txn| lock(txn, *key, true)));
+            let granted = true;
+            locks.extend(holder.map(|txn| lock(txn, *key, granted)));
         }
         for id in self.wait_queue.iter().copied().filter(uses_implicit_locks) {
             let waiter = &self.transactions[id.index()];
-            // A read-only waiter is waiting for a safe snapshot, not for a row.
-            locks.extend(waiter.read_only.is_none().then(|| lock(id, waiter.current_key, false)));
+            // `read_only` is set for a transaction declared read-only, which waits for a snapshot
+            // that is safe from serialization anomalies, not for a row.
+            let (waits_for_row, granted) = (waiter.read_only.is_none(), false);
+            locks.extend(waits_for_row.then(|| lock(id, waiter.current_key, granted)));
         }
         locks
     }

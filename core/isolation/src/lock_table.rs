@@ -78,8 +78,8 @@ impl LockTable {
             let mut granted = self.0.iter().filter(|request| request.granted && request.txn == txn);
             granted.any(|lock| conflicts((lock.target, lock.mode), (waiting.target, waiting.mode)))
         };
-        // A gap lock protects a scan that has already happened. Letting a pending insert go first
-        // would change the scanned range, so the lock does not queue behind waiters.
+        // A gap lock is requested after its range was scanned. If a waiting insert went first, the
+        // scan would have missed that row, so a gap lock does not queue behind waiters.
         let is_gap = matches!(target, LockTarget::Gap { .. });
         let has_precedence = |(position, request): &(usize, &LockRequest)| {
             request.granted
@@ -181,8 +181,8 @@ impl LockTable {
         self.0.retain(|request| request.txn != txn);
     }
 
-    /// Number of distinct lock modes held or requested. The InnoDB model adds this to the versions
-    /// written, and aborts the deadlocked transaction with the smaller sum.
+    /// Number of distinct lock modes held or requested. The InnoDB model weighs a transaction by
+    /// this plus the number of versions that it wrote, and aborts the lighter one in a deadlock.
     pub(super) fn lock_mode_count(&self, txn: TransactionId) -> usize {
         let modes = [LockMode::Shared, LockMode::Update, LockMode::Exclusive];
         let has_mode = |mode: &LockMode| {

@@ -1,7 +1,7 @@
 //! Lock-based execution: statements lock the rows they scan and act on the latest versions.
 //!
-//! Rows are addressed by `(key, incarnation)`. Under locking, re-inserting a deleted key reuses its
-//! row, so the incarnation is always 0.
+//! Rows are addressed by `(key, incarnation)`; the incarnation tells a re-inserted key from its
+//! deleted predecessor. Under locking, a re-insert reuses the row, so the incarnation is always 0.
 //!
 //! `LockScope` is ordered by strength. `Short` locks are released once the row is read, `Rows`
 //! keeps matching rows locked until the transaction ends, and `Ranges` keeps all scanned rows and
@@ -118,6 +118,7 @@ impl Engine {
                 return StatementStatus::Failed(failure);
             }
         }
+        // Record the versions read, for the anomaly checker.
         self.log_read(id, &mut active_statement);
         StatementStatus::Done(match active_statement.statement {
             Statement::Read(_) | Statement::Lock(..) => {
@@ -162,7 +163,8 @@ impl Engine {
         (before, after)
     }
 
-    /// Locks the gaps around missing keys, or the gap after the last row.
+    /// Locks the gaps that the scan did not, because no visited row follows them: those around
+    /// missing keys, around the upper end of a range, or after the last row.
     fn lock_remaining_gaps(&mut self, id: TransactionId, filter: Filter, mode: LockMode) {
         let (mut gaps, keys): (Vec<(Key, Key)>, Vec<Key>) = match filter {
             Filter::Key(key) => (Vec::new(), Vec::from([key])),
@@ -189,8 +191,9 @@ impl Engine {
         target: LockTarget,
         mode: LockMode,
     ) -> Result<(), Interruption> {
-        // `no_wait` models YugabyteDB, which fails instead of waiting. Transactions at its weaker
-        // levels lock rows through uncommitted versions, which the lock table does not know about.
+        // `no_wait` models a YugabyteDB level, which fails instead of waiting. A concurrent
+        // transaction at a weaker level bypasses the lock table: its uncommitted version acts as
+        // the row lock, so `lock_holder` looks for one in the row itself.
         if let (LockTarget::Row(key), true) = (target, self.rules(id).no_wait)
             && let Some((other, _)) =
                 self.rows.get(&(key, 0)).and_then(|row| self.lock_holder(id, row))
@@ -345,7 +348,8 @@ impl Engine {
             return Err(Interruption::AbortStatement(TxnError::DuplicateKey));
         }
         active_statement.affected_rows = 1;
-        self.write(id, (key, 0), (None, Some(value))).map_err(Interruption::AbortTransaction)
+        let (old_value, new_value) = (None, Some(value));
+        self.write(id, (key, 0), (old_value, new_value)).map_err(Interruption::AbortTransaction)
     }
 
     /// Blocks, or aborts a victim if waiting would deadlock.
@@ -370,8 +374,8 @@ impl Engine {
             self.enqueue_waiter(id, active_statement);
             return StatementStatus::Blocked(other);
         };
-        // InnoDB aborts the transaction that is cheaper to roll back. `lock_mode_count` is the number of
-        // distinct lock modes that it holds or requests.
+        // InnoDB aborts the transaction that is cheaper to roll back; other databases abort `id`.
+        // `lock_mode_count` is the number of distinct lock modes that it holds or requests.
         let rollback_cost = |txn: TransactionId| {
             let is_written_by_txn = |version: &&Version| version.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);

@@ -41,12 +41,14 @@ impl Engine {
             {
                 return Err(TxnError::SnapshotUnavailable);
             }
+            // A historical read needs one snapshot for all statements, so the level is raised.
             ReadOnlyMode::AsOf(Timestamp(ts))
                 if level == IsolationLevel::CockroachReadCommitted =>
             {
                 (IsolationLevel::CockroachRepeatableRead, Some(ts))
             }
-            // Historical reads take no locks and share one snapshot.
+            // Likewise, other levels that read under locks or without a transaction-wide snapshot
+            // become repeatable read.
             ReadOnlyMode::AsOf(Timestamp(ts)) => {
                 let has_stable_snapshot =
                     level.rules().read_policy == ReadPolicy::TransactionSnapshot;
@@ -84,7 +86,8 @@ impl Engine {
             snapshot = self.last_commit_ts;
             self.transactions[id.index()].snapshot = Some(snapshot);
         }
-        // A writer that sees all of this snapshot cannot have missed a commit in it.
+        // Only a writer with an older snapshot can still make this one unsafe: an rw-antidependency
+        // on a commit inside this snapshot requires that the writer did not see that commit.
         let active_writer = self.transactions.entries().find(|(_, txn)| {
             let may_write = txn.level == IsolationLevel::Serializable && txn.read_only.is_none();
             may_write

@@ -1,8 +1,9 @@
-//! SSI's SIREAD locks, indexed so that a writer finds a row's readers quickly.
+//! The SIREAD locks of serializable snapshot isolation (SSI), indexed so that a writer finds a
+//! row's readers quickly.
 //!
-//! Reads are appended to one log. Key and value equality reads are chained from hash buckets,
-//! newest first; other predicates share one chain. A chain ends where the log is truncated, so
-//! pruning rewrites no links.
+//! Reads are appended to one log. Reads that filter by `key = k` or `value = v` are chained from
+//! hash buckets, newest first; all other reads share one chain. A chain ends where the log is
+//! truncated, so pruning rewrites no links.
 
 use super::{Filter, Key, TransactionId, Value};
 use alloc::vec::Vec;
@@ -15,7 +16,7 @@ const PREDICATE_BUCKET: usize = 1 << BUCKET_BITS;
 struct TrackedRead {
     filter: Filter,
     txn: TransactionId,
-    /// Sequence number of the previous read in the bucket.
+    /// Sequence number of the previous read in the bucket; 0 if there is none.
     previous: u64,
 }
 
@@ -30,7 +31,8 @@ pub(super) struct ReadSet {
     last_predicate_read: u64,
 }
 
-/// Fibonacci hashing. Callers pass `!value` for a row value, so it does not hash like an equal key.
+/// Fibonacci hashing. Callers pass a key as is and a row value bitwise inverted, so that key 5 and
+/// value 5 do not always share a bucket.
 fn bucket_of(value: i64) -> usize {
     ((value as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - BUCKET_BITS)) as usize
 }

@@ -13,14 +13,15 @@ pub(super) struct Version {
     pub(super) id: VersionId,
 }
 
-/// Key and incarnation. Re-inserting a deleted key creates a new row, so an old snapshot may see
-/// two.
+/// Key and incarnation. Re-inserting a deleted key creates a new row, so a transaction with an old
+/// snapshot may see two rows with the same key.
 pub(super) type RowId = (Key, u32);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Row {
     /// Oldest first. Most rows have at most two, stored inline.
     pub(super) versions: SmallVec<[Version; 2]>,
-    /// Holder of a lock taken without a write, and the version counter at that time.
+    /// Holder of a lock taken without a write, and the latest version ID at that time, which tells
+    /// a savepoint rollback whether to release the lock.
     pub(super) locked_by: Option<(TransactionId, VersionId)>,
 }

@@ -66,7 +66,7 @@ pub(super) struct RowStore {
     len: usize,
 }
 
-/// Branch-free `<`, avoiding mispredictions in binary search.
+/// Compares by key, then incarnation, like `<` but without branches that could be mispredicted.
 fn is_before(left: &RowId, right: &RowId) -> bool {
     (left.0 < right.0) | (left.0 == right.0) & (left.1 < right.1)
 }
@@ -198,13 +198,14 @@ impl RowStore {
         self.pages.iter().flat_map(|page| page.ids.iter().zip(&page.rows))
     }
 
-    /// Page slices for an inclusive key range.
+    /// For each page that overlaps the inclusive key range, the parts of its arrays within the
+    /// range.
     pub(super) fn pages_between(
         &self,
         (first, last): (Key, Key),
     ) -> impl Iterator<Item = (&[RowId], &[LatestVersion], &[Row])> {
         let (page, mut start, _) =
-            if first == Key::MIN { (0, 0, false) } else { self.find(&(first, 0)) };
+            if first == Key::MIN { (0, 0, false) } else { self.find(&(first, /* incarnation */ 0)) };
         let pages = self.pages.iter().skip(page).take_while(move |page| page.ids[0].0 <= last);
         pages.map(move |Page { ids, latest, rows }| {
             let is_fully_in_range = ids.last().is_some_and(|id| id.0 <= last);
@@ -250,7 +251,7 @@ mod tests {
     fn matches_btree_map() {
         for (seed, key_count) in [(1, 40), (2, 900), (3, 5_000)] {
             let (mut rows, mut model) = (RowStore::default(), BTreeMap::new());
-            let mut rng = Rng::derive(seed, 7);
+            let mut rng = Rng::derive(seed, /* stream */ 7);
             for step in 0..20_000_u64 {
                 let id = (rng.below(key_count) as i64, rng.below(2) as u32);
                 match rng.below(10) {
@@ -267,7 +268,8 @@ mod tests {
                     }
                     _ => {
                         let position = rows.find_or_insert(id);
-                        // The lock's version field serves as a payload to compare with the model.
+                        // `locked_by` is (holder, version ID at locking). Storing `step` as that
+                        // ID gives the row a payload to compare with the model.
                         let lock = Some((crate::TransactionId(0), step));
                         rows.update_at(position, |row| row.locked_by = lock);
                         model.insert(id, step);

@@ -1,10 +1,11 @@
 //! Savepoints, with PostgreSQL's semantics.
 //!
 //! A failed statement immediately rolls back to the last savepoint, and the transaction stays
-//! failed until ROLLBACK TO. Rows written or locked after the savepoint are released, also to
-//! existing waiters. Reads stay tracked.
+//! failed until ROLLBACK TO. Rows written or locked after the savepoint are released, which wakes
+//! the statements waiting for them. Reads are not undone: they still count for conflict detection.
 //!
-//! Locks in the lock table are held until the transaction ends, as in InnoDB.
+//! This releases only the locks stored in the rows themselves, as PostgreSQL stores them. Locks in
+//! the engine's separate lock table are held until the transaction ends, as in InnoDB.
 
 use super::access::{AccessKind, VersionId};
 use super::engine::Engine;
@@ -24,7 +25,8 @@ pub enum SavepointOp {
     Release(SavepointName),
 }
 
-/// Versions and row locks numbered `start_version` or higher came after the savepoint.
+/// Row versions and row locks are stamped from one counter, `Engine::last_version_id`. Those
+/// stamped `start_version` or higher came after the savepoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Savepoint {
     name: SavepointName,
@@ -36,11 +38,12 @@ impl Engine {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
             return StatementStatus::Failed(TxnError::InvalidState);
         };
-        // `ended_by_client` means that the client has committed or aborted. The database may abort the
-        // transaction earlier, which shows only in `state`.
+        // `ended_by_client` means that the client has committed or aborted. The database may abort
+        // the transaction earlier, which changes `state` but not that flag.
         if transaction.ended_by_client || transaction.active_statement.is_some() {
             return StatementStatus::Failed(TxnError::InvalidState);
         }
+        // An abort that happened between statements is reported to the next one.
         if let Some(failure) = transaction.pending_failure.take() {
             return StatementStatus::Failed(failure);
         }
@@ -90,7 +93,7 @@ impl Engine {
                 row.versions.retain(|version| {
                     let keep = version.writer != id || version.id < start_version;
                     if !keep {
-                        let (key, _) = row_id;
+                        let (key, _incarnation) = row_id;
                         undone.push((key, version.id));
                     }
                     keep
@@ -107,7 +110,8 @@ impl Engine {
             self.access_log.record(id, AccessKind::Undo(key, version_id));
         }
         for waiter in self.wait_queue.clone() {
-            // `blocker_lock_version` is the latest version ID at the time that the blocker took the row.
+            // `blocker_lock_version` is the stamp of the write or lock that the waiter is blocked
+            // on. If it came after the savepoint, it was released above.
             if let Some(active_statement) = &mut self.transactions[waiter.index()].active_statement
                 && active_statement.waits_for == Some(id)
                 && active_statement.blocker_lock_version >= start_version

@@ -7,6 +7,9 @@
 //! Every non-serializable history under snapshot isolation contains this dangerous structure, where
 //! T1 may equal T3 (Fekete et al., 2005). Aborting one of the three, preferably the pivot,
 //! suffices. Full cycles are not searched for, so some aborts are false positives.
+//!
+//! An rw edge (rw-antidependency) leads from a transaction that read a row to a concurrent one that
+//! overwrote it.
 
 use super::engine::Engine;
 use super::read_set::ReadSet;
@@ -39,6 +42,7 @@ struct RwEdges {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SsiTracker {
+    /// The reads of all tracked transactions.
     read_set: ReadSet,
     /// Sparse, since most transactions have no edges.
     edges: BTreeMap<TransactionId, RwEdges>,
@@ -188,8 +192,8 @@ impl SsiTracker {
         if !is_dangerous {
             return true;
         }
-        // The actor aborts, unless it is T1 and the pivot is still active: then the pivot is
-        // doomed.
+        // The actor aborts if it is the writer (and so the pivot) or the writer has committed.
+        // Otherwise the actor is T1 and the writer is an active pivot, which is doomed instead.
         if actor == writer || writer_commit.is_some() {
             return false;
         }
@@ -197,7 +201,8 @@ impl SsiTracker {
         true
     }
 
-    /// Pre-commit check. Dooms the pivot of each dangerous structure in which `id` is T3.
+    /// Pre-commit check: returns false if `id` is doomed. Otherwise dooms the pivot of each
+    /// dangerous structure in which `id` is T3.
     #[inline]
     pub(super) fn may_commit(&mut self, id: TransactionId, txns: &TxnTable) -> bool {
         if self.is_doomed(id) {

@@ -30,7 +30,8 @@ const LEVELS: [IsolationLevel; 3] =
 /// `2=20`. A filter is a key, a key range (`2..4`), `*`, `value:20` or `multiple-of:3`. The outcome
 /// `T2:ok` means that T2's blocked statement resumed and succeeded. In an update, `=` sets the
 /// value and `+` adds to it. The outcome `aborted` rejects a statement because its transaction has
-/// already failed; committing that transaction gives `rolled-back`.
+/// already failed; committing that transaction gives `rolled-back`. A read that finds no rows gives
+/// `none`. `lock` is SELECT FOR UPDATE.
 struct Schedule {
     engine: Engine,
     outcomes: Vec<String>,
@@ -112,13 +113,14 @@ impl Schedule {
                     };
                     let begin_result = schedule.engine.begin_read_only(levels[session], mode);
                     txns[session] = begin_result.unwrap_or(id);
-                    // BEGIN and ABORT have no output, so they borrow one that formats as `ok`.
+                    // BEGIN has no output, so it borrows one that formats as `ok`.
                     begin_result.map_or_else(StatementStatus::Failed, |_| {
                         StatementStatus::Done(StatementOutput::Savepoint)
                     })
                 }
                 "commit" => schedule.engine.commit(id),
                 "abort" => {
+                    // `committed: true` only makes the outcome format as `ok`.
                     schedule.engine.abort(id);
                     StatementStatus::Done(StatementOutput::Ended { committed: true })
                 }
@@ -379,6 +381,7 @@ struct RandomRun {
     rows: Vec<(i64, i64)>,
     /// Whether any transaction aborted on a conflict.
     had_conflict_abort: bool,
+    /// The engine's log of reads and writes.
     accesses: Vec<Access>,
     /// Key, version and value of each initial row.
     initial_versions: Vec<(i64, VersionId, i64)>,

@@ -7,10 +7,15 @@
 //!
 //! Weaker levels share the write path: a statement finds all its rows, then writes once none is
 //! locked. Among the rules of a level, `validates_reads` selects the serializable behavior above.
-//! Under `first_writer_wins`, writing a row changed since the first statement aborts the writer.
+//! Under `first_writer_wins`, each statement reads the latest commits, but writing a row changed
+//! since the first statement aborts the writer; `snapshot` keeps that statement's timestamp.
+//! Under `no_wait`, a lock conflict aborts the requester.
 //!
 //! A `RowId` is a key (`row_id.0`) and an incarnation number, which tells a reinserted row from its
 //! deleted predecessor. Inserts here reuse the deleted row, so the incarnation is always 0.
+//!
+//! A transaction's `current_key` is the key that its statement is processing or waiting for.
+//! A `Bug` is a defect that can be enabled on purpose, to test the checkers.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -33,6 +38,7 @@ impl Engine {
         mut active_statement: ActiveStatement,
     ) -> StatementStatus {
         let (rules, statement) = (self.rules(id), active_statement.statement);
+        // Writes have a read filter too: they read the rows that they target.
         let Some(filter) = read_filter(statement) else {
             return StatementStatus::Failed(TxnError::InvalidState);
         };
@@ -50,8 +56,8 @@ impl Engine {
         }
         let changes = match statement {
             Statement::Insert(key, value) => self.prepare_insert(id, key).map(|row_id| {
-                let row = (row_id, None, Some(value));
-                Vec::from([row])
+                let (old_value, new_value) = (None, Some(value));
+                Vec::from([(row_id, old_value, new_value)])
             }),
             Statement::Read(_) => Ok(Vec::new()),
             _ => self.prepare_writes(id, filter, &mut active_statement),
@@ -263,7 +269,8 @@ impl Engine {
 type RowChange = (RowId, Option<Value>, Option<Value>);
 
 enum Interruption {
-    /// The lock holder, and the version ID that marks when it locked the row.
+    /// The lock holder, and the latest version ID at the time it took the lock. IDs increase, so
+    /// this tells whether the holder's rollback to a savepoint releases the lock.
     Blocked((TransactionId, VersionId)),
     Failed(TxnError),
 }

@@ -36,8 +36,9 @@ pub(super) struct ActiveStatement {
     pub(super) result_rows: Vec<(Key, Value)>,
     pub(super) affected_rows: u32,
     pub(super) waits_for: Option<TransactionId>,
-    /// The latest version ID when the blocker (`waits_for`) took the row. It tells whether the
-    /// blocker's rollback to a savepoint releases the row.
+    /// The engine's latest version ID at the time when the blocker (`waits_for`) locked the row.
+    /// Version IDs only grow, so this tells whether the lock was taken after one of the blocker's
+    /// savepoints, in which case rolling back to that savepoint releases it.
     pub(super) blocker_lock_version: VersionId,
     /// The blocker released the row by rolling back to a savepoint.
     pub(super) lock_released: bool,
@@ -72,8 +73,9 @@ impl ActiveStatement {
 #[derive(Clone, Debug)]
 pub(super) struct Transaction {
     pub(super) level: IsolationLevel,
+    /// The snapshot's timestamp; `None` until one is taken.
     pub(super) snapshot: Option<u64>,
-    /// Overrides `snapshot` for reads.
+    /// If set, reads use this timestamp, while `snapshot` still decides write conflicts.
     pub(super) read_ts: Option<u64>,
     pub(super) state: TxnState,
     pub(super) has_writes: bool,
@@ -94,7 +96,7 @@ pub(super) struct Transaction {
     pub(super) has_failed_statement: bool,
     /// For a retry, the original transaction. Wound-wait and wait-die use its age.
     pub(super) first_attempt: Option<TransactionId>,
-    /// An abort between statements, reported to the next one.
+    /// The error of an abort that happened between statements. The next statement returns it.
     pub(super) pending_failure: Option<TxnError>,
     /// Set if declared read-only. Tracks whether the snapshot is safe from SSI anomalies.
     pub(super) read_only: Option<SnapshotSafety>,

@@ -64,9 +64,9 @@ impl TxnTable {
         self.retained.iter()
     }
 
-    /// Drops finished transactions from the front. Stops at the first one that was concurrent with
-    /// a live transaction, that is, one still active or committed after `watermark` (the oldest
-    /// active snapshot).
+    /// Drops finished transactions from the front, up to the first that may still be in a conflict.
+    /// `watermark` is the oldest active snapshot. A transaction is *live* if it is active or
+    /// committed after `watermark`; a commit is dropped only if every live snapshot includes it.
     pub(super) fn prune(&mut self, watermark: u64) {
         let is_live = |txn: &&Transaction| match txn.state {
             TxnState::Active => true,
@@ -75,7 +75,8 @@ impl TxnTable {
         };
         let snapshots = self.retained.iter().filter(is_live).filter_map(|txn| txn.snapshot);
         let horizon = snapshots.min().unwrap_or(watermark).min(watermark);
-        // Under timestamp ordering, reads at an equal timestamp still conflict.
+        // Under timestamp ordering, a committed transaction's reads still conflict with writes at
+        // the same timestamp, so it is kept until `horizon` has passed its commit.
         let is_timestamp_ordered =
             |txn: &Transaction| txn.level == IsolationLevel::CockroachSerializable;
         let can_prune = |txn: &Transaction| match txn.state {

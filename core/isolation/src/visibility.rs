@@ -5,6 +5,9 @@
 //!
 //! Rows are stored in *pages* of three parallel arrays: row IDs, latest versions and full version
 //! chains. A filter *covers* the keys that it must examine, and *matches* the rows that it selects.
+//!
+//! SSI is serializable snapshot isolation. A *planted bug* is a deliberate defect that can be
+//! switched on to test the checkers.
 
 use super::access::VersionId;
 use super::bug::{Bug, Bugs};
@@ -27,6 +30,7 @@ const ORACLE_LAG: u64 = 2;
 struct ReadView {
     reader: TransactionId,
     read_uncommitted: bool,
+    /// The latest commit timestamp that the reader sees.
     snapshot: u64,
     /// Set by `Bug::TwoOracles`.
     oracle_lags: bool,
@@ -90,7 +94,7 @@ impl Engine {
     fn read_view(&self, reader: TransactionId) -> ReadView {
         let read_uncommitted = self.rules(reader).read_policy == ReadPolicy::Uncommitted;
         let txn = &self.transactions[reader.index()];
-        // `read_ts`, if set, overrides the transaction's snapshot for reads only.
+        // If set, `read_ts` decides what reads see, while `snapshot` still decides write conflicts.
         let snapshot = txn.read_ts.or(txn.snapshot).unwrap_or(self.last_commit_ts);
         ReadView { reader, read_uncommitted, snapshot, oracle_lags: self.bugs.has(Bug::TwoOracles) }
     }
@@ -110,6 +114,7 @@ impl Engine {
         let is_visible = |version: &&Version| match self.state(version.writer) {
             _ if version.writer == reader => true,
             TxnState::Committed(commit_ts) => {
+                // The initial rows are visible to every snapshot, whatever the oracle lag.
                 commit_ts <= INITIAL_LOAD_TS || commit_ts + lag(version.writer) <= snapshot
             }
             TxnState::Active | TxnState::Aborted => false,
@@ -142,14 +147,16 @@ impl Engine {
                 scan.rows.extend(value.map(|value| (row_id.0, value)));
             }),
         }
-        // Re-inserting a still visible key yields two rows for it; order those by value.
+        // If a key was deleted and re-inserted, a reader may see both the old row, through its
+        // snapshot, and the new one. Sorting orders such pairs by value.
         if self.has_reinserted_keys {
             scan.rows.sort();
         }
         (scan.rows, scan.invisible_writers)
     }
 
-    /// Reads all rows within the filter's bounds. Fully frozen pages are copied in bulk.
+    /// Reads all rows within the filter's bounds. A page is copied in bulk if the latest version of
+    /// each row has a frozen writer and is not a delete; otherwise it is read again row by row.
     fn scan(&self, scan: &mut ScanState, capacity: usize) {
         scan.rows.reserve(capacity);
         for page @ (ids, newest, _) in self.rows.pages_between(scan.filter.bounds()) {
@@ -160,7 +167,8 @@ impl Engine {
             }));
             if !all_frozen {
                 scan.rows.truncate(previous_len);
-                self.scan_page(scan, page, |_, _| true);
+                let matches_every_row = |_: Key, _: Value| true;
+                self.scan_page(scan, page, matches_every_row);
             }
         }
     }
@@ -243,7 +251,7 @@ impl Engine {
         rows.filter(move |((key, _), _)| filter.covers_key(*key))
     }
 
-    /// Visible rows that match `filter`, in version order.
+    /// Visible rows that match `filter`, sorted by the ID of their visible version.
     pub(super) fn matching_rows(
         &self,
         id: TransactionId,
@@ -259,7 +267,8 @@ impl Engine {
         rows.into()
     }
 
-    /// Another active transaction that locks the row, and the version at which it took the lock.
+    /// Another active transaction that locks the row, with the version that it wrote or, for a lock
+    /// without a write (`locked_by`), the latest version ID when it took the lock.
     pub(super) fn lock_holder(
         &self,
         id: TransactionId,

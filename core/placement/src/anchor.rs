@@ -41,6 +41,8 @@ impl Anchor {
             working_count: 0,
         }
     }
+    /// The working bucket of a key (the paper's GETBUCKET). `(hash * n) >> 64` maps a hash to
+    /// `0..n`.
 
     fn bucket(&self, key: u64) -> u32 {
         let rehash = |bucket: u32, size: u32| {
@@ -123,7 +125,7 @@ impl Placement for Anchor {
             key = mix(key ^ 0x616e_6368);
         }
         // If rehashing found too few distinct nodes, take the rest in bucket order.
-        owners.fill(&self.working_nodes(), 0, wanted);
+        owners.fill(&self.working_nodes(), /* first */ 0, wanted);
         owners
     }
 

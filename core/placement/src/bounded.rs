@@ -51,7 +51,7 @@ impl Bounded {
         &self.ring
     }
 
-    /// Per-node capacity for a total of `keys` keys.
+    /// The most rows that one node may hold when there are `keys` rows in all.
     #[must_use]
     pub fn load_bound(&self, keys: u32) -> u32 {
         let nodes = self.loads.len().max(1) as u64;
@@ -69,7 +69,7 @@ impl Bounded {
         self.skipped_points
     }
 
-    /// The first node clockwise from `position` that satisfies `fits`.
+    /// The first node clockwise from `position` for which `fits(node, load)` holds.
     fn first_fit(
         &mut self,
         position: u64,
@@ -86,6 +86,7 @@ impl Bounded {
         None
     }
 
+    /// Assigns a key that has a single row. Returns `None` if every node has reached `bound`.
     pub fn assign_key(&mut self, position: u64, bound: u32) -> Option<NodeId> {
         let points = self.ring.points();
         let from = self.ring.successor_index(position).min(points.len());
@@ -100,7 +101,7 @@ impl Bounded {
         None
     }
 
-    /// The first row of a key reserves capacity for all its rows.
+    /// Assigns one row. The first row of a key reserves capacity for all rows with that key.
     pub fn assign_row(
         &mut self,
         position: u64,
@@ -143,7 +144,8 @@ impl Bounded {
         }
     }
 
-    /// Rebalances until `budget` is spent. Returns true when finished.
+    /// Rebalances until `budget` is spent. Returns true when finished. A forward pass over the rows
+    /// moves keys off departed nodes and onto new ones; a backward pass relieves overloaded nodes.
     pub fn rebalance(
         &mut self,
         progress: &mut RebalanceProgress,
@@ -186,7 +188,7 @@ impl Bounded {
             progress.shed_cursor -= 1;
             let (index, skipped_before) = (progress.shed_cursor, self.skipped_points);
             if progress.shed_cursor + 1 == assignments.len() {
-                // The backward pass starts here, so forget the forward pass's decisions.
+                // The backward pass may move a key again, so mark every key as not yet visited.
                 progress.group_owners.clear();
             }
             let mut groups = KeyGroups::new(keys, &mut progress.group_owners);
@@ -327,11 +329,11 @@ impl Placement for Bounded {
     }
 
     fn memory_bytes(&self) -> u64 {
-        self.ring.memory_bytes() + 4 * self.loads.len() as u64
+        self.ring.memory_bytes() + (size_of::<u32>() * self.loads.len()) as u64
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
-        // All nodes share one bound, so each gets the default weight (in hundredths).
+        // All nodes share one bound, so weights are ignored: each gets 100, which means 1.0.
         self.ring.join(&NodeSpec { weight: 100, ..spec.clone() });
         self.loads.entry(spec.node).or_default();
     }
@@ -364,7 +366,7 @@ mod tests {
     #[test]
     fn loads_are_within_bound_after_assignment_and_rebalancing() {
         for slack_percent in [10, 25, 50, 100] {
-            let mut ring = Bounded::new(1, slack_percent);
+            let mut ring = Bounded::new(/* vnodes */ 1, slack_percent);
             for number in 0..50 {
                 let name = format!("n{number}");
                 ring.join(&NodeSpec { node: NodeId(number), name: &name, weight: 100 });
@@ -395,6 +397,7 @@ mod tests {
             rebalance(&mut ring, &keys, &mut assignments);
             check(&ring, &assignments);
         }
-        assert_eq!(Bounded::new(1, 25).assign_key(5, 1), None);
+        let mut without_nodes = Bounded::new(1, 25);
+        assert_eq!(without_nodes.assign_key(/* position */ 5, /* bound */ 1), None);
     }
 }

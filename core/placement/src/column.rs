@@ -7,6 +7,7 @@
 //!
 //! The unit of I/O is a page. A row spans pages only if it is larger than one, and then shares them
 //! with no other row. Every group repeats the primary key and the row header.
+//! A group is given as a list of column indices; the key, column 0, is included even if unlisted.
 //!
 //! Index pages, caching and compression are not modelled.
 
@@ -56,8 +57,8 @@ impl Table {
         let others = group.iter().filter(|&&column| column > 0);
         let bytes = others
             .filter_map(|&column| self.column_bytes.get(column))
-            .fold(self.header_bytes.saturating_add(key), |sum, row_bytes| {
-                sum.saturating_add(*row_bytes)
+            .fold(self.header_bytes.saturating_add(key), |sum, width| {
+                sum.saturating_add(*width)
             })
             .max(1);
         let rows_per_page = page_bytes / bytes;
@@ -90,6 +91,7 @@ impl Table {
         let pages = self.groups_needed(groups, query).into_iter().map(|group| {
             let extent = self.extent(&groups[group]);
             match query.access {
+                // The `min` makes a lookup in an empty table read nothing.
                 AccessPattern::PointLookup => extent.pages_per_row.min(extent.pages),
                 AccessPattern::Scan => extent.pages,
             }
@@ -124,6 +126,7 @@ impl Table {
 mod tests {
     use super::*;
 
+    /// The columns are `id`, `name`, `bio` and `avatar`.
     fn users() -> Table {
         Table {
             column_bytes: alloc::vec![8, 40, 4_000, 30_000],

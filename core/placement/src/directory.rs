@@ -25,7 +25,7 @@ struct Entry {
 pub struct Directory {
     /// By the hash of the tenant, which is quicker to compare than its name.
     entries: BTreeMap<u64, Entry>,
-    /// (node, weight) pairs, sorted by node.
+    /// (node, weight) pairs, sorted by node. Weights are in hundredths: 100 is the default.
     nodes: Vec<(NodeId, u32)>,
 }
 
@@ -210,6 +210,7 @@ mod tests {
 
     #[test]
     fn tenants_balance_by_size_and_move_individually() {
+        // Tenant `tN` has N² keys.
         let keys: Vec<String> = (1..=20_u32)
             .flat_map(|tenant| (0..tenant * tenant).map(move |n| format!("t{tenant}:{n}")))
             .collect();

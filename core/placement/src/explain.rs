@@ -1,6 +1,8 @@
 //! Explains a key lookup step by step, for display.
 //!
-//! A key's `position` is its 64-bit hash, and a ring's *points* are its nodes' tokens.
+//! A key's `position` is its 64-bit hash; a ring's *points* are its nodes' tokens. A `Preset` is
+//! a ring compatible with libketama or Cassandra. `Layered` is composite partitioning, such as by
+//! region and then by hash.
 
 use super::ring::HashSpace;
 use super::slots::hash_tag;
@@ -10,6 +12,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// How a ring hashes keys, which may differ from `HashedKey::position`. `None` for other maps.
 #[must_use]
 pub fn hash_space(map: &PlacementMap) -> Option<HashSpace> {
     match map {

@@ -64,7 +64,7 @@ mod tests {
         // Two regions of two racks of three nodes.
         let domain_of =
             |node: NodeId| FailureDomain { region: (node.0 / 6) as u16, rack: (node.0 / 3) as u16 };
-        for strategy in [Strategy::ring(16), Strategy::Rendezvous, Strategy::Modulo] {
+        for strategy in [Strategy::ring(/* vnodes */ 16), Strategy::Rendezvous, Strategy::Modulo] {
             let mut map = PlacementMap::new(&strategy);
             for number in 0..12 {
                 let name = format!("n{number}");

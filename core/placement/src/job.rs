@@ -16,8 +16,10 @@ use shardlab_base::NodeId;
 
 /// Fewest keys placed between two budget checks.
 const MIN_BATCH: u64 = 256;
-/// Larger, because the directory strategy builds an index per batch.
+/// Replaces `MIN_BATCH` for the directory strategy (an explicit table from tenant to node), which
+/// builds an index per batch.
 const MIN_DIRECTORY_BATCH: u64 = 65_536;
+/// Work per key for `fit_to_keys`, which chooses range split points or assigns tenants to nodes.
 const FIT_COST_PER_KEY: u64 = 16;
 
 #[derive(Clone, Debug)]
@@ -153,6 +155,7 @@ impl PlacementJob {
             return;
         };
         let mut groups = KeyGroups::new(&self.keys, group_owners);
+        // A position is a key's hash on the ring.
         let (positions, total) = (self.keys.positions(), self.keys.len());
         let bound = bounded.load_bound(total as u32);
         while self.assignments.len() < total && *budget > 0 {
@@ -212,6 +215,7 @@ fn join_next(map: &mut PlacementMap, nodes: &[(Rc<str>, u32)], next: &mut usize)
         false => (*next, (*next + 1).min(nodes.len())),
     };
     let specs: Vec<NodeSpec<'_>> = (from..to).map(spec).collect();
+    // Any table rebuild is deferred to `Stage::BuildTable`.
     map.join_deferred(&specs);
     *next = to;
     map.membership_change_cost()

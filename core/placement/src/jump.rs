@@ -16,6 +16,7 @@ pub fn jump(mut key: u64, buckets: u32) -> u32 {
     let (mut bucket, mut next) = (0_u32, 0_u64);
     while next < u64::from(buckets) {
         bucket = next as u32;
+        // The paper's linear congruential generator; its top 31 bits set the next jump's length.
         key = key.wrapping_mul(2_862_933_555_777_941_757).wrapping_add(1);
         let step = (1_u64 << 31) as f64 / ((key >> 33) + 1) as f64;
         next = ((f64::from(bucket) + 1.0) * step) as u64;
@@ -49,7 +50,7 @@ impl Placement for Jump {
             owners.add(self.nodes[jump(key, len) as usize]);
             key = mix(key ^ 0x6a75_6d70); // The salt is "jump" in ASCII.
         }
-        // If rehashing found too few distinct nodes, take the rest in bucket order.
+        // If rehashing found too few distinct nodes, take the rest in order from bucket 0.
         owners.fill(&self.nodes, 0, count);
         owners
     }

@@ -47,7 +47,7 @@ impl KeySetBuilder {
         self.set.is_empty()
     }
 
-    /// Returns false if the key would exceed `MAX_KEY_BYTES`.
+    /// Returns false, adding nothing, if the total size would exceed `MAX_KEY_BYTES`.
     pub fn push(&mut self, key: &[u8]) -> bool {
         let set = &mut self.set;
         if set.bytes.len() + key.len() > MAX_KEY_BYTES {
@@ -71,7 +71,7 @@ impl KeySetBuilder {
         let mut sorted_sample: Vec<u32> = (0..set.len() as u32).step_by(step).collect();
         sorted_sample.sort_unstable_by(|a, b| set.key(*a as usize).cmp(set.key(*b as usize)));
         set.sorted_sample = sorted_sample;
-        // Equal keys have equal hashes.
+        // Count duplicates by hash, ignoring the rare 64-bit collisions.
         let mut positions = set.positions.clone();
         positions.sort_unstable();
         for duplicates in positions.chunk_by(|a, b| a == b) {

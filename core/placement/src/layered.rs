@@ -23,6 +23,7 @@ pub enum PartitionMethod {
     Hash(u32),
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(PartitionMethod {
     0 List(values),
     1 Range(bounds),
@@ -114,8 +115,8 @@ impl Layered {
         number % self.table.partition_owners().len()
     }
 
-    /// Counts the nodes that a key range can touch. A level is pruned if its column is in the
-    /// bounds' common prefix.
+    /// Counts the nodes that the key range `from..to` can touch. If a level's column is among the
+    /// leading parts that both bounds share, only one partition of that level can match.
     #[must_use]
     pub fn nodes_in_range(&self, from: &[u8], to: &[u8]) -> usize {
         let common_prefix = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));

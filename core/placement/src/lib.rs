@@ -17,8 +17,11 @@
 //! | `List`, `Layered` | by policy | search | values |
 //! | `Directory` | by policy | search | one entry per tenant |
 //!
-//! N is the number of nodes and V the number of virtual nodes per node. `Skeleton` is hierarchical
-//! rendezvous hashing, and `Layered` is composite partitioning, such as by region and then by hash.
+//! N is the number of nodes and V the number of virtual nodes per node. "Slightly more" is relative
+//! to 1/(N+1), and "by policy" means that keys move only when they are reassigned.
+//!
+//! `Skeleton` is hierarchical rendezvous hashing, and `Layered` is composite partitioning, such as
+//! by region and then by hash.
 //!
 //! Invariant: placement is deterministic. The same sequence of joins and leaves gives the same
 //! owners.
@@ -95,7 +98,8 @@ use shardlab_base::hash::HashFunction;
 /// Sentinel for a key, slot or partition that no node owns. `WORLD` is never a real node's ID.
 pub const NO_OWNER: NodeId = NodeId::WORLD;
 
-/// Limits the search for distinct replicas by rehashing; any still missing are taken in node order.
+/// Some strategies find further replicas by rehashing the key until it maps to a new node. After
+/// this many attempts per replica, they take the remaining replicas in node order.
 const REHASH_ATTEMPTS_PER_REPLICA: usize = 64;
 
 /// A node as placement strategies see it.

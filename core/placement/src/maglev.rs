@@ -4,7 +4,7 @@
 //! `offset`, `offset + skip` and so on, modulo the size, which is prime so that every slot is
 //! visited. Equally weighted nodes differ by at most one slot; a node of half the weight misses
 //! every other turn. A membership change rebuilds the table and moves slightly more slots than
-//! necessary; the excess share shrinks in larger tables.
+//! necessary; the larger the table, the smaller the fraction that moves needlessly.
 
 use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::string::String;
@@ -71,7 +71,8 @@ impl TableBuilder {
         }
     }
 
-    /// `USE_BITMAP` selects the bitmap. Loop state is copied to locals to keep it in registers.
+    /// With `USE_BITMAP`, probes read `occupied` instead of `table`. Loop state is copied to locals
+    /// to keep it in registers.
     fn fill_slots<const USE_BITMAP: bool>(&mut self, work_budget: &mut u64) -> bool {
         let Self { table, occupied, skips, weights, next_slots, credit, .. } = self;
         let (size, max_weight, equal_weights) =
@@ -211,6 +212,7 @@ impl Placement for Maglev {
     fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         if !self.table.is_empty() {
+            // `position` is the key's hash.
             let first = (key.position % u64::from(self.size)) as usize;
             // Further replicas go to the next distinct nodes in the table.
             owners.fill(&self.table, first, count.min(self.nodes.len()));
@@ -228,7 +230,9 @@ impl Placement for Maglev {
     }
 
     fn memory_bytes(&self) -> u64 {
-        4 * self.table.len() as u64 + 4 * self.nodes.len() as u64
+        // A modelled size, not this struct's: one node ID per slot and one per node.
+        let node_id_bytes = 4;
+        node_id_bytes * (self.table.len() + self.nodes.len()) as u64
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {

@@ -38,6 +38,7 @@ pub enum PlacementMap {
     Bounded(Bounded),
     /// AnchorHash.
     Anchor(Anchor),
+    /// A fixed number of hash slots, each assigned to a node, as in Redis Cluster.
     Slots(Slots),
     Range(Range),
     List(List),
@@ -90,9 +91,9 @@ impl PlacementMap {
         map
     }
 
-    /// Whether `count` initial nodes should join at once. Maglev then builds its table only once,
-    /// and a preset ring can space its tokens (points) evenly. A plain ring sorts only once, but
-    /// cannot be interrupted, so it must be small.
+    /// Whether `count` initial nodes should join in one batch instead of one by one. Maglev then
+    /// builds its table only once, and a preset ring can space its tokens (points) evenly. A plain
+    /// ring sorts its points only once, but that cannot be spread over frames, so it must be small.
     #[must_use]
     pub fn prefers_batch_join(&self, count: usize) -> bool {
         match self {
@@ -101,7 +102,8 @@ impl PlacementMap {
         }
     }
 
-    /// Leaves a Maglev table rebuild to `advance_rebuild`; lookups are invalid until that returns true.
+    /// Adds nodes, but leaves the rebuild of a Maglev table to `advance_rebuild`. Lookups are
+    /// invalid until that returns true.
     pub fn join_deferred(&mut self, specs: &[NodeSpec<'_>]) {
         match self {
             Self::Maglev(maglev) => maglev.join_deferred(specs),
@@ -132,7 +134,7 @@ impl PlacementMap {
     #[must_use]
     pub fn lookup_cost(&self) -> u64 {
         match self {
-            // One visit per node. The map stores 16 bytes per node, which gives their count.
+            // One visit per node. Each node takes 16 bytes, so the quotient is the node count.
             Self::Rendezvous(_) => self.memory_bytes() / 16 + LOOP_OVERHEAD,
             Self::MultiProbe(probe) => TABLE_LOOKUP * u64::from(probe.probes()) + LOOP_OVERHEAD,
             Self::Skeleton(_) | Self::Jump(_) | Self::Anchor(_) => REHASH_LOOKUP,
@@ -234,8 +236,8 @@ impl PlacementMap {
     }
 
     /// Nodes in the key's order of preference. Rings go clockwise and omit nodes without points.
-    /// Other strategies list the key's owners, then the remaining nodes by rendezvous hash, whose
-    /// order does not change when another node joins or leaves.
+    /// Other strategies list the key's owners, then the rest of `nodes` by rendezvous hash, so that
+    /// their relative order survives joins and leaves.
     #[must_use]
     pub fn preference_list(
         &self,

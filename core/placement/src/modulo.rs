@@ -16,6 +16,7 @@ impl Placement for Modulo {
         let mut owners = Owners::NONE;
         let len = self.nodes.len() as u64;
         if len > 0 {
+            // `position` is the key's hash. Further replicas go on the next nodes, wrapping around.
             owners.fill(&self.nodes, (key.position % len) as usize, count);
         }
         owners

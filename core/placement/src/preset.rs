@@ -35,6 +35,7 @@ pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
     points
 }
 
+/// A ring that places nodes as the real system selected by its `HashSpace` does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PresetRing {
     ring: Ring,

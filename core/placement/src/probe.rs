@@ -1,6 +1,7 @@
 //! Multi-probe consistent hashing (Appleton and O'Reilly, 2015).
 //!
-//! Each node has one point. A key probes k positions, and the probe closest to its successor wins.
+//! Each node has one point on a hash ring. A key probes k positions and belongs to the node whose
+//! point follows any of them most closely.
 //! Peak load is about 1 + 1/(k-1) times the mean.
 
 use super::ring::Ring;
@@ -24,7 +25,8 @@ const PROBE_STRIDE: u64 = 0x9e37_79b9_7f4a_7c15;
 impl MultiProbe {
     #[must_use]
     pub fn new(probes: u32) -> Self {
-        Self { ring: Ring::new(1).with_index_bits(INDEX_BITS), probes: probes.max(1) }
+        let points_per_node = 1;
+        Self { ring: Ring::new(points_per_node).with_index_bits(INDEX_BITS), probes: probes.max(1) }
     }
 
     #[must_use]
@@ -32,7 +34,7 @@ impl MultiProbe {
         self.probes
     }
 
-    /// The points by position.
+    /// Each node's ring position, in ascending order.
     #[must_use]
     pub fn points(&self) -> &[(u64, NodeId)] {
         self.ring.points()
@@ -43,7 +45,7 @@ impl MultiProbe {
         (0..SHARE_SAMPLES).filter_map(|number| self.ring.owner_at(self.best_probe(mix(number))))
     }
 
-    /// The probe position closest to its successor.
+    /// Of the probes derived from a key's hash `position`, the one closest to the next node point.
     #[must_use]
     pub fn best_probe(&self, position: u64) -> u64 {
         let (mut best_distance, mut best_position) = (u64::MAX, position);

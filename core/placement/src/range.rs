@@ -24,7 +24,7 @@ pub struct Range {
     nodes: Vec<(NodeId, u32)>,
     /// Sorted key sample for estimating range sizes.
     sample: Rc<Vec<Rc<[u8]>>>,
-    /// Used for the initial split.
+    /// Number of ranges that `fit_to_keys` creates for each node.
     ranges_per_node: usize,
 }
 
@@ -54,7 +54,7 @@ impl Range {
         &self.partitions
     }
 
-    /// The range that a key belongs to.
+    /// Index of the range that a key belongs to.
     #[must_use]
     pub fn find(&self, key: &[u8]) -> usize {
         self.partitions.partition_point(|partition| &*partition.start <= key).saturating_sub(1)
@@ -180,7 +180,8 @@ impl Range {
         sizes
     }
 
-    /// Moves ranges or their tails from the fullest nodes until `node` has its share.
+    /// Moves ranges or their tails from the fullest nodes until `node` has its quota, which is
+    /// proportional to its weight. Sizes, loads and quotas count sample keys.
     fn rebalance_onto(&mut self, node: NodeId) {
         if self.sample.is_empty() {
             return;
@@ -277,6 +278,7 @@ impl Placement for Range {
         assignments.extend(self.find_all(keys, key_indexes).map(node));
     }
 
+    /// The node's share of the number of ranges, whatever their sizes, in parts per million.
     fn share_ppm(&self, node: NodeId) -> u32 {
         let owned =
             self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
@@ -284,7 +286,7 @@ impl Placement for Range {
     }
 
     fn memory_bytes(&self) -> u64 {
-        // Each range is charged a fixed 12 bytes plus its start key.
+        // A modelled size, not a measured one: 12 bytes per range plus its start key.
         self.partitions.iter().map(|partition| 12 + partition.start.len() as u64).sum()
     }
 

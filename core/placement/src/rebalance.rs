@@ -19,7 +19,7 @@ pub struct Member<G> {
     pub capacity: u32,
 }
 
-/// How many shards a group should have.
+/// A group's proportional share of the shards, before deciding which way to round it.
 #[derive(Clone, Copy, Debug)]
 struct Quota<G> {
     group: G,
@@ -63,10 +63,12 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
     quotas
 }
 
-/// Returns each shard's new owner; all `None` if no group has capacity.
+/// `owners` holds each shard's current group, if any. Returns each shard's new owner; all `None` if
+/// no group has capacity.
 #[must_use]
 pub fn rebalance<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> Vec<Option<G>> {
     let mut unfilled_quotas = quotas(owners, members);
+    // Each group keeps its shards up to its quota. The other shards then fill the open quotas.
     let mut after: Vec<Option<G>> = owners
         .iter()
         .map(|owner| {
@@ -118,8 +120,9 @@ mod tests {
         // Includes unassigned shards and owners that are no longer members.
         let owner = |rng: &mut Rng| Some(rng.below(groups + 2) as u32).filter(|group| *group > 0);
         let owners = (0..rng.between(1, max_shards)).map(|_| owner(rng)).collect();
+        let half_ppm = 500_000;
         let capacities: Vec<u32> = (0..groups)
-            .map(|_| if rng.bernoulli(500_000) { 1 } else { rng.below(4) as u32 })
+            .map(|_| if rng.bernoulli(half_ppm) { 1 } else { rng.below(4) as u32 })
             .collect();
         (owners, members(&capacities))
     }
@@ -146,7 +149,7 @@ mod tests {
 
     #[test]
     fn moves_are_minimal() {
-        let mut rng = Rng::derive(7, 1);
+        let mut rng = Rng::derive(/* seed */ 7, /* stream */ 1);
         let mut moved = 0;
         for _ in 0..400 {
             let (before, members) = random_case(&mut rng, 6, 3);
@@ -164,7 +167,7 @@ mod tests {
 
     #[test]
     fn result_is_fair_and_order_independent() {
-        let mut rng = Rng::derive(7, 2);
+        let mut rng = Rng::derive(/* seed */ 7, /* stream */ 2);
         for _ in 0..300 {
             let (before, mut members) = random_case(&mut rng, 200, 12);
             if members.iter().all(|member| member.capacity == 0) {

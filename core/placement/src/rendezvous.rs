@@ -61,6 +61,7 @@ pub fn score(bits: u64, weight: u32) -> f64 {
 /// Returns false only if this hash and weight certainly score below `score`, without computing a
 /// logarithm: -ln(u) ≥ 1 - u, so they score at most w / (1 - u). The extra factor absorbs rounding.
 fn may_reach(bits: u64, weight: u32, score: f64) -> bool {
+    // `!bits` is about 2^64 · (1 - u). Halving it makes it fit in an `i64`.
     let one_minus_u = (!bits >> 1) as i64 as f64 / (1_u64 << 63) as f64;
     f64::from(weight) * 1.000_001 >= score * one_minus_u
 }
@@ -81,7 +82,7 @@ pub struct Rendezvous {
 impl Rendezvous {
     /// The `count` highest-scoring nodes, best first.
     fn top_nodes(&self, position: u64, count: usize) -> Owners {
-        // (score, hash as tie-breaker, node), in descending order.
+        // (score, hash as tie-breaker, node), in descending order. Empty entries score -1.
         let mut best: [(f64, u64, NodeId); Owners::MAX] = [(-1.0, 0, NO_OWNER); Owners::MAX];
         let wanted = count.min(self.nodes.len()).min(Owners::MAX);
         if wanted == 0 {
@@ -131,7 +132,8 @@ impl Placement for Rendezvous {
         (!self.nodes.is_empty()).then_some(best)
     }
 
-    /// Hashes a batch of keys per node for instruction-level parallelism.
+    /// Appends the owner of each key in `range`. Each node scores a whole batch of keys at a time,
+    /// because the CPU can overlap these independent hashes.
     fn place_keys(
         &self,
         keys: &KeySet,
@@ -204,7 +206,8 @@ mod tests {
     fn score_bound_never_skips_a_winner() {
         for round in 0..200_000_u64 {
             let (hash_a, hash_b) = (mix(round), mix(round ^ 0x5a5a_0000));
-            // Include variates near 1 and near each other, where scores are close.
+            // Include hashes whose u is near 1, where the bound is tightest, and nearly equal
+            // hashes.
             let hash_a = if round % 3 == 0 { !(hash_a >> (round % 64)) } else { hash_a };
             let hash_b = if round % 5 == 0 { hash_a.wrapping_add(round % 7) } else { hash_b };
             let (weight_a, weight_b) = (1 + (round % 300) as u32, 1 + (round % 7_000) as u32);
@@ -222,6 +225,7 @@ mod tests {
         let mut keys = KeySetBuilder::default();
         assert!(texts.iter().all(|text| keys.push(text.as_bytes())));
         let keys = keys.finish();
+        // `weight` is that of n2. The others have 100, so this covers equal and unequal weights.
         for weight in [100, 200] {
             let mut nodes = Rendezvous::default();
             let mut assignments = Vec::new();

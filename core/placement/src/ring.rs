@@ -27,7 +27,7 @@ pub enum HashSpace {
     Md5,
     /// The first four MD5 bytes, little-endian, as in libketama.
     Ketama,
-    /// Cassandra's `Murmur3Partitioner`, with evenly spaced initial tokens.
+    /// Cassandra's `Murmur3Partitioner`. Only keys are hashed; `PresetRing` assigns node tokens.
     Cassandra,
     /// Cassandra's older, MD5-based `RandomPartitioner`.
     CassandraRandom,
@@ -238,7 +238,7 @@ impl Ring {
     /// Rebuilds the index and appends the sentinel. The caller must have popped the old sentinel.
     fn rebuild_index(&mut self) {
         let len = self.entries.len();
-        // Two to four buckets per point, so most lookups need no scan.
+        // Two to four buckets per point, so most lookups need no scan, but at most 2^24 buckets.
         let bits = (usize::BITS - len.leading_zeros() + 1).clamp(self.min_index_bits, 24);
         self.shift = 64 - bits;
         self.index = Vec::with_capacity(1 << bits);
@@ -292,7 +292,7 @@ impl Ring {
             self.entries[from + point_index] = *point;
             end = from;
         }
-        // Shift each bucket by the number of new points before it.
+        // Advance each bucket's entry index by the number of new points in earlier buckets.
         for (point_index, point) in points.iter().enumerate() {
             let from = (point.0 >> self.shift) as usize + 1;
             let next = points.get(point_index + 1);
@@ -301,12 +301,13 @@ impl Ring {
                 *entry += point_index as u32 + 1;
             }
         }
-        let len = self.entries.len() - 1;
-        self.entries[len] = (u64::MAX, self.entries[0].1);
+        let sentinel_index = self.entries.len() - 1;
+        self.entries[sentinel_index] = (u64::MAX, self.entries[0].1);
     }
 }
 
 /// `vnodes` scaled by `weight`, which is a percentage, and rounded to the nearest integer.
+/// Every node gets at least one point and at most 100,000.
 #[must_use]
 pub fn point_count(vnodes: u32, weight: u32) -> u32 {
     ((u64::from(vnodes) * u64::from(weight) + 50) / 100).clamp(1, 100_000) as u32

@@ -108,7 +108,8 @@ impl Placement for Skeleton {
         }
         // Rehashing kept hitting the same nodes, so take any missing owners in leaf order.
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, ..)| *node).collect();
-        owners.fill(&nodes, 0, wanted);
+        let first_leaf = 0;
+        owners.fill(&nodes, first_leaf, wanted);
         owners
     }
 

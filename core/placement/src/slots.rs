@@ -1,7 +1,7 @@
 //! Fixed hash slots (logical shards): a key's slot never changes, only the slot's owner.
 //!
-//! Redis Cluster uses 16,384 slots and CRC16, with `{tag}` to co-locate keys. Routers store two
-//! bytes per slot.
+//! Redis Cluster uses 16,384 slots and CRC16, with `{tag}` to co-locate keys. The memory cost of
+//! the routing table is modelled as two bytes per slot, for the owner's ID.
 
 use super::table::PartitionTable;
 use super::{HashedKey, NodeSpec, Owners, Placement};

@@ -16,6 +16,7 @@ pub enum Strategy {
         vnodes: u32,
         space: HashSpace,
     },
+    /// A ring whose points are given explicitly instead of being hashed.
     ManualRing {
         /// Node names and ring positions.
         points: Rc<[(Rc<str>, u64)]>,
@@ -59,10 +60,10 @@ pub enum Strategy {
     },
     /// List partitioning on the first colon-separated part of the key.
     List {
-        /// Values, each with the name of its node.
+        /// Each listed value of that part, with the name of the node that stores its keys.
         values: Rc<[(Rc<str>, Rc<str>)]>,
     },
-    /// Composite partitioning.
+    /// Composite partitioning: each level subdivides the partitions of the previous one.
     Layered {
         /// The levels, the outermost first.
         levels: Rc<[PartitionLevel]>,
@@ -153,6 +154,7 @@ impl Strategy {
                 incremental(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP)
             }
             // A lookup skips full nodes, whose number grows with the inverse square of the slack.
+            // The factor 1,000 sets the estimate to 10 skipped nodes at 10% slack.
             Self::Bounded { vnodes, slack_percent } => {
                 let skipped_nodes = 1_000 / u64::from(*slack_percent).pow(2).max(1);
                 incremental(
@@ -168,6 +170,7 @@ impl Strategy {
             Self::Skeleton { .. } | Self::Jump | Self::Anchor { .. } => {
                 incremental(nodes + CHANGE_OVERHEAD, REHASH_LOOKUP)
             }
+            // A change is budgeted as two visits to every slot.
             Self::Slots { count, .. } => {
                 incremental(2 * u64::from(*count) + CHANGE_OVERHEAD, TABLE_LOOKUP)
             }

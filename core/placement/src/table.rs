@@ -7,7 +7,7 @@ use shardlab_base::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionTable {
     partition_owners: Vec<NodeId>,
-    /// (node, weight) pairs, in join order.
+    /// (node, weight) pairs, in join order. Weights are relative to each other.
     nodes: Vec<(NodeId, u32)>,
 }
 
@@ -171,6 +171,6 @@ mod tests {
         table.leave(NodeId(1));
         table.leave(NodeId(2));
         assert_eq!(table.owner_of(5), None);
-        assert!(PartitionTable::new(0).owners(0, 3).is_empty());
+        assert!(PartitionTable::new(0).owners(/* partition */ 0, /* count */ 3).is_empty());
     }
 }

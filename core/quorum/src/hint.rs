@@ -138,10 +138,9 @@ mod tests {
 
     #[test]
     fn matches_bounded_list_with_ttl() {
-        // Total hints expired, rejected and acknowledged.
-        let mut coverage = [0; 3];
+        let (mut total_expired, mut total_rejected, mut total_delivered) = (0, 0, 0);
         for seed in 0..300 {
-            let mut rng = Rng::derive(seed, 6);
+            let mut rng = Rng::derive(seed, /* stream */ 6);
             let (capacity, ttl) = (rng.between(1, 8) as usize, Duration(rng.between(20, 200)));
             let mut hints = HintStore::new(capacity, ttl);
             let mut model: Vec<(u64, NodeId, Time)> = Vec::new();
@@ -171,19 +170,21 @@ mod tests {
                         assert!(for_node.take(2).map(|(id, ..)| *id).eq(pending_ids));
                     }
                     _ => {
+                        // `payload` is also the iteration number, so no higher ID has been issued.
                         let id = rng.below(payload + 1);
                         model.retain(|(hint_id, ..)| *hint_id != id);
                         let acknowledged = hints.remove_delivered(id);
                         assert_eq!(acknowledged, model.len() < previous_len);
-                        coverage[2] += u64::from(acknowledged);
+                        total_delivered += u64::from(acknowledged);
                     }
                 }
                 assert_eq!((hints.len(), hints.is_empty()), (model.len(), model.is_empty()));
             }
             assert_eq!((hints.expired, hints.rejected), (expired, rejected), "seed {seed}");
-            coverage[0] += expired;
-            coverage[1] += rejected;
+            total_expired += expired;
+            total_rejected += rejected;
         }
+        let coverage = [total_expired, total_rejected, total_delivered];
         assert!(coverage.iter().all(|count| *count > 100), "{coverage:?}");
     }
 }

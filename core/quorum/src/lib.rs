@@ -11,7 +11,7 @@
 //! - `preference`: replica placement and sloppy quorums.
 //! - `hint`: hinted handoff.
 //!
-//! Messaging, tombstones and their grace period belong to the lab.
+//! Messaging, tombstones and their grace period are in `shardlab-lab-quorum`.
 //!
 //! Invariant: no I/O, clock or RNG. Callers pass in the time.
 //!

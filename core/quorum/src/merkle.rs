@@ -160,6 +160,7 @@ mod tests {
             assert_eq!(left.root() == right.root(), expected.is_empty(), "seed {seed}");
             differing_leaves += expected.len();
         }
+        // Guard against a vacuous test in which the trees hardly ever differ.
         assert!(differing_leaves > 500, "{differing_leaves}");
     }
 

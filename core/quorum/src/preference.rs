@@ -87,7 +87,7 @@ mod tests {
     fn placement_matches_greedy_model() {
         let (mut reused_racks, mut undersized_regions) = (0, 0);
         for seed in 0..2_000 {
-            let mut rng = Rng::derive(seed, 8);
+            let mut rng = Rng::derive(seed, /* stream */ 8);
             let nodes = rng.between(1, 12);
             let locations: Vec<NodeLocation> = (0..nodes)
                 .map(|_| NodeLocation { region: rng.below(2) as u32, rack: rng.below(3) as u32 })
@@ -143,6 +143,7 @@ mod tests {
         let targets = preference.sloppy_targets(|node| node.0 > 1 && node.0 != 3);
         let expected = [(NodeId(0), Some(NodeId(4))), (NodeId(1), None), (NodeId(2), None)];
         assert_eq!(targets, expected);
-        assert!(preference.sloppy_targets(|_| true).iter().all(|(_, fallback)| fallback.is_none()));
+        let all_up = |_| true;
+        assert!(preference.sloppy_targets(all_up).iter().all(|(_, fallback)| fallback.is_none()));
     }
 }

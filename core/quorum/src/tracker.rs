@@ -13,7 +13,7 @@ use shardlab_base::NodeId;
 pub enum QuorumStatus {
     Pending = 0,
     Reached = 1,
-    /// Too many replicas have failed.
+    /// So many replicas have failed that the quorum can no longer be reached.
     Unreachable = 2,
 }
 
@@ -117,14 +117,14 @@ mod tests {
     fn ignores_duplicate_and_unsolicited_responses() {
         let mut status_counts = [0; 3];
         for seed in 0..2_000 {
-            let mut rng = Rng::derive(seed, 3);
+            let mut rng = Rng::derive(seed, /* stream */ 3);
             let (nodes, required) = (rng.between(1, 5) as u32, rng.between(1, 6) as usize);
             let mut tracker: QuorumTracker<u32> =
                 QuorumTracker::new((0..nodes).map(NodeId), required);
             // Whether each node's first response was a success.
             let mut model: BTreeMap<u32, bool> = BTreeMap::new();
             for _ in 0..12 {
-                // Some of the seven nodes were never contacted. The probability is in ppm.
+                // Only IDs below `nodes` were contacted. 60 % (600,000 ppm) of responses succeed.
                 let (node, succeeds) = (rng.below(7) as u32, rng.bernoulli(600_000));
                 if node < nodes {
                     model.entry(node).or_insert(succeeds);
@@ -153,10 +153,12 @@ mod tests {
     fn read_repair_converges_stale_replicas() {
         let mut repaired = 0;
         for seed in 0..500 {
-            let mut rng = Rng::derive(seed, 4);
+            let mut rng = Rng::derive(seed, /* stream */ 4);
             let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             let mut received_writes: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
             for write in 0..rng.below(5) as u32 {
+                // Each write has its own writer and an empty causal context, so all are concurrent.
+                // It reaches each replica with a probability of 50 % (500,000 ppm).
                 let mut update = Siblings::default();
                 update.write(&VersionVector::default(), Actor(u64::from(write)), write);
                 for index in 0..3 {

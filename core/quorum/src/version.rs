@@ -150,9 +150,10 @@ impl<V: Clone> Siblings<V> {
     /// Last write wins: silently discards all but the highest-ranked value. All replicas must use
     /// the same `rank`.
     ///
-    /// Call this after every write and merge, and write with an empty context. Otherwise a
-    /// low-ranked value could causally supersede a high-ranked one. A replica that had already
-    /// discarded a middle-ranked value would then keep the low one, and the others the middle one.
+    /// Call this after every write and merge, and write with an empty context. Otherwise replicas
+    /// can diverge: suppose a write of rank 5 causally supersedes one of rank 9, and a write of
+    /// rank 7 is concurrent. A replica that has already discarded 7 in favor of 9 ends up with 5,
+    /// while the others keep 7.
     pub fn resolve_lww<K: Ord>(&mut self, rank: impl Fn(&V) -> K) {
         let ranked = self.values.iter().map(|(dot, value)| (rank(value), *dot));
         let Some((_, winner)) = ranked.max() else { return };
@@ -188,6 +189,9 @@ mod tests {
     use alloc::collections::{BTreeMap, BTreeSet};
     use shardlab_base::Rng;
 
+    /// A probability of 50 %, in parts per million.
+    const ONE_HALF_PPM: u32 = 500_000;
+
     /// Reference model: the explicit causal history of each write.
     type Histories = BTreeMap<u32, BTreeSet<u32>>;
 
@@ -211,7 +215,7 @@ mod tests {
         let (mut max_siblings, mut superseded) = (0, 0);
         // Actors are clients, so each has seen its own writes.
         for seed in 0..2_000 {
-            let mut rng = Rng::derive(seed, 1);
+            let mut rng = Rng::derive(seed, /* stream */ 1);
             let mut histories = Histories::new();
             let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             let mut model: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
@@ -268,12 +272,11 @@ mod tests {
     #[test]
     fn merge_is_commutative_and_idempotent() {
         for seed in 0..500 {
-            let mut rng = Rng::derive(seed, 2);
+            let mut rng = Rng::derive(seed, /* stream */ 2);
             let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             for write in 0..12 {
                 let (index, from) = (rng.below(3) as usize, rng.below(3) as usize);
-                // The probability is in parts per million.
-                let context = if rng.bernoulli(500_000) {
+                let context = if rng.bernoulli(ONE_HALF_PPM) {
                     replicas[from].context().clone()
                 } else {
                     VersionVector::default()
@@ -370,13 +373,13 @@ mod tests {
     #[test]
     fn lww_converges_to_maximum() {
         for seed in 0..1_000 {
-            let mut rng = Rng::derive(seed, 9);
+            let mut rng = Rng::derive(seed, /* stream */ 9);
             let mut replicas: Vec<Siblings<Ranked>> = alloc::vec![Siblings::default(); 3];
             let mut received_writes: Vec<BTreeMap<Dot, u64>> = alloc::vec![BTreeMap::new(); 3];
             let mut clocks = [0; 3];
             for write in 0..30 {
                 let (index, from) = (rng.below(3) as usize, rng.below(3) as usize);
-                if rng.bernoulli(500_000) {
+                if rng.bernoulli(ONE_HALF_PPM) {
                     // Skewed timestamps with frequent ties, monotonic per actor.
                     clocks[index] += rng.below(3);
                     let value = (clocks[index], write);

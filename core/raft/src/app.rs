@@ -56,7 +56,8 @@ impl<A: App> Replica<A> {
         &mut self.node
     }
 
-    /// For reads that build an index lazily. Only the log may change the logical contents.
+    /// Mutable access for reads that lazily build a lookup structure inside the state. Only applied
+    /// log entries may change the state's logical contents.
     pub fn state_mut(&mut self) -> &mut A::State {
         &mut self.state
     }
@@ -97,7 +98,8 @@ impl<A: App> Replica<A> {
     /// Compacts a log larger than `max_log_bytes`, unless a follower is catching up from it.
     /// Unapplied entries always stay.
     pub fn maybe_compact(&mut self, max_log_bytes: u64, ctx: &mut NodeContext<'_, A>) {
-        // The entries retained for slow followers must not trigger the next snapshot immediately.
+        // Compaction keeps `retained_entries` entries for slow followers. These alone may exceed
+        // the size limit, so also require more than that many entries since the last snapshot.
         let applied_since_snapshot = self.applied.0.saturating_sub(self.snapshot_index.0);
         if self.node.log().bytes() > max_log_bytes
             && applied_since_snapshot > self.node.config().retained_entries

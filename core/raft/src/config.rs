@@ -24,7 +24,7 @@ pub struct Config {
     pub max_inflight_appends: u32,
     /// Limit per follower.
     pub max_inflight_bytes: u64,
-    /// A single entry may exceed this limit.
+    /// Limit per append message. A single entry may exceed it.
     pub max_append_bytes: u64,
     /// Proposals are rejected only once the uncommitted entries already exceed this size, so a
     /// single larger proposal can still commit.
@@ -32,6 +32,7 @@ pub struct Config {
     pub snapshot_chunk_bytes: u64,
     /// Entries kept before the snapshot index on compaction, for slow followers.
     pub retained_entries: u64,
+    /// Deliberately planted defects, which show that the invariant checkers catch them.
     pub bugs: Bugs,
 }
 

@@ -26,7 +26,7 @@ pub struct HardState {
     pub vote: Option<NodeId>,
 }
 
-/// Persistent state. The default is a disk formatted for an initial member.
+/// Persistent state. The default is the empty, formatted disk of a founding member of the group.
 #[derive(Clone, Debug)]
 pub struct Durable<P: Payload> {
     /// `None` on an unformatted disk.
@@ -42,7 +42,7 @@ pub struct Durable<P: Payload> {
 pub struct Corruption {
     pub hard_state: bool,
     pub snapshot: bool,
-    /// Sorted.
+    /// Log indexes of the corrupt entries, in ascending order.
     pub entries: Vec<Index>,
 }
 
@@ -90,13 +90,14 @@ impl<P: Payload> Durable<P> {
         if snapshot {
             disk.snapshot = None;
             if disk.log.base().index > Index(0) {
-                // The compacted prefix is gone, so the remaining entries are unusable.
+                // Entries up to the log's `base` were only in the snapshot; later ones need them.
                 disk.log.reset(EntryId::default());
                 data_lost = true;
             }
         }
         let snapshot_last =
             disk.snapshot.as_ref().map_or(EntryId::default(), |snapshot| snapshot.last_included);
+        // Corrupt entries that the snapshot covers can be compacted away without loss.
         if entries.first().is_some_and(|index| *index <= snapshot_last.index)
             && disk.log.contains(snapshot_last)
         {
@@ -216,7 +217,7 @@ impl<P: Payload> Write<P> {
             Self::Append { hard_state, prev, entries } => {
                 durable.set_hard_state(hard_state);
                 // A crash may keep this write but lose the earlier one that held `prev`. Writes are
-                // acknowledged in order, so neither was, and these entries can be dropped.
+                // acknowledged in order, so this one was never acknowledged and can be dropped.
                 if durable.log.contains(prev) {
                     durable.log.truncate(prev.index);
                     durable.log.append(&entries);

@@ -22,6 +22,7 @@ pub fn format_membership(members: &Membership, nodes: &NodeTable) -> String {
     if members.is_joint() {
         text = format!("{text} (joint with {})", format_nodes(&members.outgoing, nodes));
     }
+    // `learners_next` are the old (`outgoing`) voters that become learners after joint consensus.
     let learners: Vec<NodeId> =
         members.learners.iter().chain(&members.learners_next).copied().collect();
     if !learners.is_empty() {
@@ -72,6 +73,7 @@ pub fn describe_message<P: Payload>(msg: &Message<P>) -> String {
         }
         Body::HeartbeatReply { round } => format!("heartbeat round {round} acknowledged"),
         Body::InstallSnapshot { last_included, offset, bytes, snapshot } => {
+            // Chunks only simulate their size; the final one carries the whole snapshot.
             let suffix = if snapshot.is_some() { ", final chunk" } else { "" };
             format!("snapshot at {last_included}: {bytes} B from offset {offset}{suffix}")
         }

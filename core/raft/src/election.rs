@@ -1,6 +1,7 @@
 //! Leader election (Raft paper §5.2, §5.4.1) with pre-vote (Ongaro's dissertation §9.6).
 //!
-//! Deferred messages and events are released once the node's pending writes are durable.
+//! `write_state` collects the disk writes of a step, and `flush` issues them. Its deferred messages
+//! and trace events are released once those writes are durable.
 
 use super::bug::Bug;
 use super::entry::{EntryData, Payload};
@@ -58,6 +59,7 @@ impl<P: Payload> Node<P> {
 
     /// Whether the node is a voter (promotable) and has applied all committed membership changes.
     fn can_campaign(&self) -> bool {
+        // `memberships` pairs each membership in the log with the index of its entry.
         let has_unapplied_membership = self
             .memberships
             .iter()
@@ -65,6 +67,7 @@ impl<P: Payload> Node<P> {
         self.is_promotable() && !has_unapplied_membership
     }
 
+    /// Handles `TimeoutNow`, by which a leader transfers its leadership to this node.
     #[cold]
     pub(super) fn on_timeout_now(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Follower && self.can_campaign() {
@@ -180,7 +183,7 @@ impl<P: Payload> Node<P> {
 
     fn count_votes(&mut self, ctx: &mut NodeContext<'_, P>) {
         let votes = &self.votes;
-        let vote = |node: NodeId| votes.iter().find(|(voter, _)| *voter == node).map(|vote| vote.1);
+        let vote = |node: NodeId| votes.iter().find(|(voter, _)| *voter == node).map(|(_, granted)| *granted);
         match (self.tally(vote), self.role) {
             (VoteResult::Won, Role::PreCandidate) => {
                 let (pre_vote, forced) = (false, false);
@@ -188,7 +191,7 @@ impl<P: Payload> Node<P> {
             }
             (VoteResult::Won, Role::Candidate) => self.become_leader(ctx),
             (VoteResult::Lost, Role::PreCandidate | Role::Candidate) => {
-                self.become_follower(self.term, None, ctx);
+                self.become_follower(self.term, /* leader */ None, ctx);
             }
             (VoteResult::Pending, _) | (_, Role::Follower | Role::Leader) => {}
         }

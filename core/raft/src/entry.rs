@@ -53,11 +53,12 @@ pub struct Entry<P: Payload> {
     pub term: Term,
     pub data: EntryData<P>,
     bytes: u64,
+    /// Cached hash of `term` and `data`.
     digest: u64,
 }
 
-/// The size is recomputed rather than serialized: sizes are summed, and a corrupt message could
-/// claim any value.
+/// `bytes` is recomputed on deserialization rather than transmitted. A corrupt message could
+/// otherwise claim a huge size and overflow the sums of entry sizes.
 impl<P: SerializablePayload> Serialize for Entry<P> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (self.term, &self.data, self.digest).serialize(serializer)
@@ -70,6 +71,7 @@ impl<'de, P: SerializablePayload> Deserialize<'de> for Entry<P> {
         Ok(Self { digest, ..Self::new(term, data) })
     }
 }
+/// Simulated fixed overhead of an entry or a snapshot.
 
 const HEADER_BYTES: u64 = 16;
 pub(crate) const NODE_ID_BYTES: u64 = 4;

@@ -1,4 +1,7 @@
 //! Follower handling of appends and heartbeats (Raft paper §5.3).
+//!
+//! A `Bug` is a defect planted to test the checkers. `TruncateMatching` truncates the log even
+//! without a conflict, and `AckUnsynced` acknowledges entries before they are durable.
 
 use super::bug::{Bug, Bugs};
 use super::disk::Write;
@@ -93,8 +96,9 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// `safe_time` is a time on the leader's clock as of which `commit` covers every committed
-    /// entry. Round 0 only announces the commit index and gets no reply.
+    /// `commit` includes every entry that was committed by `safe_time`, a time on the leader's
+    /// clock; followers use it to bound the staleness of reads. `round` numbers the leader's
+    /// heartbeat broadcasts, except that round 0 only announces the commit index and gets no reply.
     pub(super) fn on_heartbeat(
         &mut self,
         from: NodeId,

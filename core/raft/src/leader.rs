@@ -5,6 +5,7 @@
 //!
 //! A `ReplicaId` identifies one incarnation of a node's data. A node that loses acknowledged
 //! entries takes a new id and goes through readmission: it is a learner until it has caught up.
+//! Until the membership lists the new id, `counts_toward_quorum` is false for that node.
 //!
 //! `has_bug` tests for a planted bug: a deliberate mistake that the checkers must detect.
 
@@ -218,8 +219,9 @@ impl<P: Payload> Node<P> {
         self.log.term(index).map_or(EntryId::default(), |term| EntryId::new(index, term))
     }
 
-    /// A time as of which the peer has every committed entry: the last confirmation of leadership.
-    /// Zero if the peer lags, or the leader has not committed in its term yet.
+    /// A time as of which the peer has every committed entry: the send time of the last heartbeat
+    /// round that a quorum confirmed. It tells the peer how stale its state can be. Zero if the
+    /// peer lags, or the leader has not committed in its term yet.
     fn safe_time_for_peer(&self, peer_index: usize) -> Time {
         let caught_up = self
             .leader_state
@@ -301,6 +303,7 @@ impl<P: Payload> Node<P> {
         if self.role != Role::Leader {
             return;
         }
+        // This resets the follower's progress if the reply announces a new replica id.
         self.observe_replica(from, replica, round, ctx);
         if self.progress_mut(from).is_none_or(|progress| progress.replica != replica) {
             return;
@@ -312,7 +315,8 @@ impl<P: Payload> Node<P> {
         progress.record_contact(ctx.now);
         progress.on_heartbeat_reply(max_appends, max_bytes, last);
         if round <= progress.acked_heartbeat_round && self.has_bug(Bug::ReusedRead) {
-            // The planted bug lets a stale reply confirm a new read that has the same client token.
+            // The planted bug labels a read's round with a token that the client reuses, so a stale
+            // reply can confirm a new read.
             self.confirm_by_client_token(from, round, ctx);
         }
         // Ignore replies to rounds that have not started. The planted bug `ReusedRead` numbers
@@ -366,7 +370,7 @@ impl<P: Payload> Node<P> {
         quorum::joint_majority_index(&members.voters, &members.outgoing, matched)
     }
 
-    /// Implements `Bug::LearnerCounts`.
+    /// Implements `Bug::LearnerCounts`: learners' copies count toward a majority of the voters.
     #[cold]
     fn quorum_index_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();
@@ -392,7 +396,8 @@ impl<P: Payload> Node<P> {
             .sum();
         self.leader_state.uncommitted_bytes =
             self.leader_state.uncommitted_bytes.saturating_sub(committed_bytes);
-        self.commit_to(quorum_index, Some(self.members().clone()), ctx);
+        let quorum_members = Some(self.members().clone());
+        self.commit_to(quorum_index, quorum_members, ctx);
         self.broadcast_commit(ctx);
         // Start the reads that were waiting for the first commit of this term.
         self.start_deferred_reads(ctx);
@@ -443,7 +448,7 @@ impl<P: Payload> Node<P> {
         };
         if self.tally(is_active) != VoteResult::Won {
             ctx.trace(RaftEvent::QuorumLost { term: self.term });
-            self.become_follower(self.term, None, ctx);
+            self.become_follower(self.term, /* leader */ None, ctx);
             return;
         }
         for (_, progress) in &mut self.leader_state.progress {

@@ -151,6 +151,7 @@ impl<P: Payload> Log<P> {
         }
     }
 
+    /// Discards the entries after index `after`.
     pub fn truncate(&mut self, after: Index) {
         let new_len = after.0.saturating_sub(self.base.index.0) as usize;
         if new_len < self.entries.len() {
@@ -173,9 +174,9 @@ impl<P: Payload> Log<P> {
         *self = Self::with_base(base);
     }
 
-    /// Finds where to resume after a rejected append, as in etcd. Another log has `term`
-    /// at `index`, so its earlier terms are no higher. The last entry here that could match is thus
-    /// the last one at or before `index` whose term is at most `term`.
+    /// Finds where to resume after a rejected append, as in etcd. The peer's log has `term` at
+    /// `index`, so its earlier terms are no higher. Returns the last local entry that could match
+    /// the peer's: the last one at or before `index` whose term is at most `term`.
     #[must_use]
     pub fn find_conflict_by_term(&self, index: Index, term: Term) -> EntryId {
         let mut candidate = index.min(self.last().index);

@@ -32,6 +32,7 @@ pub enum Request<P: Payload> {
     Transfer(NodeId),
 }
 
+// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 tagged!(Request<P> where P: Payload {
     0 Campaign,
     1 Propose(payload),
@@ -74,6 +75,7 @@ impl<P: Payload> Node<P> {
             }
             Request::Propose(commands) => self.propose(commands, ctx).map(Reply::Proposed),
             Request::Read { lease } => {
+                // Only a planted bug, which confuses reads with equal tokens, uses `client_token`.
                 let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
                 self.request_read_index(read_id, client_token, lease, ctx);
                 Ok(Reply::Accepted)
@@ -113,8 +115,9 @@ impl<P: Payload> Machine for Node<P> {
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Request { id, request } => {
                 let reply = self.handle_request(id, request, ctx);
-                // `Accepted` is sent only if a read result is ready too. A read that is still
-                // waiting gets its reply from the `take_completed_read` loop of a later step.
+                // `Accepted` is normally not sent: a campaign, membership change or transfer that
+                // starts gets no reply, and a read is answered by the loop below, in this step or
+                // a later one. Only if a read result is ready now is `Accepted` sent, ahead of it.
                 if reply != Reply::Accepted || !self.reads.completed.is_empty() {
                     ctx.reply(id, reply);
                 }

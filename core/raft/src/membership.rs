@@ -43,7 +43,7 @@ pub struct Membership {
     pub learners: Vec<NodeId>,
     /// Outgoing voters that become learners on leaving joint consensus.
     pub learners_next: Vec<NodeId>,
-    /// The leader leaves joint consensus as soon as this membership commits.
+    /// The leader ends joint consensus on its own as soon as this membership commits.
     pub auto_leave: bool,
     pub readmitted: Vec<ReadmittedReplica>,
     /// Stored in the log so that the next leader can complete the change.
@@ -210,6 +210,7 @@ impl Membership {
         if voters.is_empty() { Err(MembershipError::NoVoters) } else { Ok(next) }
     }
 
+    /// Whether `target` will make the node a voter. Unrelated to `pending_promotion`.
     #[must_use]
     pub fn is_pending_voter(&self, node: NodeId) -> bool {
         let target = self.target.as_ref();
@@ -338,6 +339,9 @@ mod tests {
     use super::*;
     use shardlab_base::Rng;
 
+    /// A probability of one half, in parts per million.
+    const HALF_PPM: u32 = 500_000;
+
     fn random_changes(rng: &mut Rng) -> Vec<MembershipChange> {
         let random_change = |rng: &mut Rng| {
             let node = NodeId(rng.below(6) as u32);
@@ -352,7 +356,7 @@ mod tests {
 
     #[test]
     fn joint_change_equals_simple_changes() {
-        let mut rng = Rng::derive(5, 6);
+        let mut rng = Rng::derive(/* seed */ 5, /* stream */ 6);
         let (mut compared, mut rejected) = (0, 0);
         for _ in 0..3_000 {
             let start = Membership::from_voters((0..=rng.below(4) as u32).map(NodeId));
@@ -362,7 +366,7 @@ mod tests {
                 simple = simple.and_then(|members| members.simple_change(&[*change]));
             }
             let joint =
-                start.enter_joint(&changes, false).and_then(|members| members.leave_joint());
+                start.enter_joint(&changes, /* auto_leave */ false).and_then(|members| members.leave_joint());
             // Simple steps may pass through a membership without voters, which is refused.
             if let (Ok(simple), Ok(joint)) = (simple, joint) {
                 assert_eq!(simple.voters, joint.voters, "{start:?} {changes:?}");
@@ -384,7 +388,7 @@ mod tests {
                 let changes = random_changes(&mut rng);
                 let next = match rng.below(3) {
                     0 => members.simple_change(&changes),
-                    1 => members.enter_joint(&changes, rng.bernoulli(500_000)),
+                    1 => members.enter_joint(&changes, /* auto_leave */ rng.bernoulli(HALF_PPM)),
                     _ => members.leave_joint(),
                 };
                 let Ok(next) = next else { continue };
@@ -407,7 +411,7 @@ mod tests {
         let mut rng = Rng::derive(9, 10);
         for _ in 0..2_000 {
             let random_nodes = |rng: &mut Rng| -> Vec<NodeId> {
-                (0..6).filter(|_| rng.bernoulli(500_000)).map(NodeId).collect()
+                (0..6).filter(|_| rng.bernoulli(HALF_PPM)).map(NodeId).collect()
             };
             let start = Membership::from_voters(random_nodes(&mut rng));
             let voters = random_nodes(&mut rng);
@@ -417,7 +421,7 @@ mod tests {
                 continue;
             }
             let changes = start.changes_to(&voters, &learners);
-            let joint = start.enter_joint(&changes, true).and_then(|joint| joint.leave_joint());
+            let joint = start.enter_joint(&changes, /* auto_leave */ true).and_then(|joint| joint.leave_joint());
             let joint = joint.expect("both memberships should have voters");
             assert_eq!((joint.voters, joint.learners), (voters, learners));
         }

@@ -23,9 +23,10 @@ pub struct Message<P: Payload> {
     pub term: Term,
     /// The sender's replica id.
     pub replica: ReplicaId,
-    /// The receiver's replica id as known to the sender. Claims about the receiver's log, and vote
-    /// requests, are valid only if this matches its current id. A match shows that the sender knows
-    /// of the receiver's readmission, which the receiver's own log may not contain yet.
+    /// The receiver's replica id as known to the sender (not a network address). The receiver
+    /// trusts vote requests, and claims about its log such as `prev_acked`, only if this is its
+    /// current id. A match shows that the sender knows of the receiver's readmission, which the
+    /// receiver's own log may not contain yet.
     pub to: ReplicaId,
     pub body: Body<P>,
 }
@@ -55,12 +56,13 @@ pub enum Body<P: Payload> {
         /// The follower has acknowledged `prev` to this leader, so a rejection proves data loss.
         prev_acked: bool,
     },
-    /// Append succeeded; the follower's durable match index.
+    /// The append succeeded: the follower's log durably matches the leader's up to `upto`.
     Appended {
         upto: Index,
     },
     /// The append failed the consistency check, or carried a stale term.
     Rejected {
+        /// The index of the rejected append's `prev`.
         prev: Index,
         /// The last entry at which the logs may match.
         hint: EntryId,
@@ -75,8 +77,8 @@ pub enum Body<P: Payload> {
         commit: EntryId,
         /// Echoed in the reply, so that the leader can count a quorum. Zero requests no reply.
         round: u64,
-        /// A follower that has `commit` is up to date as of this time on the leader's clock. Zero
-        /// if unknown.
+        /// For bounded-staleness reads: a follower whose log contains the entry `commit` is up to
+        /// date as of this time on the leader's clock. Zero if unknown.
         timestamp: Time,
     },
     HeartbeatReply {
@@ -87,8 +89,9 @@ pub enum Body<P: Payload> {
         /// The snapshot's last included entry.
         last_included: EntryId,
         offset: u64,
+        /// The chunk's simulated length. Chunks carry no actual bytes.
         bytes: u64,
-        /// The snapshot itself, attached to the final chunk.
+        /// The whole snapshot, attached to the final chunk only.
         snapshot: Option<Rc<Snapshot<P>>>,
     },
     SnapshotAck {
@@ -219,11 +222,14 @@ pub enum RaftEvent<P: Payload> {
     RoleChanged {
         role: Role,
         term: Term,
+        /// The last entry of the node's log.
         last: EntryId,
     },
     Voted {
+        /// The candidate that received the vote.
         to: NodeId,
         term: Term,
+        /// The voter's replica id.
         replica: ReplicaId,
     },
     /// Appended in memory; not yet durable.

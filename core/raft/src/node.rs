@@ -1,7 +1,7 @@
 //! Raft node state and message dispatch.
 //!
-//! Handlers queue disk writes with `queue_write`, and `flush` issues them at the end of a step. Each `Bug`
-//! is a planted bug that a scenario can enable to test the invariant checkers.
+//! Handlers queue disk writes with `queue_write`, and `flush` issues them at the end of a step.
+//! Each `Bug` is a planted bug that a scenario can enable to test the invariant checkers.
 
 mod accessors;
 mod persistence;
@@ -79,7 +79,7 @@ pub struct Node<P: Payload> {
     /// When a leader was last heard from, on the local clock.
     pub(super) last_leader_contact: Option<Time>,
     pub(super) election_timer: ElectionTimer,
-    /// Time on the leader's clock as of which this node has every committed entry.
+    /// This node has every entry committed before this time, measured on the leader's clock.
     pub(super) safe_time: Option<Time>,
     pub(super) commit: Index,
     pub(super) applied: Index,
@@ -106,7 +106,7 @@ pub(super) struct LeaderState<P: Payload> {
     /// The index of the first entry of this leader's term.
     pub term_start_index: Index,
     pub uncommitted_bytes: u64,
-    /// Unconfirmed heartbeat rounds and their send times.
+    /// Heartbeat rounds (numbered broadcasts) that no quorum has acknowledged, with send times.
     pub pending_rounds: VecDeque<(u64, Time)>,
     /// Number of the latest heartbeat round.
     pub round: u64,
@@ -251,6 +251,7 @@ impl<P: Payload> Node<P> {
             Index(upto.0.saturating_sub(self.config.retained_entries)).max(self.log.base().index);
         ctx.trace(RaftEvent::Compacted { last_included: entry_id, bytes: snapshot.bytes() });
         self.log.compact(new_base);
+        // `snapshot_sent` means "sent since the last compaction".
         for (_, progress) in &mut self.leader_state.progress {
             progress.snapshot_sent = false;
         }
@@ -300,7 +301,9 @@ impl<P: Payload> Node<P> {
                 self.on_leader_contact(from, ctx);
                 self.reply_to_heartbeat(from, round, ctx);
             }
+            // `DataLost` is the leader's notice that this node has lost acknowledged entries.
             Body::DataLost | Body::TimeoutNow if !addresses_current_replica => {}
+            // `prev_acked` says that this node once acknowledged `prev`, so lacking it proves loss.
             Body::Append { prev, ref entries, commit, prev_acked } => {
                 self.on_leader_contact(from, ctx);
                 self.on_append(from, prev, entries, commit, prev_acked, ctx);
@@ -385,7 +388,7 @@ impl<P: Payload> Node<P> {
             // Reply so that a stale leader or candidate learns the current term.
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
                 let hint = self.log.last();
-                // Only the reply's term matters, so `prev` is a placeholder.
+                // Only the reply's term matters; `prev` and `prev_acked` are placeholders.
                 self.send(
                     from,
                     Body::Rejected { prev: Index(u64::MAX), hint, prev_acked: false },
@@ -401,7 +404,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Whether leader stickiness currently forbids voting (dissertation §4.2.3).
+    /// Whether leader stickiness currently forbids voting (Ongaro's dissertation, §4.2.3).
     pub(super) fn has_active_leader(&self, now: Time) -> bool {
         if !self.config.check_quorum {
             return false;
@@ -437,6 +440,8 @@ impl<P: Payload> Node<P> {
         }
         ctx.trace(RaftEvent::Truncated { after });
     }
+
+    /// Counts votes. During joint consensus, the old (`outgoing`) voters also need a majority.
 
     pub(super) fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> quorum::VoteResult {
         let members = self.members();

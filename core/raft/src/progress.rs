@@ -42,7 +42,8 @@ pub struct Progress<P: Payload> {
     catch_up_round: Option<(Index, Time)>,
     /// The last catch-up round finished within an election timeout.
     last_catch_up_was_timely: bool,
-    /// The last heartbeat round acknowledged.
+    /// The leader numbers its heartbeat broadcasts; this is the last that the follower
+    /// acknowledged. Unrelated to catch-up rounds.
     pub acked_heartbeat_round: u64,
     /// The highest commit index sent to the follower.
     pub sent_commit: Index,

@@ -1,4 +1,6 @@
 //! Majority and joint quorum arithmetic.
+//!
+//! The two halves of a joint quorum are the new (`incoming`) and old (`outgoing`) voter sets.
 
 use super::entry_id::Index;
 use shardlab_base::NodeId;
@@ -103,7 +105,7 @@ mod tests {
 
     #[test]
     fn counting_agrees_with_sorting() {
-        let mut rng = Rng::derive(1, 2);
+        let mut rng = Rng::derive(/* seed */ 1, /* stream */ 2);
         for _ in 0..2_000 {
             let voters: Vec<NodeId> = (0..rng.below(8) as u32).map(NodeId).collect();
             let values: Vec<u64> = voters.iter().map(|_| rng.below(5)).collect();
@@ -117,10 +119,10 @@ mod tests {
 
     #[test]
     fn majority_index_agrees_with_tally() {
-        let mut rng = Rng::derive(3, 4);
+        let mut rng = Rng::derive(/* seed */ 3, /* stream */ 4);
         for _ in 0..2_000 {
             let random_voters = |rng: &mut Rng| -> Vec<NodeId> {
-                (0..6).filter(|_| rng.bernoulli(500_000)).map(NodeId).collect()
+                (0..6).filter(|_| rng.bernoulli(/* per_million */ 500_000)).map(NodeId).collect()
             };
             let (incoming, outgoing) = (random_voters(&mut rng), random_voters(&mut rng));
             if incoming.is_empty() && outgoing.is_empty() {

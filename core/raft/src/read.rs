@@ -17,7 +17,8 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Rng};
 
-/// A read id and the index to apply before serving the read.
+/// A read id and the index to apply before serving the read. The error `NotLeader(None)` gives no
+/// hint of who the leader is.
 pub(super) type ReadResult = (u64, Result<Index, RaftError>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +39,7 @@ struct PendingRead {
 
 #[derive(Clone, Debug)]
 pub(super) struct PendingReads {
+    /// Reads that this node, as leader, has yet to confirm.
     pending: VecDeque<PendingRead>,
     /// Reads forwarded to the leader: message id and read id.
     forwarded: Vec<(u64, u64)>,
@@ -115,7 +117,8 @@ impl<P: Payload> Node<P> {
 
     pub(super) fn on_read_index(&mut self, from: NodeId, id: u64, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
-            self.enqueue_read(ReadOrigin::Remote { follower: from, message_id: id }, id, ctx);
+            let origin = ReadOrigin::Remote { follower: from, message_id: id };
+            self.enqueue_read(origin, /* client_token */ id, ctx);
         } else {
             self.send(from, Body::ReadIndexReply { id, index: None }, ctx);
         }
@@ -161,8 +164,8 @@ impl<P: Payload> Node<P> {
         self.confirm_leadership(ctx);
     }
 
-    /// Only a round started after a read arrived can confirm it. Reads share the next round if too
-    /// many are in flight.
+    /// Only a round started after a read arrived can confirm it. If too many rounds are in flight,
+    /// the read waits for the next one to start, and shares it with other reads.
     fn assign_round(&mut self, pending: &mut PendingRead, ctx: &mut NodeContext<'_, P>) {
         pending.round = Some(self.leader_state.round + 1);
         if self.leader_state.pending_rounds.len() < MAX_CONCURRENT_READ_ROUNDS {
@@ -197,6 +200,7 @@ impl<P: Payload> Node<P> {
                 return leader_state.round;
             }
             let peer = leader_state.progress.iter().find(|(id, _)| *id == node);
+            // A follower does not count if it lost its data or is not the listed replica.
             peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
                 .map_or(0, |(_, progress)| progress.acked_heartbeat_round)
         };

@@ -9,8 +9,9 @@
 //!
 //! A node detects a blank or corrupt disk at startup. The leader detects a disk that silently lost
 //! synced writes when a follower rejects an entry that it acknowledged in this term. A delayed
-//! rejection from before the acknowledgement would look the same, so a rejection echoes the
-//! append's `prev_acked` flag, which says whether the acknowledgement preceded the append.
+//! rejection from before the acknowledgement would look the same. Each append therefore carries
+//! `prev_acked`, set if the follower had already acknowledged the entry preceding the appended
+//! ones, and a rejection echoes that flag.
 //!
 //! Messages can outlive replicas, so each carries the sender's and the recipient's replica id. If a
 //! message is addressed to a node's old id, the node answers only if it is a heartbeat, whose reply
@@ -28,7 +29,7 @@ use super::node::{Node, NodeContext, Role};
 use super::progress::Progress;
 use shardlab_base::{NodeId, Rng};
 
-/// A random id other than `previous`.
+/// A random id other than `previous`. On a clash, flips the top bit of `previous` instead.
 pub(super) fn new_replica_id(previous: ReplicaId, rng: &mut Rng) -> ReplicaId {
     let candidate = ReplicaId(rng.next_u64() as u32);
     if candidate == previous || candidate == ReplicaId::FIRST {
@@ -74,7 +75,7 @@ impl<P: Payload> Node<P> {
 
     /// Resets a follower's progress when its heartbeat reply carries a different replica id.
     /// `round` is the number of the heartbeat that it answers. Only heartbeats sent since the last
-    /// reset count, so a delayed reply cannot restore an old id.
+    /// reset (`first_seen_heartbeat_round`) count, so a delayed reply cannot restore an old id.
     pub(super) fn observe_replica(
         &mut self,
         from: NodeId,
@@ -128,6 +129,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         self.replica = new_replica_id(self.replica, ctx.rng);
+        // A barrier write holds back all later writes and messages until it is durable.
         self.queue_barrier_write(Write::SetReplicaId(self.replica));
         self.write_state
             .deferred_events
@@ -166,6 +168,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         let members = self.members();
+        // `Readmit` is the demotion: it lists the node as a learner under its new replica id.
         let readmit = self.leader_state.progress.iter().find_map(|(node, progress)| {
             (progress.replica != members.replica_of(*node))
                 .then_some(MembershipChange::Readmit(*node, progress.replica))

@@ -1,6 +1,7 @@
 //! Membership changes (Ongaro's dissertation, chapter 4) and leadership transfer (§3.10).
 //!
 //! While new voters catch up as learners, `Membership::target` records the requested membership.
+//! `membership_index` is the log index of the latest membership, which may be uncommitted.
 //!
 //! `Bug::SkipJointConsensus` is a planted bug that tests the checkers: it switches directly to the
 //! new voters, whose majority may not overlap the old one.
@@ -91,8 +92,8 @@ impl<P: Payload> Node<P> {
         })
     }
 
-    /// Proposes `changes` without a catch-up phase. With `auto_leave`, the leader leaves a joint
-    /// membership as soon as it commits.
+    /// Proposes `changes` without a catch-up phase. With `auto_leave`, the leader ends joint
+    /// consensus by itself once the joint membership commits; otherwise `leave_joint` ends it.
     ///
     /// # Errors
     ///
@@ -117,7 +118,7 @@ impl<P: Payload> Node<P> {
         self.ensure_can_reconfigure()?;
         let next = match current.simple_change(changes) {
             Err(MembershipError::RequiresJoint) if self.has_bug(Bug::SkipJointConsensus) => {
-                current.enter_joint(changes, false).and_then(|joint| joint.leave_joint())
+                current.enter_joint(changes, /* auto_leave */ false).and_then(|joint| joint.leave_joint())
             }
             Err(MembershipError::RequiresJoint) => current.enter_joint(changes, auto_leave),
             other => other,
@@ -174,7 +175,7 @@ impl<P: Payload> Node<P> {
                 self.append_as_leader(alloc::vec![EntryData::Members(Rc::new(next))], ctx);
             }
         } else if !members.is_voter(self.id) {
-            self.become_follower(self.term, None, ctx);
+            self.become_follower(self.term, /* leader */ None, ctx);
         } else if let Some(Transfer { to, .. }) = self.leader_state.transfer
             && !members.is_voter(to)
         {

@@ -61,6 +61,8 @@ impl<P: Payload> Node<P> {
         // behind one chunk for longer than a timeout.
         let (_, max_election_timeout) = self.config.election_timeout;
         let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
+        // Compaction keeps the last `retained_entries` applied entries, so only a follower that is
+        // further behind than that would need another snapshot.
         self.log.bytes() <= max_bytes
             && self.leader_state.progress.iter().any(|(_, progress)| {
                 progress.snapshot_sent
@@ -138,7 +140,9 @@ impl<P: Payload> Node<P> {
         if self.log.contains(last_included) {
             // The log already covers the snapshot; keep the entries after it.
             self.incoming_snapshot = None;
-            self.commit_to(last_included.index, /* quorum_members */ None, ctx);
+            // Only a leader, which counts a quorum, reports the membership that it counted in.
+            let quorum_members = None;
+            self.commit_to(last_included.index, quorum_members, ctx);
             self.acknowledge(from, last_included.index, ctx);
             return;
         }
@@ -193,6 +197,7 @@ impl<P: Payload> Node<P> {
         self.leader_state.durable_index = last_included.index;
         self.memberships = [(last_included.index, snapshot.members.clone())].into();
         self.trace_membership(ctx);
+        // `applied` advances at once; the application later restores `unapplied_snapshot`.
         self.commit = last_included.index;
         self.applied = last_included.index;
         ctx.trace(RaftEvent::Committed { upto: last_included.index, quorum_members: None });

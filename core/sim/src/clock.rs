@@ -57,7 +57,8 @@ impl Clock {
         (i128::from(self.offset) + drifted).clamp(i64::MIN.into(), i64::MAX.into()) as i64
     }
 
-    /// Converts a local duration to true time, rounding up so that timers never fire early.
+    /// Converts a duration on this clock to true time. Rounds up, so that a timer never fires
+    /// before this clock has reached its deadline.
     #[must_use]
     pub fn true_duration(&self, duration: Duration) -> Duration {
         if self.drift_ppm == 0 {

@@ -1,8 +1,8 @@
 //! Disk timing model.
 //!
-//! Transfers are serial. A write needs a sync that starts after its transfer has finished, and is
-//! durable when that sync ends. Up to `sync_depth` syncs run concurrently. Without group commit,
-//! each write needs its own sync.
+//! A *transfer* moves the bytes of one read or write; the disk performs one at a time.
+//! A write needs a sync that starts after its transfer has finished, and is durable when that sync
+//! ends. Up to `sync_depth` syncs run concurrently. Without group commit, each write needs its own.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -21,7 +21,7 @@ pub struct DiskProfile {
     /// Bytes per second; 0 is unlimited.
     pub bandwidth: u64,
     /// Models a lying fsync: writes are acknowledged on transfer and become durable this long after
-    /// the sync.
+    /// the sync. `None` is an honest disk.
     pub durability_lag: Option<Duration>,
     /// In bytes; `None` is unlimited.
     pub capacity: Option<u64>,
@@ -59,7 +59,9 @@ pub struct Disk {
     sync_slots: Vec<Time>,
     /// Start and end time.
     last_sync: Option<(Time, Time)>,
+    /// Acknowledgement times of the writes that were outstanding as of the latest write.
     pending_acks: VecDeque<Time>,
+    /// The largest number of writes that awaited acknowledgement at once.
     peak_queue_len: u32,
 }
 
@@ -181,16 +183,18 @@ mod tests {
     const ONE_BYTE_ONE_SEEK: (u64, u32) = (1, 1);
     /// A `slowdown_percent` that changes nothing.
     const NO_SLOWDOWN: u32 = 100;
+    const SEED: u64 = 1;
+    const RNG_STREAM: u64 = 1;
 
     #[test]
     fn slowdown_scales_writes_and_syncs() {
-        let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(1, 1));
+        let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(SEED, RNG_STREAM));
         assert_eq!(
             disk.write(Time(0), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at,
             Time(1_050)
         );
         assert_eq!(
-            disk.write(Time(10_000), ONE_BYTE_ONE_SEEK, 1_000, &mut rng).durable_at,
+            disk.write(Time(10_000), ONE_BYTE_ONE_SEEK, 10 * NO_SLOWDOWN, &mut rng).durable_at,
             Time(20_500)
         );
     }
@@ -198,16 +202,16 @@ mod tests {
     #[test]
     fn reads_share_bandwidth_but_skip_syncs() {
         let profile = DiskProfile { bandwidth: 1_000_000, ..DiskProfile::default() };
-        let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(1, 1));
+        let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(SEED, RNG_STREAM));
         // Three seeks of 50 µs, plus 1 µs per byte.
         assert_eq!(disk.write(Time(0), (100, 3), NO_SLOWDOWN, &mut rng).durable_at, Time(1_250));
         assert_eq!(disk.read(Time(0), 30, NO_SLOWDOWN, &mut rng), Time(330));
-        assert_eq!(disk.read(Time(1_000), 30, 200, &mut rng), Time(1_160));
+        assert_eq!(disk.read(Time(1_000), 30, 2 * NO_SLOWDOWN, &mut rng), Time(1_160));
     }
 
     #[test]
     fn writes_queue_until_acked() {
-        let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(1, 1));
+        let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(SEED, RNG_STREAM));
         for (at, peak) in [(0, 1), (10, 2), (20, 3), (1_060, 3), (10_000, 3), (10_001, 3)] {
             disk.write(Time(at), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng);
             assert_eq!(disk.peak_queue_len(), peak, "at {at}");
@@ -229,7 +233,7 @@ mod tests {
             group_commit: grouped,
             ..DiskProfile::default()
         };
-        let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(1, 1));
+        let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(SEED, RNG_STREAM));
         write_times
             .iter()
             .map(|at| disk.write(Time(*at), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at.0)

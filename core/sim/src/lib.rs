@@ -26,14 +26,15 @@
 //!     let mut events = Vec::new();
 //!     for id in 0..2 {
 //!         let config = PingConfig { neighbour: NodeId(1 - id), interval: Duration::millis(10) };
-//!         world.add(u64::from(id), config, DiskProfile::default());
+//!         let rng_stream_id = u64::from(id);
+//!         world.add_node(rng_stream_id, config, DiskProfile::default());
 //!     }
 //!     world.start(NodeId(0), &mut events);
 //!     world.start(NodeId(1), &mut events);
 //!     for _ in 0..100 {
 //!         world.step(&mut events);
 //!     }
-//!     world.hash()
+//!     world.trace_hash()
 //! };
 //! assert_eq!(run(7), run(7));
 //! ```

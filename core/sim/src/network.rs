@@ -45,7 +45,7 @@ impl LinkProfile {
     pub fn severity(&self) -> u32 {
         let fault_ppm =
             self.loss_ppm.saturating_add(self.duplicate_ppm).saturating_add(self.reorder_ppm);
-        // Trace events carry the score in `Unhashed`, which excludes it from the trace hash.
+        // The score comes wrapped in `Unhashed`, a type for trace fields that the trace hash skips.
         let super::trace::Unhashed(score) = super::trace::Unhashed::severity(
             self.latency.median().scaled(self.slowdown_percent).0,
             self.bandwidth,
@@ -135,7 +135,7 @@ enum FaultIndex {
     Partition(usize),
 }
 
-/// Side names, retained so that they also match nodes added later.
+/// The `SideNames` of one rule or partition, retained so that they also match nodes added later.
 #[derive(Clone, Debug)]
 struct NamedSides {
     target: FaultIndex,
@@ -181,9 +181,10 @@ pub struct Network {
     partitions: Vec<NetworkPartition>,
     /// Shared between clones, which checkpoints make; rarely changes after startup.
     side_names: Rc<Vec<NamedSides>>,
+    /// Indexed by node. A link's RNG is seeded from the IDs of both its ends.
     rng_stream_ids: Vec<u64>,
-    /// One-based index into `links` by sender and receiver; 0 if absent. Rows are shared between
-    /// clones, as the size is quadratic.
+    /// One-based index into `links` by sender and receiver; 0 if absent. The table is quadratic in
+    /// the node count, so clones of the network share its rows.
     link_index: Vec<Rc<[u32]>>,
     /// `(sender, receiver, link)`, in order of first use.
     links: Vec<(NodeId, NodeId, Link)>,
@@ -348,7 +349,7 @@ impl Network {
         self.profile_under_first_rules(u32::MAX, from, to)
     }
 
-    /// The link's profile under only the first `rules` rules.
+    /// The link's profile under only the first `rule_count` rules.
     #[must_use]
     pub fn profile_under_first_rules(
         &self,
@@ -447,6 +448,7 @@ impl Network {
         let row = &mut self.link_index[from.index()];
         if row.len() <= to.index() {
             let mut longer = row.to_vec();
+            // Grow in steps of 16 entries, so that most new links need no copy of the row.
             longer.resize((to.index() + 1).next_multiple_of(16), 0);
             *row = longer.into();
         }
@@ -471,7 +473,7 @@ mod tests {
     use alloc::vec;
 
     fn network(change: LinkChange) -> Network {
-        let mut network = Network::new(1, LinkProfile::default());
+        let mut network = Network::new(/* seed */ 1, LinkProfile::default());
         for stream_id in 0..3 {
             network.add_node(stream_id);
         }

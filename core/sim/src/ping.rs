@@ -11,6 +11,7 @@ use shardlab_base::{Duration, NodeId, Rng};
 pub struct Ping {
     neighbour: NodeId,
     interval: Duration,
+    /// The number on disk at boot plus the pongs received since. Timed pings carry this number.
     pongs: u32,
 }
 
@@ -70,7 +71,7 @@ impl Machine for Ping {
                 ctx.send(self.neighbour, PingMessage::Ping(self.pongs));
                 ctx.set_timer((), self.interval);
             }
-            // Request 0 writes nothing and replies once earlier writes complete.
+            // Request 0 writes nothing. It waits for earlier writes to complete before it replies.
             Input::Request { id, request: 0 } => {
                 ctx.fence();
                 ctx.reply(id, ctx.completed_writes);

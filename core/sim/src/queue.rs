@@ -16,7 +16,7 @@ pub struct EventQueue<T> {
     heap: Vec<u128>,
     /// Keys due soon, which bypass the heap. Sorted in descending order.
     near: Vec<u128>,
-    /// Items due before this time may go into `near`.
+    /// Items due before this time may go into `near`. They go to the heap if `near` is full.
     horizon: Time,
     slab: Vec<Option<T>>,
     free_slots: Vec<u32>,
@@ -25,7 +25,7 @@ pub struct EventQueue<T> {
 
 /// A 4-ary heap has half the depth of a binary heap, and siblings share a cache line.
 const ARITY: usize = 4;
-/// Distance of `horizon` from the last popped item.
+/// How far `horizon` lies after the due time of the last popped item.
 const NEAR_WINDOW: Duration = Duration::millis(8);
 const MAX_NEAR_KEYS: usize = 32;
 
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn pops_by_time_then_fifo() {
-        let mut rng = Rng::derive(1, 1);
+        let mut rng = Rng::derive(/* seed */ 1, /* stream */ 1);
         let mut queue = EventQueue::default();
         for number in 0..2_000_u64 {
             queue.push(Time(rng.below(50)), number);

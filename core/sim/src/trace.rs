@@ -73,7 +73,7 @@ pub enum LossReason {
     Dropped = 3,
 }
 
-/// Event metadata that is excluded from the trace hash.
+/// Event metadata that is excluded from the trace hash: a link rule's index or a severity score.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unhashed(pub u32);
 
@@ -106,8 +106,8 @@ pub enum Fault {
     Corrupted,
     /// Torn writes are enabled for the node's next crash.
     TornWritesEnabled,
-    /// Outcome counts for in-flight writes after a crash with torn writes enabled, or after an I/O
-    /// error.
+    /// What became of the in-flight writes after an I/O error, or a crash with torn writes enabled:
+    /// how many were lost entirely, applied entirely, or applied in part (torn).
     WritesTorn {
         lost: u32,
         applied: u32,
@@ -133,11 +133,11 @@ pub enum Fault {
     },
     /// All partitions were removed.
     Healed,
-    /// A rule that overrides the profile of some network links was added.
+    /// A rule that overrides the latency, loss or other settings of some links was added.
     LinkRuleAdded {
         rule_index: Unhashed,
     },
-    /// The disk profile changed, with severity scores before and after.
+    /// The disk's speed or other settings changed. The fields are `Unhashed::severity` scores.
     DiskChanged {
         before: Unhashed,
         after: Unhashed,
@@ -150,7 +150,7 @@ pub enum Fault {
     Duplicated,
     /// An in-flight message was mutated, which is outside the protocols' fault model.
     Mutated,
-    /// CPU cost or NIC rate changed, with severity scores before and after.
+    /// CPU cost or network bandwidth changed. The fields are `Unhashed::severity` scores.
     NodeCostChanged {
         before: Unhashed,
         after: Unhashed,
@@ -192,7 +192,8 @@ impl<M: Machine> Event<M> {
 
 /// Hashes an event. The top four bits of the word after `hash_header` identify its kind.
 ///
-/// Takes the fields separately to avoid a store-forwarding stall on a freshly built event.
+/// Takes the fields separately for speed: reading them back from an `Event` that was just written
+/// to memory would stall the CPU (failed store forwarding).
 #[inline(always)]
 pub(crate) fn digest<M: Machine>(
     at: Time,
@@ -272,7 +273,7 @@ impl<M: Machine> Default for Trace<M> {
 }
 
 impl<M: Machine> Trace<M> {
-    /// Appends an event; its `seq` must equal the current length.
+    /// Appends an event; its `seq` must equal the current length. `append` is the fast path.
     #[cold]
     pub fn push(&mut self, event: Event<M>) {
         assert!(event.seq == self.len, "event sequence numbers must be contiguous");

@@ -72,6 +72,7 @@ pub struct World<M: Machine> {
     network: Network,
     trace: TraceWriter,
     next_request_id: u32,
+    /// The effects of the current input that are still to be executed.
     effects: Vec<Effect<M>>,
     /// Empty effect buffers, pooled for reuse.
     buffer_pool: Vec<Vec<Effect<M>>>,
@@ -272,8 +273,8 @@ impl<M: Machine> World<M> {
                 }
             }
             ScheduledEvent::Timer { node, incarnation, timer, timer_seq, set_by_seq } => {
-                // A cancelled or replaced timer stays queued, but its `timer_seq` is no longer
-                // listed.
+                // A cancelled or replaced timer stays queued, but its `timer_seq` is no longer in
+                // `slot.timers`, so it is ignored.
                 let index = slot.timers.iter().position(|(_, seq)| *seq == timer_seq);
                 if let Some(index) = index.filter(|_| slot.incarnation == incarnation) {
                     slot.timers.swap_remove(index);
@@ -535,7 +536,7 @@ impl<M: Machine> World<M> {
                         slot.slowdown_percent,
                         &mut slot.rng,
                     );
-                    // Stay below `ALL_WRITES`.
+                    // Wrap at 2^31, so that no write's number equals the `ALL_WRITES` sentinel.
                     slot.write_seq = slot.write_seq.wrapping_add(1) & (u32::MAX >> 1);
                     let delayed_sync = slot
                         .disk
@@ -562,6 +563,7 @@ impl<M: Machine> World<M> {
                     if !self.nodes[node.index()].pending_writes.is_empty() {
                         let deferred_effects = self.take_remaining_effects();
                         let slot = &mut self.nodes[node.index()];
+                        // The fence completes when the disk acknowledges its latest write.
                         let (due, incarnation) = (slot.disk.acked_at(), slot.incarnation);
                         let (write, delayed_sync, error) = (None, None, None);
                         slot.pending_writes.push_back(PendingWrite {

@@ -27,7 +27,7 @@ impl OrdersBenchmark {
     pub fn new(shards: usize) -> Self {
         let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
         let key = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
-        // `uniform(seed, low, high)` is a deterministic random sample.
+        // `uniform(seed, low, high)` is a pseudo-random integer seeded by all three arguments.
         let sql = format!(
             "create table users (id int primary key, country text, email text); \
              create table orders (id int, user_id int, product_id int, amount int, status text, created_at int, {key}) \

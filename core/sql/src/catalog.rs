@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 pub struct Catalog {
     pub tables: BTreeMap<String, Rc<Table>>,
     pub views: BTreeMap<String, Rc<View>>,
-    /// CTEs of the INSERT, UPDATE or DELETE being bound.
+    /// CTEs of the INSERT, UPDATE or DELETE whose names the binder is currently resolving.
     pub statement_ctes: Vec<Cte>,
 }
 
@@ -69,8 +69,8 @@ pub struct Index {
     pub primary: bool,
     /// Whether the index is local to each shard or global.
     pub scope: IndexScope,
-    /// A global index that is not colocated with its table keeps its entries in this separate
-    /// table.
+    /// The separate table, sharded by the index key, that holds a global index's entries. `None` if
+    /// the entries are on the same shards as their rows.
     pub backing_table: Option<Rc<Table>>,
     /// The WHERE clause of a partial index.
     pub predicate: Option<IndexPredicate>,

@@ -12,8 +12,8 @@
 //! translates schemas from other databases.
 //!
 //! Invariants: results do not depend on the number of shards or the sharding scheme, unless an
-//! ASYNC index lags. No statement crashes a node: one that exceeds the `limits` fails with an
-//! error.
+//! asynchronously maintained global index lags behind its table. No statement crashes a node: one
+//! that exceeds the `limits` fails with an error.
 //!
 //! # Example
 //!

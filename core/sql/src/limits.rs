@@ -2,7 +2,8 @@
 
 pub const MAX_SQL_BYTES: usize = 16 << 20;
 
-/// Counts parentheses, calls, subqueries and operators of different precedence.
+/// Nesting depth of an expression. Parentheses, calls, subqueries and operators of different
+/// precedence each add a level.
 pub const MAX_EXPR_DEPTH: u16 = 240;
 
 /// Nesting depth of subqueries and views.
@@ -27,14 +28,16 @@ pub const DEFAULT_WORK_LIMIT: u64 = 200_000_000;
 
 pub const MAX_RECURSIVE_ITERATIONS: u64 = 100_000;
 
-/// Per statement and node. A long computed string counts in proportion to its size.
+/// Column values that a statement may hold in memory on one node. A long computed string counts as
+/// several values, in proportion to its size.
 pub const MAX_BUFFERED_VALUES: u64 = 50_000_000;
 
 /// Per table. Each global index adds a round trip to every write.
 pub const MAX_GLOBAL_INDEXES: usize = 20;
 
-/// Per partitioning level.
+/// Applies separately to a table's shard key and to its subpartitioning key.
 pub const MAX_SHARD_KEY_COLUMNS: usize = 8;
 
-/// Row-value comparisons per statement; bounds their expansion in the binder.
+/// Row-value comparisons, such as `(a, b) < (1, 2)`, per statement. The binder expands each into
+/// comparisons of single columns.
 pub const MAX_ROW_COMPARISONS: usize = 2_000;

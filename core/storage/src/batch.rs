@@ -8,10 +8,11 @@ use shardlab_base::hash::StableHasher;
 
 #[derive(Clone, Debug)]
 pub struct Batch {
-    /// The sender. Preloaded data has none and uses the placeholder `NodeId::WORLD`.
+    /// The sender, or `NodeId::WORLD` (no node) for data loaded before the simulation starts.
     pub from: NodeId,
     pub items: Vec<Item>,
     bytes: u64,
+    /// Hash of `from` and `items`, computed once at construction.
     digest: u64,
 }
 

@@ -63,7 +63,7 @@ mod tests {
         E::Key: Clone + 'static,
         E::Entry: core::fmt::Debug,
     {
-        let mut rng = Rng::derive(seed, 5);
+        let mut rng = Rng::derive(seed, /* stream */ 5);
         let key_count = 1 + rng.below(400);
         let mut store = E::default();
         let mut model: BTreeMap<E::Key, u32> = BTreeMap::new();

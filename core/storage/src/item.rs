@@ -50,7 +50,7 @@ impl PartialOrd for Key {
 /// Orders by ring position, then by text.
 impl Ord for Key {
     fn cmp(&self, other: &Self) -> Ordering {
-        // Equal keys usually share their text, which saves a cache miss.
+        // Equal keys usually share one allocation, so comparing pointers avoids loading the text.
         let compare_texts = || match Rc::ptr_eq(&self.text, &other.text) {
             true => Ordering::Equal,
             false => self.text.cmp(&other.text),
@@ -76,7 +76,8 @@ impl fmt::Debug for Key {
 pub struct Version(pub u64);
 
 impl Version {
-    /// A version greater than `previous`. The low 8 bits hold the node ID, which breaks ties.
+    /// The clock reading `now`, followed by 8 bits of the node ID that break ties. The result is
+    /// raised if necessary to exceed `previous`.
     #[must_use]
     pub fn next(now: u64, node: u32, previous: Self) -> Self {
         Self((now << 8 | u64::from(node & 0xff)).max(previous.0 + 1))
@@ -104,7 +105,8 @@ impl<'de> Deserialize<'de> for Key {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
     Text(Rc<str>),
-    /// A synthetic payload, identified by `stamp` and never materialized.
+    /// A synthetic payload that counts as `bytes` long but is never allocated. The number `stamp`
+    /// stands in for its contents, so that values can be told apart.
     Filler {
         stamp: u32,
         bytes: u32,
@@ -147,7 +149,7 @@ pub struct Item {
     pub value: Value,
 }
 
-/// Per-item metadata in bytes.
+/// The simulated size of an item's metadata.
 const OVERHEAD_BYTES: u64 = 16;
 
 impl Item {
@@ -157,7 +159,7 @@ impl Item {
         Self { key: Key::new(key), version: Version(1), value }
     }
 
-    /// Size on disk or on the wire.
+    /// Simulated size on disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.key.text().len() as u64 + self.value.bytes() + OVERHEAD_BYTES

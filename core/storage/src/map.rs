@@ -87,6 +87,8 @@ impl<T: Keyed> CowMap<T> {
         self.buckets = buckets.into();
     }
 
+    /// The key's offset in `bucket`, or `Err` with the offset at which to insert it.
+
     fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
         // Linear search beats binary search on short, cache-cold buckets.
         for (offset, entry) in bucket.iter().enumerate() {
@@ -311,6 +313,7 @@ mod tests {
     use alloc::format;
 
     fn item(number: u32) -> Item {
+        // A synthetic one-byte value; `stamp` stands in for its contents.
         let value = Value::Filler { stamp: number, bytes: 1 };
         Item { key: Key::new(&format!("k{number}")), version: Version(0), value }
     }
@@ -322,7 +325,7 @@ mod tests {
             assert!(map.put(item(number)).is_none());
         }
         let mut bulk = CowMap::default();
-        bulk.bulk_insert((0..1_000).map(item), |_, _| true);
+        bulk.bulk_insert((0..1_000).map(item), /* should_replace */ |_old, _new| true);
         bulk.bulk_insert((500..2_000).map(item), |old, new| old.value != new.value);
         assert!(bulk.iter().eq(map.iter()) && bulk.len() == 2_000);
         let copy = map.clone();

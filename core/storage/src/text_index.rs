@@ -60,10 +60,13 @@ mod tests {
             let text = format!("k{}", rng.below(1_500));
             let scanned = map.iter_in_text_order(&text).take(40).map(|item| item.key.text());
             assert!(scanned.eq(model.range(text.clone()..).take(40)), "step {step}");
+            // Only the key matters; the map stores a tombstone like any other value.
             let item = Item::preloaded(&text, Value::Tombstone);
             model.insert(text.clone());
+            let replace_duplicate = |_old: &Item, _new: &Item| true;
             match rng.below(4) {
-                _ if step == 3_000 => map.bulk_insert([item].into_iter(), |_, _| true),
+                // A bulk insert discards the index, which the next scan must rebuild.
+                _ if step == 3_000 => map.bulk_insert([item].into_iter(), replace_duplicate),
                 0 => drop((map.remove(&item.key), model.remove(&text))),
                 1 => _ = map.get_or_insert_with(&item.key, || item.clone()),
                 _ => drop(map.put(item)),

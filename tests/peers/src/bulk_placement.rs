@@ -33,6 +33,8 @@ fn time_round(text: &str) -> (Duration, Vec<(String, Duration)>) {
     while session.has_pending_work() {
         let started = Instant::now();
         session.compute(STEP_BUDGET);
+        // Clusters start up one at a time: keys are generated, then placed. Charge this step to the
+        // phase that it was in. `progress` is `None` once startup is complete.
         let progress = session.startup_progress();
         let clusters_done = progress.map_or(times.len(), |progress| progress.clusters_done);
         let placing = clusters_done > current_cluster
@@ -44,7 +46,7 @@ fn time_round(text: &str) -> (Duration, Vec<(String, Duration)>) {
     let rows = session.clusters_of::<placement::Process>().into_iter().zip(times).filter_map(
         |(cluster, time)| {
             let started = Instant::now();
-            // Building the row simulates the join and the leave.
+            // Building the strategy's row of the comparison table simulates the join and the leave.
             let row = placement::views::comparison_row(session.cluster_nodes(cluster))?;
             Some((row.strategy.to_owned(), time + started.elapsed()))
         },

@@ -2,8 +2,9 @@
 //! Verdicts must agree.
 //!
 //! Measures CPU time for partitioning and search, excluding loading, as the best of several rounds.
-//! We use thread time. Porcupine runs on one CPU and uses process time, to include its garbage
-//! collector, averaged within each round. Without Porcupine, recorded baselines are used.
+//! Partitioning is the splitting of a history by key. Our checker is timed by its thread's CPU time.
+//! Porcupine runs on one CPU and is timed by process CPU time, to include its garbage collector; its
+//! time for a round is a mean over repeated checks. Without Porcupine, recorded baselines are used.
 
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -133,7 +134,7 @@ impl Case {
                 &name,
                 &format_seconds(cost.total_seconds),
                 &format!("{} verdicts wrong", cost.wrong_verdicts),
-                false,
+                /* passed */ false,
             );
         }
         let (ours, slowest) =
@@ -223,6 +224,7 @@ fn time_checker(history: &Rc<History>, model: ModelKind) -> (f64, Verdict) {
             .expect("the model should support every operation");
         verdict = checker.decide();
         best = best.min(thread_cpu_seconds() - started);
+        // A check that takes over a second is not repeated.
         if best > 1.0 {
             break;
         }

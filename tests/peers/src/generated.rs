@@ -24,11 +24,13 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// Whether `check.rs` has a recorded time of the Porcupine checker for this workload.
+    /// Whether `check.rs` records how long Porcupine, a Go checker, takes on this workload.
     pub(crate) fn has_porcupine_baseline(self) -> bool {
         self.keys == 10 && self.put_percent + self.cas_percent == 0
     }
 }
+
+/// In the labels, "all" mixes every operation type, and "cas of 5" uses five distinct values.
 
 pub(crate) const WORKLOADS: [(&str, Workload); 8] = [
     (
@@ -137,7 +139,8 @@ pub(crate) fn generate_pair(workload: Workload, seed: u64) -> (Rc<History>, Rc<H
 /// take effect, or receives its response. One read is made stale once `stale_read_after` operations
 /// have been invoked; the returned flag says whether that succeeded.
 fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History, bool) {
-    let mut rng = Rng::derive(seed, 4);
+    let rng_stream = 4;
+    let mut rng = Rng::derive(seed, rng_stream);
     let initial_value = None;
     let mut recorder = HistoryRecorder::new(initial_value);
     let keys: Vec<String> = (0..workload.keys).map(|key| format!("k{key}")).collect();
@@ -196,6 +199,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
                 _ => Input::Get,
             };
             let key_symbol = recorder.intern(&keys[key]);
+            // The last argument of `call` and `complete` is a source position, not a time.
             recorder
                 .call(&client_names[client], key_symbol, input, invoked)
                 .expect("the client has no pending operation");
@@ -247,6 +251,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             Ok(found) => {
                 let mut found = found;
                 // Pick a value overwritten long before this read that cannot have been rewritten.
+                // The version at `cutoff` was current `MIN_STALENESS_STEPS` before the read began.
                 let cutoff = versions
                     .iter()
                     .rposition(|(_, at)| at + MIN_STALENESS_STEPS < started)

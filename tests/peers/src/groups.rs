@@ -19,6 +19,8 @@ use shardlab::sim::{DiskProfile, Event, LinkProfile, SimEventKind, World};
 use crate::measure::report_target;
 
 const HOSTS: u32 = 3;
+/// The value of `quiesce_after` that disables quiescence.
+const NEVER_QUIESCE: u32 = 0;
 const TIMED_RUNS: usize = 3;
 const LOAD_MILLIS: u64 = 2_000;
 const PROPOSALS_PER_MILLI: u64 = 64;
@@ -63,12 +65,12 @@ fn cpu_time() -> std::time::Duration {
 /// A group quiesces after `quiesce_after` idle heartbeats, or never if that is zero. Hosts batch
 /// writes and messages for `linger`.
 fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
-    let mut world = World::new(1, LinkProfile::default());
+    let mut world = World::new(/* seed */ 1, LinkProfile::default());
     let members = Rc::new(Membership::from_voters((0..HOSTS).map(NodeId)));
     let groups: Vec<_> = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
     let mut out = Vec::new();
     for host in 0..HOSTS {
-        let seed = Rng::derive(1, u64::from(host)).next_u64();
+        let seed = Rng::derive(/* seed */ 1, u64::from(host)).next_u64();
         let config =
             Config { groups: groups.clone(), seed, quiesce_after, linger, ..Config::default() };
         world.add_node(u64::from(host), Rc::new(config), DiskProfile::default());
@@ -110,6 +112,7 @@ struct LoadStats {
     rate: f64,
     messages_per_proposal: f64,
     writes_per_proposal: f64,
+    /// Whether host 0 had applied every proposal by the end of the run.
     all_committed: bool,
 }
 
@@ -125,6 +128,7 @@ fn measure_load(groups: u32) -> LoadStats {
     for _ in 0..TIMED_RUNS {
         let mut world = build_world(groups, Config::default().quiesce_after, Duration::micros(500));
         let mut out = Vec::new();
+        // Let the groups elect leaders.
         advance(&mut world, Duration::seconds(4), &mut out, |_| {});
         let leaders: Vec<_> = (0..groups).map(|group| leader(&world, group)).collect();
         let (mut messages, mut writes) = (0_u64, 0_u64);
@@ -147,6 +151,7 @@ fn measure_load(groups: u32) -> LoadStats {
                 advance(&mut world, Duration::millis(1), &mut out, &mut count_io);
             }
         }
+        // Let the last proposals commit.
         advance(&mut world, Duration::millis(200), &mut out, &mut count_io);
         let spent = cpu_time().checked_sub(started).unwrap_or_default().as_secs_f64();
         let proposals = (LOAD_MILLIS * PROPOSALS_PER_MILLI) as f64;
@@ -169,7 +174,7 @@ fn measure_load(groups: u32) -> LoadStats {
 /// Runs the benchmark and returns whether it met all targets.
 pub(crate) fn run_benchmark() -> bool {
     let quiesce_after = Config::default().quiesce_after;
-    let (one_group, unquiesced_100) = (idle_event_rate(1, 0), idle_event_rate(100, 0));
+    let (one_group, unquiesced_100) = (idle_event_rate(1, NEVER_QUIESCE), idle_event_rate(100, NEVER_QUIESCE));
     let (quiesced_100, quiesced_1000) =
         (idle_event_rate(100, quiesce_after), idle_event_rate(1_000, quiesce_after));
     let mut passed = true;

@@ -1,7 +1,7 @@
 //! Simulator throughput and scaling on a ping workload.
 //!
-//! The baselines are single-threaded NeXosim and a bare binary heap. Neither has faults, tracing or
-//! hashing.
+//! The baselines are NeXosim, a third-party simulator run on one thread, and a bare binary heap.
+//! Unlike our simulator's event loop (the *kernel*), neither has faults, tracing or trace hashing.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -15,6 +15,7 @@ use crate::measure::{rate, report_target};
 const EVENTS: u64 = 1_000_000;
 const MIN_EVENTS_PER_SECOND: f64 = 5e6;
 
+/// Prints the measurements and returns whether they meet their targets.
 pub(crate) fn kernel() -> bool {
     println!("kernel: each node pings its neighbour in a closed loop");
     let mut rates = Vec::new();
@@ -59,6 +60,7 @@ pub(crate) fn event_rate(nodes: u32) -> f64 {
     })
 }
 
+/// Pops `EVENTS` events and reschedules each after a random delay. Returns the event count.
 fn bare_heap(nodes: u64) -> u64 {
     let mut rng = Rng::derive(7, 1);
     let mut heap: BinaryHeap<Reverse<(u64, u64)>> = BinaryHeap::new();

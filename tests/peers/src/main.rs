@@ -32,7 +32,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() {
     let names: Vec<String> = std::env::args().skip(1).collect();
     const NODE_COUNT: u32 = 5;
-    // Native baselines for the browser benchmarks.
+    // Each of these arguments prints one number, the native baseline of a browser benchmark: events
+    // per second of the bare simulator and of a full Raft scenario, and mean query time.
     for (name, measure_baseline) in [
         ("kernel-rate", (|| kernel::event_rate(NODE_COUNT)) as fn() -> f64),
         ("session-rate", raft::session_rate),

@@ -21,6 +21,8 @@ use shardlab::placement::{
 use crate::measure::report_target;
 
 const VNODES: u32 = 150;
+/// The standard weight, which all nodes have.
+const NODE_WEIGHT: u32 = 100;
 const KEYS: usize = 65_536;
 const BATCH_KEYS: usize = 4_096;
 const ROUNDS: usize = 11;
@@ -75,7 +77,7 @@ impl conhash::Node for NamedNode {
     }
 }
 
-/// Looks up all keys and sums the results.
+/// Looks up all keys. The results are summed only so that the compiler cannot skip the lookups.
 type BatchLookup = Box<dyn Fn(&[u64]) -> u64>;
 type Contestant = (&'static str, BatchLookup);
 
@@ -151,7 +153,7 @@ impl ReferenceRing {
 fn with_nodes<P: Placement>(mut placement: P, nodes: u32) -> P {
     for number in 0..nodes {
         let name = format!("n{number}");
-        placement.join(&NodeSpec { node: NodeId(number), name: &name, weight: 100 });
+        placement.join(&NodeSpec { node: NodeId(number), name: &name, weight: NODE_WEIGHT });
     }
     placement
 }
@@ -237,17 +239,17 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
             }),
         ),
         ("modulo", owner_lookup(with_nodes(Modulo::default(), nodes))),
-        ("slots", owner_lookup(with_nodes(Slots::new(16_384, SlotHash::Even), nodes))),
+        ("slots", owner_lookup(with_nodes(Slots::new(/* slots */ 16_384, SlotHash::Even), nodes))),
         ("jump", owner_lookup(with_nodes(Jump::default(), nodes))),
         ("jumphash 0.1.9", batch_lookup(move |key| jumper.slot(&key, nodes).into())),
         (
             "maglev",
             owner_lookup({
-                let mut table = Maglev::new(65_537);
+                let mut table = Maglev::new(/* table size */ 65_537);
                 let names: Vec<String> = (0..nodes).map(|number| format!("n{number}")).collect();
                 let all: Vec<NodeSpec<'_>> = (0..nodes)
                     .zip(&names)
-                    .map(|(number, name)| NodeSpec { node: NodeId(number), name, weight: 100 })
+                    .map(|(number, name)| NodeSpec { node: NodeId(number), name, weight: NODE_WEIGHT })
                     .collect();
                 table.join_all(&all);
                 table
@@ -257,7 +259,7 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
             "maglev 0.2.1, mix",
             batch_lookup(move |key| node_or_zero(published_maglev.get(&key).copied())),
         ),
-        ("anchor", owner_lookup(with_nodes(Anchor::new(nodes * 2), nodes))),
+        ("anchor", owner_lookup(with_nodes(Anchor::new(/* capacity */ nodes * 2), nodes))),
         ("rendezvous", owner_lookup(with_nodes(Rendezvous::default(), nodes))),
     ]
 }
@@ -399,9 +401,9 @@ fn bench_joins() -> bool {
     for nodes in [10_u32, 100, 1_000] {
         let sorted = ReferenceRing::new(nodes);
         let ring = with_nodes(Ring::new(VNODES), nodes);
-        let new_node = NodeSpec { node: NodeId(nodes), name: "newcomer", weight: 100 };
+        let new_node = NodeSpec { node: NodeId(nodes), name: "newcomer", weight: NODE_WEIGHT };
         // Cloning is excluded from the timing, as is freeing (hence `forget`). Computing the points
-        // is included.
+        // is included, and so is updating the bucket index with which our ring speeds up lookups.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
         let (ratio, micros) = compare_times(
             || {
@@ -440,7 +442,7 @@ fn bench_maglev_tables() -> bool {
                 ((hash % u64::from(size)) as u32, (hash >> 32) as u32 % (size - 1) + 1)
             })
             .collect();
-        let weights = vec![100; nodes as usize];
+        let weights = vec![NODE_WEIGHT; nodes as usize];
         let (ratio, micros) = compare_times(
             || drop(black_box(populate(size, black_box(&permutations), &weights))),
             || drop(black_box(plain_maglev(size, black_box(&permutations)))),

@@ -44,7 +44,7 @@ impl Porcupine {
         Ok(Self { child, stdin, stdout: BufReader::new(stdout) })
     }
 
-    /// Returns CPU seconds and the verdict, which is unknown after `limit` seconds.
+    /// Returns CPU seconds and the verdict, which is unknown if the check times out.
     pub(crate) fn check(
         &mut self,
         history: &History,
@@ -111,6 +111,7 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
 /// every call. `ABSENT`, the symbol for "no value", fills unused operands.
 fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
     let mut events: Vec<(u32, String)> = Vec::new();
+    // Without appends, the driver can model a key's state as a symbol number instead of a string.
     let mut has_appends = false;
     for (id, operation) in history.operations.iter().enumerate() {
         let (opcode, operand, cas_value) = match operation.input {
@@ -126,6 +127,7 @@ fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
             }
         };
         has_appends |= opcode == 'a';
+        // The driver's codes: done, found, compare-and-set did not match, unknown.
         let (kind, symbol) = match operation.output {
             Output::Done => ('d', ABSENT),
             Output::Found(symbol) | Output::FoundVersioned { value: symbol, .. } => ('f', symbol),
@@ -137,7 +139,7 @@ fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
         events.push((operation.call_time, call));
         events.push((operation.return_time, format!("back {id} {kind} {}\n", symbol.0)));
     }
-    // Timestamps are unique except for pending returns.
+    // Pending returns sort last. All other timestamps are unique, so no tie can affect the verdict.
     events.sort_by_key(|(time, _)| (*time == OPEN, *time));
     let (symbol_count, initial_value) = (history.symbols.len() as u32, history.initial_value.0);
     let (count, has_appends) = (events.len(), u8::from(has_appends));

@@ -67,13 +67,14 @@ impl RaftRsCluster {
                     batch_append,
                     ..raft::Config::default()
                 };
-                let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
+                let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], /* learners */ vec![]));
                 RawNode::new(&config, storage, &logger)
             })
             .collect::<Result<_, _>>()?;
         Ok(Self { nodes, committed_per_node: [0; 3], queue: VecDeque::new(), messages: 0 })
     }
 
+    /// Counts proposals only, not the empty entry that a new leader appends.
     fn add_committed(committed: &mut usize, entries: &[Entry]) {
         *committed += entries.iter().filter(|entry| !entry.data.is_empty()).count();
     }
@@ -93,6 +94,7 @@ impl RaftRsCluster {
                     &ready.take_committed_entries(),
                 );
                 let store = node.raft.raft_log.store.clone();
+                // In raft-rs, `wl` takes the write lock and `hs` is the changed hard state.
                 if !ready.entries().is_empty() {
                     store.wl().append(ready.entries())?;
                 }
@@ -129,7 +131,7 @@ impl RaftRsCluster {
         while done < PROPOSALS {
             let batch_len = batch_size.min(PROPOSALS - done);
             for number in 0..batch_len {
-                cluster.nodes[0].propose(vec![], entry_payload(done + number))?;
+                cluster.nodes[0].propose(/* context */ vec![], entry_payload(done + number))?;
             }
             done += batch_len;
             cluster.run_until_idle()?;
@@ -286,7 +288,7 @@ fn nanos_per_proposal(costs: &mut [Cost]) -> (f64, f64) {
 /// Simulates five nodes with network, disks and tracing, at one proposal per 200 µs. Returns the
 /// number of events.
 fn simulate_cluster(proposals: u64) -> u64 {
-    let mut world: World<Node> = World::new(7, LinkProfile::default());
+    let mut world: World<Node> = World::new(/* seed */ 7, LinkProfile::default());
     let initial_members = ours::Membership::from_voters((0..5).map(NodeId)).into();
     let config: Rc<_> = ours::Config { initial_members, ..ours::Config::default() }.into();
     let mut discarded_events = Vec::new();
@@ -307,6 +309,7 @@ fn simulate_cluster(proposals: u64) -> u64 {
         }
         world.advance_to(until);
     };
+    // Wait for an election.
     run(&mut world, Duration::seconds(1));
     let is_leader =
         |node: &NodeId| world.machine(*node).is_some_and(|m| m.role() == ours::Role::Leader);
@@ -368,6 +371,7 @@ pub(crate) fn raft() -> bool {
             per_proposal <= max_messages_per_proposal + slack,
         );
     }
+    // `rate` gives the best events per second over several rounds.
     let rate = rate(|| simulate_cluster(20_000));
     let measured = format!("{:.2} M events/s", rate / 1e6);
     let target = "1 M/s at least, with network, disk and trace";

@@ -7,7 +7,7 @@ use shardlab::session::benchmark::run_events;
 use crate::measure::rate;
 use crate::seek::measure_seeks;
 
-/// Traffic is sized so that one minute fits the event limit.
+/// Traffic is sized so that one minute stays within the simulator's limit on events per run.
 const SCENARIO: &str = "\
 seed 1
 network latency 1ms..3ms
@@ -21,7 +21,8 @@ end 60s
 /// Prints the measurements and returns whether seeks to random times met their latency target.
 /// The page takes checkpoints of the simulation so that it can seek; the CLI does not.
 pub(crate) fn shards() -> bool {
-    let mut session = run_events(LABS, SCENARIO, u32::MAX);
+    let max_events = u32::MAX;
+    let mut session = run_events(LABS, SCENARIO, max_events);
     // `frontier_time` is the furthest time simulated.
     assert_eq!(session.frontier_time(), session.end(), "the run should not be truncated");
     let events = session.event_count();
@@ -30,7 +31,7 @@ pub(crate) fn shards() -> bool {
     );
     let seeks_passed = measure_seeks(&mut session);
     drop(session);
-    let with_checkpoints = rate(|| u64::from(run_events(LABS, SCENARIO, u32::MAX).event_count()));
+    let with_checkpoints = rate(|| u64::from(run_events(LABS, SCENARIO, max_events).event_count()));
     let without_checkpoints = rate(|| {
         let mut session = Session::open(LABS, SCENARIO);
         session.run_to_end();

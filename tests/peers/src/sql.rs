@@ -180,12 +180,13 @@ pub(crate) fn sql() -> bool {
             sqlite.prepare(&text).expect("failed to prepare the query"),
             single.prepare(&text).expect("failed to prepare the query"),
         );
-        // Reads every column, as our engine does. The division yields 1 for a fully read row.
+        // Reads every column, as our engine does, and counts the rows in which all reads succeed.
         let count_complete_rows = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
             while let Some(row) = rows.next().expect("row access failed") {
-                count += (0..ORDER_COLUMNS).filter(|index| row.get_ref(*index).is_ok()).count()
-                    / ORDER_COLUMNS;
+                let columns_read =
+                    (0..ORDER_COLUMNS).filter(|index| row.get_ref(*index).is_ok()).count();
+                count += usize::from(columns_read == ORDER_COLUMNS);
             }
             count
         };

@@ -47,6 +47,8 @@ fn parenthesize(text: &str) -> Option<String> {
     let _ = visit_expressions_mut(&mut statements, |expr| {
         let outer_precedence = precedence(expr);
         let parts = match expr {
+            // Our parser reads `a + b - c` as one flat chain, which parentheses around `a + b`
+            // would turn into a different AST.
             Expr::BinaryOp { left, right, .. }
                 if outer_precedence.is_some() && precedence(left) == outer_precedence =>
             {
@@ -54,6 +56,7 @@ fn parenthesize(text: &str) -> Option<String> {
             }
             Expr::BinaryOp { left, right, .. } => vec![left, right],
             Expr::Between { expr, low, high, .. } => vec![expr, low, high],
+            // Keep signed literals such as `-1` intact.
             Expr::UnaryOp { expr, .. } if matches!(**expr, Expr::Value(_)) => Vec::new(),
             Expr::UnaryOp { expr, .. }
             | Expr::IsNull(expr)

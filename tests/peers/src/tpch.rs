@@ -20,6 +20,7 @@ pub(crate) fn tpch() -> bool {
     let Some(mut duck) = DuckDb::new() else { return true };
     let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
     cluster.run(SCHEMA).expect("failed to create tables");
+    // `shard by reference` is Shardlab's syntax for a table that is copied to every shard.
     duck.query(&SCHEMA.replace(" shard by reference", ""));
     let mut load = |table: &str, rows: &mut dyn Iterator<Item = Box<dyn Display + '_>>| {
         let rows: Vec<String> = rows.map(|row| format!("{row}\n")).collect();

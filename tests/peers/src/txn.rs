@@ -4,6 +4,9 @@
 //! Reports the median per-round ratio of CPU times. Reads and writes run in transactions of ten
 //! statements. SIBENCH (Cahill, Röhm and Fekete, 2008) is half scans and half updates; the bank
 //! workload reads and updates two accounts. Both run eight transactions concurrently.
+//!
+//! Each workload function returns its CPU seconds. A `map_` function is the `BTreeMap` baseline of
+//! the workload with the same name, and draws the same keys from `Rng::derive(seed, stream)`.
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
@@ -224,6 +227,8 @@ fn bank(level: IsolationLevel) -> f64 {
     })
 }
 
+/// CPU seconds to run `CONCURRENCY` transactions at a time, taking turns by statement. `next`
+/// appends the statements of a new transaction.
 fn run_interleaved(
     level: IsolationLevel,
     rows: i64,
@@ -292,6 +297,7 @@ fn time_checker(count: u32) -> f64 {
                     key,
                     number: version_number,
                     value,
+                    // Not undone by a savepoint rollback.
                     is_retained: true,
                 });
                 newest.insert(key, version_number);
@@ -320,6 +326,7 @@ fn time_checker(count: u32) -> f64 {
     });
     let history = TxnHistory { transactions: transactions.collect(), symbols };
     let round = |_| {
+        // `check_exact` takes the accesses from `versions` and `reads`, not from `history`.
         let started = thread_cpu_seconds();
         let report = check_exact(&history, &versions, &reads);
         assert!(report.anomalies.is_empty(), "{report:?}");

@@ -50,7 +50,7 @@ pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
     Ok(report_target("  a session of five nodes, wasm in Chromium", &measured, &target, passed))
 }
 
-/// Compares four SQL queries in wasm with a fresh native measurement.
+/// Compares the geometric mean time of four SQL queries in wasm with a fresh native measurement.
 pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let native = measure_native("sql-time")?;
     let (_server, window) = open_release_page(dist)?;
@@ -59,7 +59,7 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let times: Vec<f64> =
         times.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
     let ratio = times.iter().product::<f64>().powf(0.25) / native;
-    let target = format!("1.6x at most; the geometric mean of {times:.1?} ms against {native:.1}");
+    let target = format!("1.6x at most; the geometric mean of {times:.1?} ms against {native:.1} ms natively");
     Ok(report_target(
         "four queries, wasm in Chromium vs native",
         &format!("{ratio:.2}x"),
@@ -83,7 +83,8 @@ fn wasm_event_rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f
     rate.as_f64().ok_or_else(|| format!("{function} did not return a number"))
 }
 
-/// Measures seek latency and memory use over a million events.
+/// Measures the latency of seeks (jumps to a random point of a run) and the memory use of a run of
+/// a million events.
 pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     let (_server, window) = open_release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
@@ -123,7 +124,9 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
         & report_target(label, &format!("{growth_mb:.0} MB"), "20 MB at most", growth_mb <= 20.0))
 }
 
-/// Starts a worker and defines `run`, which sends a request and collects the timed responses.
+/// Starts a web worker and defines `run`, which sends a request and collects the responses. Each
+/// comes with `took`, the milliseconds since the previous one. The page's `link[rel=engine]` holds
+/// the URLs of the worker's script and of the simulator's wasm module.
 const WORKER: &str = "
     const engine = document.querySelector('link[rel=engine]');
     const { module, worker: script } = engine.dataset;
@@ -145,8 +148,10 @@ const WORKER: &str = "
     // An empty job keeps the module's load time out of the measurements.
     await run({ Sweep: { scenario: '', files: [], seeds: { start: 0, end: 0 } } }, isDone);";
 
-/// Times each placement strategy from the worker's progress messages. `Placing.finished` counts the
-/// strategies that are done, and `Total` follows the last. Each of the returned `rows` is
+/// Times each placement strategy from the worker's responses: `Placing` while it assigns the keys,
+/// one cluster per strategy, then `RowCount` once all are placed, then a `Row` per strategy. The
+/// wait for a response that completes a strategy is added to that strategy's time; other waits
+/// before the rows count as key generation. Each of the returned `rows` is
 /// [strategy, milliseconds, share of keys moved by one more node].
 const COMPARE_PLACEMENTS: &str = "
     const [text, rounds] = arguments;
@@ -159,7 +164,7 @@ const COMPARE_PLACEMENTS: &str = "
             .map(({ response: { Row }, took }) => [Row.strategy, took, Row.cells[2]]);
         let [keyGenerationMs, placed] = [0, 0];
         for (const { response, took } of responses) {
-            const finished = response.Placing?.finished ?? response.Total;
+            const finished = response.Placing?.clusters_placed ?? response.RowCount;
             if (finished === undefined) break;
             if (finished > placed) rows[placed][1] += took; else keyGenerationMs += took;
             placed = finished;

@@ -15,7 +15,8 @@ const EXPECTED_COSTS: [(&str, [f64; 3]); 4] = [
     ("calvin", [6.0, 15.0, 1.0]),
 ];
 
-/// Metrics of sequential transfers that span `shards` shards. Times are in seconds.
+/// The metrics `names` for sequential bank transfers that span `shards` shards. `environment` holds
+/// network and disk statements, and `options` selects the protocol. Times are in seconds.
 fn measure<const N: usize>(
     environment: &str,
     options: &str,
@@ -23,7 +24,8 @@ fn measure<const N: usize>(
     names: [&str; N],
 ) -> Result<[f64; N], String> {
     let to: Vec<String> = (2..=shards).map(|account| account.to_string()).collect();
-    // With two shards, accounts 1 and 3 are both on the first.
+    // Accounts are assigned to shards in rotation, and the bank has at least two shards. A
+    // single-shard transfer therefore goes from account 1 to account 3.
     let to = if shards == 1 { "3".to_owned() } else { to.join(" ") };
     let bank =
         format!("transfers {} shards, 32 accounts = 100000, 3 replicas, {options}", shards.max(2));
@@ -33,6 +35,7 @@ fn measure<const N: usize>(
     let (metrics, mut values) = (session.final_metrics(), [0.0; N]);
     for (value, name) in values.iter_mut().zip(names) {
         let found = metrics.iter().find(|metric| metric.name == name);
+        // Metric values are fixed-point numbers in millionths.
         *value = found.ok_or(format!("{bank}: {name} was not measured"))?.value as f64 / 1e6;
     }
     Ok(values)
@@ -57,6 +60,7 @@ pub(super) fn commit() -> Result<bool, String> {
     for (shards, spanner_micros) in SPANNER_LATENCIES {
         let [spanner_mean, spanner_p99] = spanner_micros.map(|it| it as f64 / 1e3);
         let environment = "network latency longtail 1ms p99 10ms";
+        // With `shard-coordinated`, a transfer's first shard acts as its coordinator.
         let options = "two-phase, shard-coordinated, commit-wait 2500us";
         let [mean, p99] =
             measure(environment, options, shards, ["latency", "p99"])?.map(|it| it * 1e3);

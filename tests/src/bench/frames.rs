@@ -26,7 +26,8 @@ const OPEN: &str = "
         .observe({ type: 'longtask' });
     location.hash = arguments[0];";
 
-/// Plays for six seconds. Returns frame rate, p95 frame interval and simulated seconds elapsed.
+/// Waits four seconds for the page to settle, then plays for six. Returns frame rate, p95 frame
+/// interval and simulated seconds elapsed.
 const PLAY: &str = "
     await new Promise(resolve => setTimeout(resolve, 4000));
     const simTime = () => document.querySelector('[data-role=clock]').dataset.at;
@@ -63,6 +64,7 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
         window.find("[data-role='compared-branch'] [data-role='storage']")?;
         measure_frame_rate(window, "  two runs of a million events")
     })?;
+    // A `place` cluster only computes which node owns each key; its nodes are not simulated.
     let placements: String =
         (1..=16).map(|number| format!("place p{number}: ring, 100 nodes, 20 vnodes\n")).collect();
     let placements =

@@ -12,9 +12,11 @@ use std::path::Path;
 pub fn run(name: &str, dist: &Path) -> Result<bool, String> {
     match name {
         "commit" => commit::commit(),
+        // Event throughput of the simulator.
         "kernel" => browser::kernel(dist),
         "placement" => browser::placement(dist),
         "raft" => browser::raft_session(dist),
+        // Latency of jumping to another time in a long run.
         "seek" => browser::seek(dist),
         "txn" => browser::isolation_checker(dist),
         "sql" => browser::sql(dist),

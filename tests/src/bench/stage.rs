@@ -39,8 +39,9 @@ const INSTRUMENTATION: &str = "
         return id;
     };";
 
-/// Samples six seconds: frame rate, script time (median, p99, max), node count, fewest messages
-/// painted, and playback speed.
+/// Samples six seconds after a two-second warm-up. Returns the frame rate, script time (median,
+/// p99, max), storage node count, fewest messages drawn (on canvases or as elements), and playback
+/// speed.
 const FRAME_STATS: &str = "
     const painted = () => [...document.querySelectorAll('.stage canvas')]
         .reduce((sum, canvas) => sum + Number(canvas.dataset.painted ?? 0), 0)
@@ -62,6 +63,7 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     window.resize(1440, 900)?;
     window
         .devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": INSTRUMENTATION }))?;
+    // `at` is the initial playback time in microseconds.
     window.navigate(&format!("{}#{}&at=2000000", server.address(), encode_link(BUSY_SCENARIO)))?;
     window.find("[data-role='play']")?;
     // Let the simulation finish first, so that only playback is measured. Until then, an overlay
@@ -75,7 +77,7 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     let (rate, median, p99, max) = (stat(0), stat(1), stat(2), stat(3));
     let (nodes, min_messages) = (stat(4), stat(5));
     let nodes_ok = report_target("  nodes on the stage", &format!("{nodes}"), "50", nodes >= 50.0);
-    let target = "1000 at least in every frame, as painted";
+    let target = "at least 1000 drawn in every sample";
     let messages_ok = report_target(
         "  messages in flight",
         &format!("{min_messages}"),

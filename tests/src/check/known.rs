@@ -14,6 +14,7 @@ pub struct KnownHistory {
     pub linearizable: bool,
 }
 
+/// The numbers in the file names of those Jepsen etcd histories that are linearizable.
 const LINEARIZABLE_ETCD_LOGS: [&str; 10] =
     ["002", "005", "007", "018", "025", "031", "038", "045", "048", "049"];
 
@@ -54,7 +55,8 @@ impl KnownHistory {
         dir.is_dir().then(|| found.concat())
     }
 
-    /// Describes the mismatch if our checker, which `oracle` runs, differs from the known verdict.
+    /// Describes the mismatch if our checker differs from the known verdict. `oracle` calls the
+    /// checker under test, natively or as wasm in a browser.
     pub fn check(&self, oracle: &mut OracleClient) -> Result<Option<String>, String> {
         let file = self.file.display().to_string();
         let bytes = std::fs::read(&self.file).map_err(|error| format!("{file}: {error}"))?;

@@ -1,4 +1,4 @@
-//! Histories with known verdicts.
+//! Recorded client histories that are known to be linearizable or not, for testing the checker.
 
 mod known;
 

@@ -3,6 +3,8 @@
 //! The lab page runs a scenario and draws its nodes on the *stage*. `LabPage` wraps the test
 //! context, so `lab.0` is the `TestContext`. Tests that load the app in an iframe set
 //! `page_started` themselves, which distinguishes their failures from a page that never loaded.
+//!
+//! Below the stage is the timeline, `.lanes`; clicking it seeks to that time.
 
 use serde_json::Value;
 
@@ -53,6 +55,7 @@ pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), Stri
     let result = check_narrow_layout(ctx).and_then(|()| {
         [660, 820, 900].into_iter().try_for_each(|height| check_panel_heights(ctx, height))
     });
+    // Restore the desktop size for later tests, even after a failure.
     ctx.window.resize(1400, 900)?;
     result
 }
@@ -124,6 +127,7 @@ pub(super) fn touch_targets_are_large_enough(ctx: &mut TestContext<'_>) -> Resul
         TOUCH_TARGET_PAGES.into_iter().filter(|(name, _)| is_chromium || *name == "shards-join")
     {
         let args = [ctx.address.clone().into(), name.into(), (millis * 1_000).into()];
+        // `touch.js` opens the page in an iframe and returns the controls that are too small.
         let found = ctx.window.run_async(include_str!("touch.js"), &args)?;
         ctx.page_started = true;
         undersized.extend(found.as_array().into_iter().flatten().map(ToString::to_string));
@@ -203,7 +207,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     )?;
     lab.0.window.click("#tab-log")?;
     lab.0.window.find("[data-role='section-log'] .collapsible-body")?;
-    // Run until the next event that matches "delivered".
+    // Use the event log's "run until" field to play up to the next "delivered" event.
     lab.0.window.click("[data-role='until-log']")?;
     lab.0.window.type_text("delivered")?;
     lab.0.window.key("Enter")?;
@@ -218,7 +222,9 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     check_caption_overlap(lab.0)
 }
 
-/// On a phone, the caption must not cover any node or label.
+/// On a phone, the caption (narration shown over the stage) must not cover any node's circle
+/// (`.node-disk`) or label. The buttons that step through captions (`.steps`) must not overlap
+/// those that switch the stage's view (`.switch`).
 fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let content = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
     let lab = lab::open(ctx, &format!("{RING_SCENARIO}at 0s caption {content:?}\n"))?;
@@ -269,7 +275,8 @@ pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), 
 
 pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::placement::PLACEMENT_SCENARIO)?;
-    // Expand the placement lab's tool panels and use them, so that their output is audited too.
+    // Expand the placement lab's tool panels, including key lookup (`where`), the ID decoder and
+    // the strategy comparison. Use those three, so that their output is audited too.
     for name in ["where", "keys", "ids", "compare"] {
         lab.expand_section(name)?;
     }

@@ -1,6 +1,6 @@
 //! Scenario editing: UI actions, undo, diagnostics and branches.
 //!
-//! `lab` is the page object of the lab screen, and `lab.0.window` is its browser window.
+//! `lab` is the page object of the screen that runs a scenario, and `lab.0.window` its window.
 //! The *stage* is the area in which clusters are drawn. A *branch* is a copy of the scenario that
 //! can be compared with the edited one.
 
@@ -88,11 +88,12 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
     })
 }
 
-/// Scenarios, each with a selector that matches only the stage of that scenario.
+/// Scenarios of different labs (kinds of simulated system), each with a selector that matches only
+/// the stage of that scenario. `ids` declares ID generators; the last scenario has no cluster.
 const LAB_SCENARIOS: [(&str, &str); 5] = [
     ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='storage']"),
     ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),
-    // The page has a different layout for `place`, which simulates no machines.
+    // The page has a different layout for `place`, which assigns keys without simulating machines.
     (
         "end 2s\nplace a: jump, 4 nodes\nload 100 keys \"k:{n}\"\n",
         ".lab.no-machines .stage-drawing > g",

@@ -73,6 +73,7 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
     let text = text();
     let lab = lab::open(ctx, &text)?;
     lab.expand_section("log")?;
+    // The End key jumps to the end of the run.
     lab.0.window.key("End")?;
     lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 4_000_000))?;
     let shown = "return [document.querySelector('h1').textContent, document.title,
@@ -111,7 +112,7 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.wait_for("a left-to-right diagnostic", |lab| {
         Ok(lab.0.window.run(is_left_to_right, &[])? == true)
     })?;
-    // The URL fragment is untrusted too.
+    // The URL fragment is untrusted too, including its selection (`sel`) and time (`at`).
     for fragment in
         ["#javascript:globalThis.injected=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")]
     {

@@ -16,7 +16,7 @@ const CAPTURE_DOWNLOADS: &str = "window.downloads = [];
     };";
 
 /// Takes a menu entry, a file name and a minimum size. Returns the download's MIME type, followed
-/// by `full` if it exceeds that size.
+/// by `large-enough` if it exceeds that size.
 const CLICK_EXPORT: &str = "const menu = document.querySelector(\"button[aria-label='Export']\");
     if (menu.ariaExpanded !== 'true') menu.click();
     const waitFor = async (probe) => {
@@ -31,7 +31,7 @@ const CLICK_EXPORT: &str = "const menu = document.querySelector(\"button[aria-la
     if (!entry) return 'no entry ' + arguments[0];
     entry.click();
     const last = await waitFor(() => window.downloads.findLast(it => it.name === arguments[1]));
-    if (last) return last.type + ' ' + (last.size > arguments[2] ? 'full' : 'empty');
+    if (last) return last.type + ' ' + (last.size > arguments[2] ? 'large-enough' : 'too-small');
     return 'no matching download: ' + JSON.stringify(window.downloads);";
 
 pub(super) fn exports_scenario_and_images(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -46,7 +46,7 @@ pub(super) fn exports_scenario_and_images(ctx: &mut TestContext<'_>) -> Result<(
         let args = [entry.into(), name.into(), min_bytes.into()];
         let result = lab.0.window.run_async(CLICK_EXPORT, &args)?;
         let result = result.as_str().unwrap_or_default().to_owned();
-        ensure(result == format!("{mime_type} full"), format!("{entry}: {result}"))?;
+        ensure(result == format!("{mime_type} large-enough"), format!("{entry}: {result}"))?;
     }
     Ok(())
 }
@@ -57,7 +57,8 @@ pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.0.window.run(CAPTURE_DOWNLOADS, &[])?;
-    let args = ["Image as SVG".into(), "shardlab.svg".into(), 2_000.into()];
+    let min_bytes = 2_000;
+    let args = ["Image as SVG".into(), "shardlab.svg".into(), min_bytes.into()];
     lab.0.window.run_async(CLICK_EXPORT, &args)?;
     // The SVG must parse and contain every visible Raft log cell, the row labels (node and term, as
     // in `n1 t2`), the scenario's title ("Five agree") with the time, and the legend.

@@ -1,7 +1,7 @@
 //! The start page, the gallery, and agreement of wasm and native traces.
 //!
 //! The *hero* is the live demo on the start page. `LabPage` wraps the test context (`lab.0`) for
-//! the page that runs a scenario.
+//! the page that runs a scenario. The empty route `""` opens the start page, with the gallery.
 
 use super::lab::LabPage;
 use super::{TestContext, ensure};
@@ -49,9 +49,9 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
 pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     // Returns the focused heading, whether it was scrolled into view, and its first scenario.
-    let jump_to_topic = "const theme = [...document.querySelectorAll('[data-role=topics] button')]
+    let jump_to_topic = "const topicButton = [...document.querySelectorAll('[data-role=topics] button')]
             .find(it => it.textContent.startsWith(arguments[0]));
-        theme.click();
+        topicButton.click();
         const head = document.activeElement;
         return [head.textContent, Math.abs(head.getBoundingClientRect().top) < innerHeight / 2,
             head.closest('.topic').querySelector('.card').dataset.scenario]";
@@ -76,6 +76,7 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
     let history_results =
         lab.0.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;
     ensure(history_results.is_empty(), "a history is shown above the import form")?;
+    // Collapsing the import form reveals the verdict on the scenario's own history.
     lab.0.window.click("[data-role='history-import'] summary")?;
     lab.0.window.find("[data-role='history-verdict']")?;
     // The active view is stored in the URL.

@@ -1,4 +1,7 @@
 //! Gallery search, learning paths and the shard key advisor.
+//!
+//! A learning path is an ordered list of gallery scenarios. The lab is the page that runs a
+//! scenario, and `lab.0` is the `TestContext` that a `LabPage` wraps.
 
 use super::lab::LabPage;
 use super::{TestContext, ensure};
@@ -83,6 +86,7 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
     })?;
     ctx.window.click("[aria-label='Sort by Distinct values']")?;
     ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.advisor-result tbody tr').classList.contains('best')")?;
+    // Also consider two-column shard keys.
     ctx.window.click("[data-role='advisor-pairs']")?;
     ctx.window.wait_until(
         "document.querySelector('.advisor-result tbody').textContent.includes('order + tenant')",

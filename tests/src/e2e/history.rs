@@ -56,6 +56,7 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
         !lab.0.window.find_all(".history-fault")?.is_empty(),
         "the partition is not marked on the time axis",
     )?;
+    // Switch from the counterexample to the key's whole history.
     lab.0.window.click("[data-role='history-all']")?;
     lab.wait_for("all four operations on the key", |lab| Ok(count(lab)? == 4))?;
     lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
@@ -67,7 +68,7 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
         field.value = 'y'; field.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(choose, &[])?;
     lab.wait_for("the other key", |lab| Ok(count(lab)? == 1))?;
-    // Leaving the history view restores the stage, the main diagram of the cluster.
+    // `show-ring` leaves the history view for the stage, the main diagram of the cluster.
     lab.0.window.click("[data-role='show-ring']")?;
     lab.0.window.find("[data-role='stage'], .stages").map(drop)
 }
@@ -77,6 +78,7 @@ const TRANSACTIONS: &str = r#"[{"process": 0, "type": "invoke", "value": [["appe
 {"process": 1, "type": "invoke", "value": [["r", 1, null]]},
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
+/// A script that uploads its argument as the contents of a history file.
 
 const UPLOAD_FILE: &str = "const field = document.querySelector('[data-role=history-input]');
     const files = new DataTransfer();
@@ -84,7 +86,8 @@ const UPLOAD_FILE: &str = "const field = document.querySelector('[data-role=hist
     field.files = files.files;
     field.dispatchEvent(new Event('change', { bubbles: true }));";
 
-/// A Jepsen log of five clients that ends in a stale read.
+/// A Jepsen log of `operations` valid operations and then one stale read. In each round, clients 0
+/// to 3 write new values while client 4 reads that of client 1.
 fn jepsen_log(operations: u32) -> String {
     let mut text = String::new();
     let mut line = |client: u32, kind: &str, value: &str| {
@@ -116,6 +119,7 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     wait_for_text(&lab, "history-elapsed", "parsed and checked in")?;
     let timing = text_of(&lab, "history-elapsed")?;
     lab.0.notes.push(format!("1701 operations from a file: {timing}"));
+    // A log whose second line is cut off.
     lab.0.window.run(
         UPLOAD_FILE,
         &["INFO  jepsen.util - 0\t:invoke\t:read\tnil\nINFO  jepsen.util - 0\t:o".into()],
@@ -131,6 +135,7 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.wait_for("the imported history to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='history-file']")?.is_empty())
     })?;
+    // A history can also be typed into a text field.
     lab.0.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
     lab.0.window.run("document.querySelector('[data-role=history-pasted]').focus()", &[])?;
     lab.0

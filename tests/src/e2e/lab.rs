@@ -9,7 +9,8 @@ pub(super) struct LabPage<'a, 'b>(pub(super) &'a mut TestContext<'b>);
 impl LabPage<'_, '_> {
     pub(super) fn wait_until_open(&self) -> Result<(), String> {
         self.0.window.find(".lab [data-role='clock']")?;
-        // Panels mount in separate tasks, all queued before this one.
+        // The page's panels mount from zero-delay timers that are already queued, so they have all
+        // mounted once a new timer fires.
         self.0.window.run_async("await new Promise(resolve => setTimeout(resolve))", &[]).map(drop)
     }
 

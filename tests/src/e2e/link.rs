@@ -8,6 +8,7 @@ use super::lab::{self, LabPage};
 use super::{RING_SCENARIO, TestContext, ensure};
 
 pub(super) fn opens_at_linked_time(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    // `at` is the simulated time in microseconds, and `sel` the selected node.
     ctx.open(&format!("#{}&at=1500000&sel=n2", encode_link(RING_SCENARIO)))?;
     let lab = LabPage(ctx);
     lab.wait_until_open()?;
@@ -20,7 +21,7 @@ pub(super) fn opens_at_linked_time(ctx: &mut TestContext<'_>) -> Result<(), Stri
 
 pub(super) fn shares_and_survives_a_reload(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
-    // Clicking the timeline's lanes seeks.
+    // `.lanes` holds the timeline's rows of events. A click there seeks to that time.
     lab.0.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.select_node("n3")?;
@@ -70,5 +71,6 @@ pub(super) fn embedded_view_hides_header_and_editor(
         lab.0.window.find_all(".header, .editor")?.is_empty(),
         "an embedded page should have no header or editor",
     )?;
+    // The cluster diagram must still show its storage nodes.
     lab.0.window.find("[data-role='storage']").map(drop)
 }

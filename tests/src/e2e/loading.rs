@@ -14,6 +14,8 @@ use crate::webdriver::Engine;
 
 const LOADER_STATUS: &str = "document.getElementById('shell-message')?.textContent ?? ''";
 
+/// Names of gallery scenarios that together cover the labs. `paper-eight-to-nine` computes key
+/// placement for a cluster that grows from eight nodes to nine.
 const SCENARIO_PER_LAB: [&str; 11] = [
     "raft-election",
     "quorum-levels",
@@ -32,6 +34,7 @@ const STARTUP_ATTEMPTS: u32 = 20;
 
 impl TestContext<'_> {
     /// Opens the page with a fault injected into files whose names end in `file_suffix`.
+    /// `url_suffix` is appended to the page's address, such as a `#fragment` with a scenario.
     pub(super) fn open_with_fault(
         &mut self,
         fault: &str,
@@ -91,6 +94,8 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
     } else {
         "could not be loaded"
     };
+    // `truncated` serves half of the file as if it were whole, `dropped` closes the connection
+    // halfway, and `wrong-build` serves JavaScript bindings that do not match the wasm module.
     let cases = [
         ("missing", "wasm", "could not be loaded"),
         ("missing", "js", "could not be loaded"),
@@ -109,6 +114,7 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
             LabPage(ctx).wait_until_open()?;
             continue;
         }
+        // The error screen offers the linked scenario's text, so that the user does not lose it.
         ctx.window.find(".shell-load button")?;
         let recovered = "return document.querySelector('.shell-load textarea')?.value";
         let recovered = ctx.window.run(recovered, &[])?;
@@ -144,7 +150,7 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
         lab.0.window.click(".wordmark")?;
         lab.0.window.find(".card-measured strong").map(drop)
     });
-    // The next load must switch to the new build atomically.
+    // Redeploying also brings the server back. The next load must use only the new build's files.
     ctx.window.run_async(fetch, &[redeploy.into()])?;
     let updated = ctx.reopen("").and_then(|()| {
         let new_build = ctx.window.run(read_build_id, &[])?;
@@ -186,7 +192,8 @@ pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
     if ctx.window.engine != Engine::Chromium {
         return Ok(());
     }
-    // Only Chromium exposes violations that precede the listener.
+    // Violations during page load occur before a test can listen for them. They appear in the
+    // console, which only Chromium exposes. Reading it discards the violation provoked above.
     drop(ctx.window.console());
     for text in [
         RING_SCENARIO,

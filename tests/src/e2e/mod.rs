@@ -5,6 +5,9 @@
 //! runs it under many seeds or parameter values, and a *nemesis* injects random faults. `transfers`
 //! covers bank transfers and shard migrations; `vectors` checks the wasm build against test
 //! vectors.
+//!
+//! A *branch* is a fork of a run, which can be compared with the original. An *overlay* adds the
+//! results of another branch or seed to the charts. *Axe* is the axe-core accessibility checker.
 
 mod accessibility;
 mod editing;
@@ -45,7 +48,7 @@ macro_rules! flows {
     };
 }
 
-/// This flow counts frames, so no other browser may run concurrently.
+/// This flow counts animation frames, so no other browser may compete with it for the CPU.
 const EXCLUSIVE_FLOW: &str = "robustness::respects_reduced_motion";
 
 /// Flows that `cargo xtask test` runs in Chromium.
@@ -73,7 +76,7 @@ const MAIN_FLOWS: &[Flow] = flows![
 const OTHER_FLOWS: &[Flow] = flows![
     loading::starts_repeatedly,
     startup::reports_missing_wasm,
-    // The labs file is the second WebAssembly module of a split build.
+    // The build is split into two WebAssembly modules. The second, the labs file, loads later.
     startup::start_page_runs_without_the_labs_file,
     startup::links_work_while_loading,
     gallery::cards_work_without_previews,
@@ -101,6 +104,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     placement::looks_up_key_owner,
     placement::imports_and_caches_key_file,
     placement::switches_key_column,
+    // This card lists the latest IDs from an ID generator; it is not a gallery card.
     placement::id_card_is_not_clipped,
     placement::supports_keyboard,
     placement::decodes_id,
@@ -125,6 +129,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     sql::defers_long_statement_in_link,
     transfers::shows_in_doubt_participants,
     transfers::crashes_node_at_message,
+    // The alert warns that too many requests fan out to several shards.
     transfers::shows_scatter_alert_and_heat_map,
     sweep::selects_nemesis,
     accessibility::supports_keyboard,

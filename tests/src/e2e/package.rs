@@ -52,12 +52,13 @@ fn runs_in_node(node: &Path, project: &Path) -> Result<(), String> {
     execute(node, "node.mjs scenarios.json", project)
 }
 
-/// The declarations need neither DOM nor Node types.
+/// Checks that the package's TypeScript declarations compile without DOM or Node types.
 fn type_checks(tsc: &Path, project: &Path) -> Result<(), String> {
     execute(tsc, "--noEmit --strict --module nodenext --lib es2022 typed.mts", project)
 }
 
-/// An unconfigured bundler produces a page that computes the native trace hash.
+/// Checks that Vite bundles the package without configuration, and that the resulting page computes
+/// the same hash of a scenario's event trace as a native (not WebAssembly) run.
 fn bundles_with_vite(vite: &Path, project: &Path) -> Result<(), String> {
     const SCENARIO: &str = "raft 3 nodes\nat 1s c1: put x 1\nend 2s\n";
     execute(vite, "build --base ./", project)?;

@@ -4,6 +4,7 @@
 //! The page draws one diagram for each, in the area called the *stage*.
 //!
 //! `lab.0` is the `TestContext` that a `LabPage` wraps. `a.n4` is node `n4` of placement `a`.
+//! `window.run` executes JavaScript. UI actions add statements, such as `join n5`, to the scenario.
 
 use super::lab;
 use super::{TestContext, ensure};
@@ -25,7 +26,7 @@ place    a: jump, 4 nodes
 load     file \"users.csv\" column \"user id\"
 ";
 
-/// Rebalances repeatedly, which takes seconds to compute.
+/// Sets a node's weight every 100 ms. The repeated rebalancing takes seconds to compute.
 const SLOW_SCENARIO: &str = "\
 title    Slow rebalancing
 seed     7
@@ -111,6 +112,7 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     }
     lab.wait_for("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
     let [node_x, node_y, _] = measure("[data-role='placement-node'][data-node='a.n2'] .node-disk")?;
+    // Drag the node to the window's left edge, out of its diagram, which removes it.
     lab.0.window.touch(&[drag_path((node_x, node_y), (4.0, node_y))])?;
     lab.wait_for_scenario_text("leave n2")?;
     let cancelled = lab.0.window.run("return cancelled", &[])?;
@@ -119,6 +121,7 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SLOW_SCENARIO)?;
+    // `preparing` is the progress indicator shown while a placement is being computed.
     let is_preparing = |lab: &lab::LabPage<'_, '_>| {
         Ok(!lab.0.window.find_all("[data-role='preparing']")?.is_empty())
     };
@@ -155,6 +158,7 @@ pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), Strin
         document.querySelector('[data-role=compare-markdown]').click();";
     lab.0.window.run(export_markdown, &[])?;
     lab.0.window.wait_until("(window.exported || '').startsWith('| name | strategy |')")?;
+    // `compare-all` adds `place` statements for the other strategies.
     lab.0.window.click("[data-role='compare-all']")?;
     lab.wait_for_scenario_text("place    maglev: maglev")
 }
@@ -165,7 +169,7 @@ pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.expand_section("where")?;
     lab.0.window.click("[data-role='lookup-key']")?;
     lab.0.window.type_text("user:42")?;
-    // The panel has a section for each of the four placements and for five real products.
+    // One result per placement, plus five for the routing rules of real systems such as Cassandra.
     lab.wait_for("the key's owners", |lab| {
         Ok(lab.0.window.find_all("[data-role='lookup-result']")?.len() == 9)
     })?;
@@ -224,9 +228,10 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
         &UPLOAD_FILE.replace("missing-file", "keys"),
         &[format!("id,tenant\n{}", rows.concat()).into()],
     )?;
-    // Each case is a button's position, its column, and how the displayed peak-to-mean load starts.
-    // `vary` runs the scenario with two and with three initial nodes; the cell belongs to the
-    // latter. All rows share one tenant, so sharding by it loads one of the four final nodes.
+    // Each case is a button's position, the CSV column that it makes the key, and the expected
+    // start of the displayed peak-to-mean load. `vary` runs the scenario with two and with three
+    // initial nodes, and `curves` shows the results. `cell` is the result for three, which become
+    // four after the join. All rows share one tenant, so that key puts 4 times the mean on a node.
     for (position, column, load_prefix) in [(2, "tenant", "4"), (1, "id", "1.")] {
         let button = format!("[data-role='columns'] button:nth-of-type({position})");
         window.find(&button)?;
@@ -241,7 +246,8 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
     window.find(".results [data-role='moves']").map(drop)
 }
 
-/// The ID lab's card, which lists the latest generated IDs, fits its container on narrow screens.
+/// The ID generator lab's card, which lists the latest generated IDs, fits its container on narrow
+/// screens. The markup calls such a card a *sheet*.
 pub(super) fn id_card_is_not_clipped(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let overflow =
         "const bottom = css => document.querySelector(css).getBoundingClientRect().bottom;
@@ -249,7 +255,7 @@ pub(super) fn id_card_is_not_clipped(ctx: &mut TestContext<'_>) -> Result<(), St
     // Firefox clamps its window to 500 pixels, which is wide enough for two narrow cards.
     for width in [390, 500] {
         ctx.window.resize(width, 800)?;
-        // The card grows as nodes generate their first IDs, so measure it paused and complete.
+        // The card grows as nodes generate IDs, so open the example paused at 3 s, when it is full.
         ctx.open("#gallery=ids-shard-inside&at=3000000")?;
         ctx.window.find("[data-sheet='ids']:first-child .latest li:nth-child(8)")?;
         let clipped_px = ctx.window.run(overflow, &[])?.as_f64().unwrap_or(f64::NAN);
@@ -283,6 +289,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.0.window.run("document.querySelector('[data-role=weight]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     lab.wait_for_scenario_text("weight n3 1.25")?;
+    // This control steps through the keys; its ARIA value describes the current one.
     lab.0
         .window
         .run("document.querySelector('[data-role=placement-key-navigation]').focus()", &[])?;
@@ -298,6 +305,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.0.window.key("ArrowRight")?;
     lab.wait_for("the next key", |lab| Ok(value_text(lab)? != first))?;
     lab.0.window.find("[data-cluster='0'] [data-role='key-mark']")?;
+    // The vnodes slider's next stop after 20 is 50.
     lab.0.window.run("document.querySelector('[data-role=vnodes]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     lab.wait_for_scenario_text("50 vnodes")
@@ -307,6 +315,7 @@ pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.expand_section("ids")?;
     lab.0.window.click("[data-role='id']")?;
+    // A Twitter Snowflake ID, whose high bits hold its creation time.
     lab.0.window.type_text("1541815603606036480")?;
     let shows_date = "return document.querySelector('[data-role=id-decoded]')?.textContent.includes('2022-06-28')";
     lab.wait_for("the decoded timestamp", |lab| Ok(lab.0.window.run(shows_date, &[])? == true))

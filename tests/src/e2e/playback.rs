@@ -70,8 +70,8 @@ pub(super) fn runs_until_matching_event(ctx: &mut TestContext<'_>) -> Result<(),
 pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text = format!("{RING_SCENARIO}at 1s join n5\nexpect joins = 1\n");
     let lab = lab::open(ctx, &text)?;
-    // A verdict is the result of an `expect` line; `RING_SCENARIO` contributes the first. Both are
-    // hidden until the run ends or the user reveals them.
+    // A verdict is the result of an `expect` line. There are two, since `RING_SCENARIO` has one of
+    // its own. Both are hidden until the run ends or the user reveals them.
     lab.0.window.find("[data-role='reveal']")?;
     let early = lab.0.window.find_all("[data-verdict='good'], [data-mark='verdict']")?;
     ensure(early.is_empty(), "a verdict was shown before it was decided")?;

@@ -1,6 +1,8 @@
 //! The Raft lab: elections, logs, client requests and narration.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps.
+//! `lab.0` is the `TestContext` that a `LabPage` wraps. `window.run` executes JavaScript. UI
+//! actions add statements, such as `crash n1`, to the scenario text. *Narration* is the text that
+//! the page announces to screen readers.
 
 use super::lab::{self, LabPage};
 use super::{TestContext, ensure};
@@ -59,6 +61,7 @@ pub(super) fn reelects_after_leader_crash(ctx: &mut TestContext<'_>) -> Result<(
     run_until(&lab, "leader")?;
     let second = leader(&lab)?;
     ensure(!second.is_empty() && second != first, format!("{second:?} leads after {first}"))?;
+    // The timeline marks the Raft terms.
     lab.0.window.find("[data-mark='term']")?;
     lab.0.window.click("[data-role='undo']")?;
     lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
@@ -90,7 +93,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     // A digit selects the node with that number.
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
-    // The log grid uses a roving tabindex.
+    // The log grid has a row per node and a column per index. Only its current cell is tabbable.
     lab.0.window.run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
     let focused_cell = "const cell = document.activeElement; return [cell.closest('[data-log]')?.dataset.log, cell.dataset.index]";
     let start = lab.0.window.run(focused_cell, &[])?;
@@ -132,6 +135,7 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.run(pick, &[])?;
     lab.0.window.find("[data-role='request-expected']")?;
     lab.0.window.click("[data-role='request-send']")?;
+    // The form's defaults: client `c1` sets key `x` to 1 if it is absent.
     lab.wait_for_scenario_text("c1: cas x null 1")?;
     // The request stays pending while playback is paused.
     let output = |lab: &LabPage<'_, '_>| {
@@ -146,6 +150,7 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.click("[data-role='play']")?;
     lab.wait_for("the response", |lab| Ok(output(lab)? != before))?;
     lab.pause()?;
+    // Add a node to the Raft group.
     lab.0.window.click("[data-role='group-add']")?;
     lab.wait_for_scenario_text("join n6")?;
     lab.0.window.find("[data-role='replica'][data-node='n6']")?;
@@ -214,7 +219,8 @@ const RECORD_ANNOUNCEMENTS: &str = "window.announcements = [];
     new MutationObserver(() => window.announcements.push(region.textContent))
         .observe(region, { childList: true, characterData: true, subtree: true });";
 
-/// Has no captions, so trace events are announced instead. The last expectation fails on purpose.
+/// Has no captions, so trace events are announced instead. `agreement` (Raft's safety invariants)
+/// holds, and the last expectation fails on purpose.
 const UNCAPTIONED_SCENARIO: &str = "\
 title    Three agree
 seed     7
@@ -247,6 +253,8 @@ pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> 
         without_subject == serde_json::json!([]),
         format!("announcements without a subject: {without_subject}"),
     )?;
+
+    // With captions, the "next" button visits each of the three and then the end of the run.
     let lab = lab::open(lab.0, RAFT_SCENARIO)?;
     lab.wait_for("three steps", |lab| {
         let position = "return document.querySelector('[data-role=steps-position]')?.textContent";

@@ -4,6 +4,10 @@
 //! browser window. The page's main area, the *stage*, shows either the nodes or the results. A
 //! *fork* or branch is a saved variant of the scenario. A *verdict* is the outcome of an `expect`
 //! statement. Share links have a URL fragment that starts with `#1.`.
+//!
+//! The last argument of `open_with_params` holds extra URL parameters. Without any, a scenario that
+//! compares clusters or sweeps a parameter opens on its results. In a scenario,
+//! `node message 200us` sets the time that a node takes to process one message.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -138,7 +142,8 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.find(".chart .series-band")?;
     lab.0.window.click("[data-role='overlay-seed']")?;
     lab.wait_for_text("[data-role=results-summary]", "With seed 4: ")?;
-    // An exported line chart includes its title and legend.
+    // An exported line chart includes its title, its legend, the band's description ("expected
+    // over the whole run") and the share link.
     lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
     lab.0.window.click("figure.chart .chart-head button")?;
     lab.0.window.click("figure.chart [data-role='chart-svg']")?;
@@ -172,7 +177,7 @@ pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result
 
 pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(ctx, CLIENT_SWEEP_SCENARIO, "")?;
-    lab.wait_for("a line for each value", |lab| {
+    lab.wait_for("a table row for each value", |lab| {
         Ok(lab.0.window.find_all("[data-role='curves'] tr[data-value]")?.len() == 3)
     })?;
     lab.wait_for("the scalability law fit", |lab| {

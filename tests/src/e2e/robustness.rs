@@ -128,15 +128,15 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
 /// Watches playback for 2.6 s and returns the number of clock updates and of animation frames.
 const COUNT_CLOCK_UPDATES: &str =
     "const clock = () => document.querySelector('[data-role=clock]').dataset.at;
-    let moves = 0, frames = 0, before = clock();
+    let updates = 0, frames = 0, before = clock();
     const end = performance.now() + 2600;
     while (performance.now() < end) {
         await new Promise(resolve => requestAnimationFrame(resolve));
         frames += 1;
         const now = clock();
-        if (now !== before) { moves += 1; before = now; }
+        if (now !== before) { updates += 1; before = now; }
     }
-    return [moves, frames];";
+    return [updates, frames];";
 
 pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let long = RING_SCENARIO.replace("end      5s", "end      60s");
@@ -146,8 +146,8 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
         let counts = lab.0.window.run_async(COUNT_CLOCK_UPDATES, &[])?;
         Ok((counts[0].as_u64().unwrap_or_default(), counts[1].as_u64().unwrap_or_default()))
     };
-    // Smooth playback updates the clock more often than reduced motion may (7 times), and on most
-    // frames. A fixed rate cannot be required, because a busy machine renders few frames.
+    // Reduced motion updates the clock every 0.5 s, so at most 7 times per measurement. Smooth
+    // playback must exceed that, and update on most frames; a busy machine renders few frames.
     let (smooth_updates, frames) = count_updates()?;
     ensure(
         smooth_updates > 7 && smooth_updates * 2 > frames,
@@ -160,10 +160,10 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
         window.matchMedia = (query) =>
             query.includes('prefers-reduced-motion') ? { matches: query.includes('reduce') } : real(query);
         location.hash = arguments[0];";
-    let other = long.replace("Four nodes", "Four still nodes");
+    let other = long.replace("Four nodes", "Reduced motion");
     let link = format!("{}&at=0", shardlab::session::encode_link(&other));
     lab.0.window.run(script, &[link.into()])?;
-    lab.wait_for_scenario_text("Four still nodes")?;
+    lab.wait_for_scenario_text("Reduced motion")?;
     lab.pause()?;
     lab.0.window.click("[data-role='play']")?;
     let (reduced_updates, _) = count_updates()?;

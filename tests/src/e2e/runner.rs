@@ -14,7 +14,7 @@ use crate::paths;
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
-/// Retries per run, for browser hangs only.
+/// Total retries allowed across all flows. A flow is retried once, and only if the browser hung.
 const MAX_RETRIES: u64 = 3;
 /// A browser that runs timers but renders no frame for this long has hung.
 const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -78,7 +78,7 @@ impl Runner<'_> {
             self.report.test(&name, || {
                 let mut retried = false;
                 loop {
-                    // A failed flow may leave any state behind, so its session is not reused.
+                    // A failed flow may leave any state behind, so its window is not reused.
                     let (window, server) = session.take().map_or_else(|| self.open(engine), Ok)?;
                     let mut ctx = TestContext::new(&window, server.address());
                     let result = flow(&mut ctx);
@@ -117,6 +117,7 @@ impl Runner<'_> {
 fn diagnostics(window: &Window, name: &str) -> String {
     let stem = name.replace(|c: char| !c.is_alphanumeric(), "-");
     let file = paths::scratch().join(format!("failed/{stem}.png"));
+    // The screenshot's path, or the error that prevented saving it.
     let screenshot = window.screenshot(&file).err().unwrap_or_else(|| file.display().to_string());
     let url = window.address().unwrap_or_default();
     let console: String = window.console().iter().map(|line| format!("\n  {line}")).collect();

@@ -4,6 +4,7 @@
 //! and fill the table. `ann` and `bob` are scripted clients; the console runs statements as `you`.
 //! `.lanes` is the timeline, and `sql-lanes` the per-shard latency bars. `lab` is the opened page,
 //! and `lab.0` its `TestContext`.
+//! `window.run` takes a JavaScript function body and its arguments.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -40,6 +41,7 @@ pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
         let script = "return document.querySelector('[data-role=sql-result] td')?.textContent";
         Ok(lab.0.window.run(script, &[])? == "60")
     })?;
+    // The size of table `t`, summed over all shards.
     lab.wait_for_text("[data-role=sql-bytes]", "1.44 kB total")?;
     let lanes = lab.0.window.find_all("[data-role='sql-lanes'] li")?.len();
     ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
@@ -69,7 +71,8 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     window.type_text(" id from t where n = 7")?;
     window.key("Control+Enter")?;
     lab.wait_for_text("[data-role=sql-list]", "select id from t where n = 7")?;
-    // Sharding by `n` instead of `id` lets the query read one shard instead of three.
+    // Open the "Change shard key" menu, which has one button per column, and choose `n`. This
+    // reruns the query, which now reads one shard instead of three.
     window.click("[data-role=sql-rekey] summary")?;
     window.click("[data-role=sql-rekey] button:nth-child(2)")?;
     lab.wait_for_text("[data-role=sql-compared] td", "3 → 1")?;
@@ -78,6 +81,7 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     // This button reruns the query with a join strategy that the planner rejected.
     window.click("[data-role=sql-force]")?;
     lab.wait_for_text("[data-role=sql-plan] mark", "join_strategy forces")?;
+    // Focus should fall back to the SQL panel, which has `data-sheet="sql"`.
     let focus = window.run("return document.activeElement.dataset.sheet", &[])?;
     ensure(focus == "sql", "focus was lost when the button disappeared")?;
     let lab::LabPage(ctx) = lab;
@@ -100,8 +104,8 @@ pub(super) fn scrolls_large_result_and_imports_schema(
         "Control+Enter",
     )?;
     lab.wait_for_text("[data-role=sql-tables]", "owner, using citus")?;
-    // Changing the shard key keeps Citus's hash function, so the table can stay colocated with
-    // others.
+    // Change the shard key to the first column, `id`. This keeps Citus's hash function, so the
+    // table can stay colocated with others.
     lab.0.window.click("[data-role=sql-rekey] summary")?;
     lab.0.window.click("[data-role=sql-rekey] button")?;
     lab.wait_for_text("[data-role=sql-tables]", "of id, using citus")

@@ -1,8 +1,8 @@
 //! Page startup and the static loading page.
 //!
 //! `index.html` shows a static copy of the start page (the *shell*) until the wasm app mounts.
-//! `open_with_fault` takes a download fault and the suffix of the files that it affects. A *split*
-//! build keeps the labs in a second wasm file.
+//! `open_with_fault` takes a download fault, the suffix of the files that it affects and a suffix
+//! for the page's URL. A *split* build keeps the labs in a second wasm file.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub(super) fn starts_under_a_base_path(ctx: &mut TestContext<'_>) -> Result<(), 
     ctx.window.wait_until("document.querySelector('.cards')")?;
     let styled = "getComputedStyle(document.querySelector('.cards')).display === 'grid'";
     ctx.window.wait_until(styled)?;
-    // Test the hang detector in both directions.
+    // The harness's hang detector must pass a live page and flag one that draws no frames.
     ensure(ctx.window.is_rendering(Duration::from_secs(5)), "no frame is drawn")?;
     ctx.window.run("window.requestAnimationFrame = () => 0", &[])?;
     ensure(
@@ -61,6 +61,8 @@ pub(super) fn static_page_matches_the_mounted_one(ctx: &mut TestContext<'_>) -> 
 
 pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open_with_fault("stalled", "wasm", "")?;
+    // Follow the link to the shard key advisor. The loader reports the stall, and once the app has
+    // loaded, it must open the advisor.
     ctx.window.click("#shell .header-tools a")?;
     ctx.wait_for_status("No data received")?;
     ctx.window.find(".advisor").map(drop)
@@ -82,6 +84,7 @@ pub(super) fn start_page_runs_without_the_labs_file(
         ctx.notes.push("skipped: this build is not split".to_owned());
         return Ok(());
     }
+    // The start page's demo cluster can gain a fifth node, but a gallery scenario needs the labs.
     ctx.window.click("[data-role=hero-add]")?;
     ctx.window.wait_until("document.querySelectorAll('.hero [data-role=storage]').length === 5")?;
     ctx.window.click(".hero-questions a[href^='#gallery']")?;

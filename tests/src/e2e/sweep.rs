@@ -1,7 +1,8 @@
 //! Browser tests of the sweep panel. A sweep runs a scenario under many seeds and shows a grid with
 //! one cell per seed. Shrinking minimizes a failing scenario, and a nemesis injects random faults.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps.
+//! `lab` is a `LabPage`, the page that runs a scenario, and `lab.0` is its `TestContext`.
+//! `window.run` takes JavaScript and its arguments. A `role` is an element's `data-role` attribute.
 
 use super::lab;
 use super::{TestContext, ensure};
@@ -43,7 +44,7 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
         return field.value;";
     ensure(
         lab.0.window.run(enter_invalid_count, &[])? == "100",
-        "an invalid seed count was not reset",
+        "an invalid seed count was not reset to the previous value, 100",
     )?;
     lab.0.window.run(start_sweep, &[])?;
     lab.wait_for("all seeds", |lab| {
@@ -134,7 +135,7 @@ pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
     )?;
     // `place` only computes where keys would go, so it has no running nodes to inject faults into.
     lab.set_text("title    Placement\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
-    lab.wait_for("a reason", |lab| {
+    lab.wait_for("the reason why no nemesis is available", |lab| {
         Ok(text_of(lab, "nemesis-description")?.contains("no simulated nodes"))
     })?;
     let disabled =

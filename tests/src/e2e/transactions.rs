@@ -37,7 +37,9 @@ pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<
     lab.0
         .window
         .wait_until("document.querySelectorAll('[data-role=interleaving-map] a').length === 20")?;
-    // Compare the isolation levels, then run the Hermitage suite on the emulated products.
+    // Compare the isolation levels, then run the Hermitage anomaly tests on models of real
+    // databases. The result table has a column per anomaly (G2-item) and a row per database
+    // (Memgraph).
     lab.focus_and_press("[data-sheet=levels] summary", "Enter")?;
     lab.focus_and_press("[data-role=levels-start]", "Enter")?;
     lab.wait_for_text("[data-role=levels] td", "lost update")?;
@@ -55,6 +57,7 @@ pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), Stri
 }
 
 fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    // Each scenario comes with the `data-role` of an element that shows that its view has rendered.
     for (text, data_role) in [
         (NON_REPEATABLE_READ_SCENARIO, "versions"),
         (LSM_SCENARIO, "engine-costs"),

@@ -31,6 +31,7 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     lab.wait_for("the accounts in doubt", |lab| {
         Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.in-doubt")?.len() == 2)
     })?;
+    // The details of a transfer have one lane per participating shard.
     let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
     accessibility::audit_both_themes(lab.0)?;
@@ -41,7 +42,8 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
 
 /// Starts, pauses and reverses shard moves and drains a machine, using the keyboard.
 pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    // The slow network keeps the migration of `s0` in its copy phase when the run ends.
+    // `moves catch-up` copies a shard while it is being served, and the slow network keeps `s0` in
+    // that phase when the run ends. Draining a machine requires `balance group-per-shard`.
     let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance group-per-shard\n\
                 load 400 keys, values 2kB\nat 1s move s0 to g2\nend 1200ms\n";
     let lab = lab::open(ctx, text)?;
@@ -126,11 +128,14 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
     {
         lab.0.window.key(key)?;
     }
+    // The selection's label gives its shards and then its time interval, which starts at 0. Each
+    // listed operation reads "<request>: <outcome> after <latency>".
     lab.wait_for_text("[data-role=heat-selection]", "s1 to s2, 0")?;
     lab.wait_for_text("[data-role=heat-operations] li", " after ")?;
     lab.0.window.key("Enter")?;
     lab.wait_for("two rows", |lab| Ok(lab.0.window.find_all("[data-role=heat] li")?.len() == 2))?;
     lab.0.window.click_center("[data-role=heat-frame]")?;
+    // A click selects a cell, whose summary counts the operations in flight.
     lab.wait_for_text("[data-role=heat-selection]", " in flight")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit(ctx)

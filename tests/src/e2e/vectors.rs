@@ -1,6 +1,7 @@
-//! The wasm build must reproduce the test vectors and the known verdicts on histories.
+//! The wasm build must reproduce the test vectors (recorded inputs and expected outputs, as of hash
+//! functions) and the known linearizability verdicts on recorded client histories.
 //!
-//! The `oracle` crate exposes both checks, and runs here inside each browser.
+//! The `oracle` crate wraps the engine under test for both checks, and runs inside each browser.
 
 use std::path::PathBuf;
 

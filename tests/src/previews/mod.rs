@@ -40,7 +40,7 @@ impl Scenario {
             && record["checksum"] == self.text_checksum()
     }
 
-    /// The first line of an HTML still.
+    /// The first line of an HTML still, from which `still_is_current` tells whether it is stale.
     fn stamp(&self) -> String {
         let (trace, checksum) = (&self.trace_hash, self.text_checksum());
         format!(
@@ -79,7 +79,7 @@ fn still_is_current(hero: &Scenario) -> bool {
     paths::read(&paths::root().join(HERO_STILL)).is_ok_and(|html| html.starts_with(&hero.stamp()))
 }
 
-/// All gallery scenarios, grouped by preview file. A file whose lab was removed has none.
+/// All gallery scenarios, grouped by preview file. The list is empty for a removed lab's file.
 fn gallery() -> Result<BTreeMap<PathBuf, Vec<Scenario>>, String> {
     let root = paths::root();
     let stem = |path: &Path| path.file_stem().unwrap_or_default().to_string_lossy().into_owned();

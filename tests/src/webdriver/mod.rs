@@ -32,8 +32,8 @@ const PAGE_FINGERPRINT: &str = "let hash = 0x811c9dc5;
     const loaded = performance.getEntriesByType('resource').length;
     return [location.href, document.readyState, loaded, hash].join(' ');";
 
-/// Scrolls an element into view and checks that it stays in place for two frames. Falls back to a
-/// timer if nothing renders.
+/// Scrolls an element into view and checks that it stays in place for two frames. If the browser
+/// renders no frames, 100 ms count as one.
 const IS_STABLE: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     const frame = () => new Promise(resolve => { requestAnimationFrame(resolve); setTimeout(resolve, 100); });
@@ -77,7 +77,7 @@ const CLICK_MISSED: &str = "for (let poll = 0; poll < 20 && window.pressMissed; 
     window.pressId++;
     return window.pressMissed === true;";
 
-/// The W3C web element identifier key.
+/// The JSON key under which the W3C WebDriver protocol passes an element's ID.
 const ELEMENT_ID_KEY: &str = "element-6066-11e4-a52e-4f735466cecf";
 
 /// A browser session. Dropping it closes the browser and its driver.
@@ -254,7 +254,7 @@ impl Window {
         self.post("/actions", &json!({ "actions": [mouse] })).map(drop)
     }
 
-    /// Performs a multi-touch gesture with one pointer per path.
+    /// Performs a multi-touch gesture with one pointer per path of `(x, y)` viewport positions.
     pub fn touch(&self, paths: &[Vec<(f64, f64)>]) -> Result<(), String> {
         let finger = |(number, path): (usize, &Vec<(f64, f64)>)| {
             let mut steps = Vec::new();
@@ -352,9 +352,9 @@ impl Window {
     /// hung.
     #[must_use]
     pub fn is_rendering(&self, timeout: Duration) -> bool {
-        let script = "const [within, done] = arguments;
+        let script = "const [timeoutMs, done] = arguments;
              requestAnimationFrame(() => done('drawn'));
-             setTimeout(() => done('stopped'), within);";
+             setTimeout(() => done('stopped'), timeoutMs);";
         let body = json!({ "script": script, "args": [timeout.as_millis() as u64] });
         match self.diagnostic_call("POST", "/execute/async", &body) {
             Ok(response) => response == "drawn",

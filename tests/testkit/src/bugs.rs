@@ -1,7 +1,8 @@
 //! Checks that the invariant checkers catch every planted bug.
 //!
-//! A lab pins one scenario per bug in `tests/bugs/<keyword>.lab`. The scenario must violate an
-//! expectation as written, and satisfy all of them once its `bug` line is removed.
+//! A planted bug is a deliberate defect that a scenario enables with `bug <keyword>`. Each has a
+//! *pinned case*: a scenario with a fixed seed, in `tests/bugs/<keyword>.lab`. The case must
+//! violate an expectation as written, and satisfy all of them once its `bug` line is removed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -18,7 +19,7 @@ const SEARCH_SEEDS: u64 = 200;
 /// Size to which a failing random fault schedule must shrink.
 const MAX_SHRUNK_STATEMENTS: usize = 28;
 
-/// Marks a case whose configuration is only accepted while the bug is enabled.
+/// Marks a case for which removing the `bug` line must yield a parser diagnostic.
 const REJECTED_MARKER: &str = "# Rejected without the bug.";
 
 /// The pinned cases of the crate in `manifest_dir`.
@@ -62,7 +63,8 @@ fn assert_holds_without_bug(labs: Registry, ScenarioFile { name, text }: &Scenar
     }
 }
 
-/// The first expectation that the scenario exercises and violates.
+/// The text of the first violated expectation. Skips those that the run never exercised (untested)
+/// or that the checker gave up on (undecided).
 fn first_violation(labs: Registry, scenario: &str) -> Option<String> {
     let mut verdicts = run_headless(labs, scenario).verdicts().into_iter();
     verdicts
@@ -77,6 +79,7 @@ pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
     };
     let mut shrinker = Shrinker::new(labs, scenario, &expect_violation(scenario));
     let before = shrinker.remaining_statements();
+    // `step` tries one reduction, and returns true once shrinking is finished.
     while !shrinker.step() {}
     let (after, text) = (shrinker.remaining_statements(), shrinker.text());
     assert!(
@@ -86,9 +89,10 @@ pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
     expect_violation(&text);
 }
 
-/// Like [`assert_shrinks`], but only in soak runs: shrinking a long fault schedule takes minutes.
+/// Like [`assert_shrinks`], but only in soak runs (the longest test scale), because shrinking a
+/// long fault schedule takes minutes.
 ///
-/// Always prints the scenario, which can replace a pinned case.
+/// Always prints the scenario, so that a developer can copy it into `tests/bugs`.
 pub fn assert_shrinks_when_soaking(labs: Registry, scenario: &str) {
     println!("failing scenario:\n{scenario}---");
     if scale::is_soak() {

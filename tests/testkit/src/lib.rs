@@ -87,7 +87,8 @@ pub fn counters<const N: usize>(session: &Session, names: [&str; N]) -> [u64; N]
     })
 }
 
-/// Describes each expectation that does not hold, except those that the run never exercised.
+/// Describes each expectation that failed or is undecided (`holds` is `None`), except those that
+/// the run never exercised.
 pub fn violations(session: &Session) -> Vec<String> {
     let verdicts = session.verdicts().into_iter();
     let failed = verdicts.filter(|it| it.holds != Some(true) && !it.is_untested());

@@ -16,7 +16,7 @@ use shardlab_runtime::lab::hooks::{
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
-/// Per-cluster state: the node that receives cluster-wide requests.
+/// Per-cluster state: the first node, which as `coordinator` receives cluster-wide requests.
 #[derive(Clone, Debug)]
 pub struct ToyCluster(NodeId);
 
@@ -54,7 +54,7 @@ impl Setup for Spec {
     type Built = ToyCluster;
     type Process = Process;
     type Mode = NoMode;
-    /// The lab's only command takes a hold time.
+    /// The lab's only command makes a named node that has the token keep it for this long.
     type Command = Duration;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> ToyCluster {

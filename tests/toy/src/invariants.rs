@@ -15,7 +15,7 @@ use shardlab_runtime::metric::CommonMetrics;
 pub struct TokenMonitor {
     /// Peak number of simultaneous token holders.
     max_holders: usize,
-    /// The first event after which two nodes held the token.
+    /// Sequence number of the first trace event after which two nodes held the token.
     violation_seq: Option<u32>,
 }
 
@@ -27,6 +27,7 @@ impl Monitor<Process> for TokenMonitor {
         cluster: &ClusterView<'_, Process>,
         _: &mut CommonMetrics,
     ) -> MonitorResult {
+        // Check only after a `TokenEvent`, not after client events, disk writes or faults.
         let Observation::Lab(_) = observation else { return MonitorResult::default() };
         let has_token = |node: &_| match cluster.machine(*node) {
             Some(machine) => machine.has_token(),

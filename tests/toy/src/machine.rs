@@ -14,7 +14,7 @@ pub struct Config {
     pub successor: NodeId,
     pub hold_time: Duration,
     pub starts_with_token: bool,
-    /// Enables the planted bug `DoubleToken`.
+    /// Enables the planted bug `DoubleToken`: the node keeps the token after passing it on.
     pub duplicates_token: bool,
 }
 
@@ -99,6 +99,7 @@ impl Machine for Process {
         }
     }
 
+    /// Writes are atomic, so no part of an interrupted one survives.
     fn tear_write(_: TokenState, _: &mut Rng) -> Option<TokenState> {
         None
     }
@@ -107,6 +108,7 @@ impl Machine for Process {
         TokenState { initialized: true, ..TokenState::default() }
     }
 
+    /// Disk corruption is not modeled, so this reports that nothing was damaged.
     fn corrupt(_: &mut TokenState, _: &mut Rng) -> bool {
         false
     }

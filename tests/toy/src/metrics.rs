@@ -1,4 +1,4 @@
-//! Counts token passes.
+//! Counts how often the token is passed on in the toy lab's token ring.
 
 use super::TokenEvent;
 use shardlab_base::number::Number;

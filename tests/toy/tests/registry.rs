@@ -1,4 +1,5 @@
-//! A lab defined outside the engine works everywhere once it is in the registry.
+//! Registering a lab from outside the engine is enough for parsing, autocompletion, the keyword
+//! reference, simulation and checking to support it.
 //!
 //! A lab is a plug-in that simulates one kind of system. The toy lab's nodes pass a token in a
 //! circle, and its `one-token` invariant says that at most one node holds the token.
@@ -40,7 +41,7 @@ fn keywords_are_completed() {
         ("toy 3 nodes\nexpect one-", "one-token"),
         ("toy 3 nodes\nexpect pass", "passes"),
     ] {
-        let completions = complete(LABS, prefix, prefix.len() as u32);
+        let completions = complete(LABS, prefix, /* cursor */ prefix.len() as u32);
         assert!(completions.iter().any(|it| it.word == keyword), "{prefix}: {completions:?}");
     }
 }
@@ -117,7 +118,7 @@ fn invariant_holds_only_when_exercised() {
     let verdict = &run(THREE_NODES).verdicts()[0];
     assert_eq!((verdict.holds, verdict.basis), (Some(true), VerdictBasis::Measured));
     assert_eq!(verdict.measured, "peak token holders: 1");
-    // This run ends before the first pass.
+    // This run ends before the token is first passed. An unexercised invariant counts as failed.
     let verdict = &run(&THREE_NODES.replace("1s", "50ms")).verdicts()[0];
     assert_eq!(verdict.holds, Some(false));
     assert!(verdict.reason.contains("the token was never passed"));
@@ -130,7 +131,7 @@ fn planted_bug_is_caught() {
     assert_eq!((verdict.holds, verdict.basis), (Some(false), VerdictBasis::Measured));
     assert_ne!(verdict.measured, "peak token holders: 1");
     // `evidence` holds the trace positions of the events that show the violation.
-    assert_eq!(session.events(verdict.evidence[0], 1)[0].kind, "acquired");
+    assert_eq!(session.events(verdict.evidence[0], /* count */ 1)[0].kind, "acquired");
 }
 
 #[test]
@@ -155,6 +156,7 @@ fn lab_command_reaches_its_node() {
 
 #[test]
 fn lab_event_fires_a_trigger() {
+    // When n2 emits the event `passed`, the trigger shows a caption.
     let session = run("toy 3 nodes\nwhen n2 passed caption \"Now n2.\"\nend 1s");
     assert!(events(&session, "caption")[0].text.contains("Now n2."));
 }
@@ -167,6 +169,7 @@ fn trace_hashes_do_not_depend_on_the_registry() {
         "quorum 4 nodes\ntraffic c: 20/s, 50% get 50% put\nat 1s crash n2\nend 3s",
         "ids a: ulid, 2 nodes, 100/s each, 100 ids\nend 3s",
     ] {
+        // `shardlab::LABS` is the built-in registry, whereas `run` uses this file's.
         let mut session = Session::open(shardlab::LABS, text);
         session.run_to_end();
         assert_eq!(run(text).trace_hash(), session.trace_hash(), "{text}");

@@ -1,4 +1,4 @@
-//! The JavaScript API, exported by both the package and the page.
+//! The JavaScript API, exported by both the standalone JavaScript package and the web page.
 
 pub mod report;
 

@@ -8,7 +8,7 @@ use shardlab_runtime::session::{self, Session};
 pub struct Verdict {
     /// The expectation as written in the scenario.
     text: String,
-    /// `None` if the run ended before the expectation was decided.
+    /// `None` if there is no result: the run ended too early, or a checker gave up.
     holds: Option<bool>,
     /// The run never exercised the invariant.
     untested: bool,
@@ -79,7 +79,8 @@ pub struct SeedReport {
     pub failure_details: Vec<String>,
     /// The failed expectations as written in the scenario.
     pub failed_expectations: Vec<String>,
-    /// The number of undecided expectations.
+    /// The number of expectations left open because the run was truncated or the linearizability
+    /// checker gave up. Any other expectation without a result counts as failed.
     pub undecided: u32,
     /// Expectations about invariants that the run never exercised.
     pub untested: Vec<String>,

@@ -4,7 +4,9 @@
 //! scenarios never reach a server. `leptos_router` matches only paths, which is why it is not used.
 //!
 //! A *link* is the part of the fragment that encodes a scenario or names one in the gallery. The
-//! `Player` runs a scenario and holds its playback state.
+//! `Player` runs a scenario and holds its playback state. `Labs` lists the kinds of simulated
+//! system, such as Raft, whereas `Route::Lab` is the page on which a scenario is open. The start
+//! page is the gallery. `embed` selects a reduced page for inclusion in another site.
 
 use std::time::Duration;
 
@@ -57,7 +59,7 @@ impl Route {
 /// The application.
 #[component]
 pub fn App(
-    /// The labs that the start page runs.
+    /// The subset of labs that the start page needs, which is available before the rest has loaded.
     start_page_labs: &'static Labs,
     /// All labs, once they have loaded.
     all_labs: Signal<Option<&'static Labs>>,
@@ -94,7 +96,7 @@ pub fn App(
         }
         Route::ShardKeyAdvisor => {
             document().set_title("Shard key advisor · Shardlab");
-            scroll_to(0.0, 0);
+            scroll_to(0.0, /* retries */ 0);
             EitherOf4::B(view! { <ShardKeyAdvisor /> })
         }
         Route::Lab => match all_labs.get() {
@@ -129,7 +131,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     let player = lab::open_player(use_labs(), &text, &initial);
     let ready = RwSignal::new(wall_clock_ms() - started < SLOW_OPEN_MS);
     set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
-    scroll_to(0.0, 0);
+    scroll_to(0.0, /* retries */ 0);
     if !is_embedded && initial.time_micros.is_none() {
         player.play();
     }

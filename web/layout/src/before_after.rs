@@ -8,7 +8,6 @@ pub struct PeriodSummary {
     pub duration: f64,
     pub succeeded: f64,
     pub failed: f64,
-    /// Mean latency.
     pub mean_latency: f64,
     /// Latency p50, p99 and p99.9; `None` without responses.
     pub latency_quantiles: Option<[f64; 3]>,
@@ -20,7 +19,7 @@ pub struct ChangeRow {
     pub before: String,
     pub after: String,
     pub change: String,
-    /// `None` if the change is neutral or may be noise.
+    /// `Some(true)` if worse, `Some(false)` if better, `None` if neutral or possibly noise.
     pub worse: Option<bool>,
 }
 

@@ -111,7 +111,8 @@ fn round_up(value: f64) -> f64 {
     next.unwrap_or(power * 10.0)
 }
 
-/// A round step of at least `min`. `round_step` never goes below one, so `round_up` covers that.
+/// The smallest of 1, 2 or 5 times a power of ten that is at least `min`. `round_step` rounds like
+/// `round_up`, but never returns less than one.
 fn tick_step(min: f64) -> f64 {
     if min >= 1.0 { round_step(min) } else { round_up(min.max(1e-9)) }
 }
@@ -150,7 +151,6 @@ impl AxisSpec {
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlotSeries {
     pub name: String,
-    /// Palette index.
     pub palette_index: usize,
     /// Sorted by x; `None` marks a gap in the data.
     pub points: Vec<(f64, Option<f64>)>,
@@ -246,7 +246,7 @@ impl Plot {
         let Some(line) = self.lines.get(index) else { return 0 };
         let covers = |other: &&PlotSeries| {
             let pairs = line.points.iter().zip(&other.points);
-            let same: Vec<bool> = pairs.map(|(a, b)| a.1.is_some() && a == b).collect();
+            let same: Vec<bool> = pairs.map(|(point @ (_, y), other)| y.is_some() && point == other).collect();
             same.windows(2).any(|pair| pair == [true, true])
         };
         self.lines[index + 1..].iter().filter(covers).count()
@@ -306,7 +306,7 @@ impl Plot {
         }
         let row = |x: f64| {
             let cell_of = |line: &PlotSeries| {
-                cell(line.points.iter().rfind(|it| it.0 == x).and_then(|it| it.1))
+                cell(line.points.iter().rfind(|(point_x, _)| *point_x == x).and_then(|(_, y)| *y))
             };
             core::iter::once(x_axis.csv_cell(x)).chain(self.lines.iter().map(cell_of)).collect()
         };
@@ -372,6 +372,7 @@ pub fn place_scatter_labels(
     let mut occupied: Vec<(f64, f64, f64)> =
         points.iter().map(|(x, y)| (x - POINT_SIZE / 2.0, *y, POINT_SIZE)).collect();
     let position = |((x, y), label_width): (&(f64, f64), &f64)| {
+        // Try 8 px to the right and then to the left, at growing vertical distances.
         let vertical_offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
         let sides =
             vertical_offsets.into_iter().flat_map(|dy| [(8.0, dy), (-8.0 - label_width, dy)]);
@@ -419,6 +420,7 @@ pub fn heat_map_paths(
             if level > 0 {
                 let (x, y) =
                     (format_px(from as f64 * cell_width), format_px(row as f64 * cell_height));
+                // Leave a 1 px gap between rows.
                 let (run_width, run_height) = (
                     format_px(run_length as f64 * cell_width),
                     format_px((cell_height - 1.0).max(0.5)),

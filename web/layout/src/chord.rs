@@ -46,6 +46,7 @@ impl Chord {
     pub fn angle_degrees(self) -> f64 {
         f64::atan2(self.end.y - self.start.y, self.end.x - self.start.x).to_degrees()
     }
+    /// SVG path data for the straight segment.
 
     #[must_use]
     pub fn path(self) -> String {
@@ -58,7 +59,8 @@ impl Chord {
         )
     }
 
-    /// A quadratic curve that bends away from `center`, or toward it if `bend` is negative.
+    /// SVG path data for a quadratic curve. The control point is the chord's midpoint, moved away
+    /// from `center` by `bend` times its distance from it (toward it if `bend` is negative).
     #[must_use]
     pub fn curved_path(self, center: Point, bend: f64) -> String {
         let middle = self.start.lerp(self.end, 0.5);

@@ -11,6 +11,7 @@ pub struct MetricCell {
     /// A dash if the value is absent.
     pub formatted: String,
     pub rank: Option<Rank>,
+    /// The value in thousandths of the largest value among the clusters.
     pub permille_of_max: u32,
     /// In millionths of the base unit.
     pub millionths: i64,
@@ -45,7 +46,7 @@ pub struct Measurement<'m> {
 }
 
 /// Returns the primary metrics and the rest, with all-zero metrics last. Primary metrics are those
-/// that the scenario's `expect` statements name (`expected`), followed by those in `spec`.
+/// that the scenario's `expect` statements name (`asserted_metrics`), then those in `spec`.
 #[must_use]
 pub fn compare_clusters<'m>(
     metrics: impl Iterator<Item = Measurement<'m>>,
@@ -109,7 +110,8 @@ pub fn compare_clusters<'m>(
         let higher_is_better = metric.name == "throughput";
         rank_cells(&mut metric.cells, higher_is_better);
     }
-    // Re-rank the metric `moved`, so that a badly imbalanced cluster cannot win by moving no keys.
+    // The metric `moved` measures the keys that changed owner. Re-rank it, so that a badly
+    // imbalanced cluster cannot win by moving no keys.
     super::placement_comparison::rank_by_keys_moved(&mut primary);
     // For metrics that `spec` does not list, it is unknown whether higher or lower is better.
     for metric in primary.iter_mut().filter(|metric| metric.header.is_empty()) {
@@ -133,7 +135,8 @@ impl MetricCell {
 }
 
 impl ComparedMetric {
-    /// A standalone name. Unlike a column header, it says when the metric covers only reads.
+    /// A label for use outside the table. The headers of read-only metrics omit the word "read", so
+    /// those use the metric's name instead.
     #[must_use]
     pub fn title(&self) -> String {
         // `read-p` matches the read latency percentiles, such as `read-p99`.
@@ -201,7 +204,7 @@ mod tests {
         let cell =
             |millionths: i64| MetricCell { millionths, is_present: true, ..MetricCell::default() };
         let mut cells = [cell(1 << 61), cell(1 << 62)];
-        rank_cells(&mut cells, false);
+        rank_cells(&mut cells, /* higher_is_better */ false);
         assert_eq!(cells.map(|cell| cell.permille_of_max), [500, 1_000]);
     }
 

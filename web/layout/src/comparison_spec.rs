@@ -13,7 +13,7 @@ pub struct ComparisonSpec {
     pub applies_without_workload: bool,
     /// Plotted in a parameter sweep.
     pub sweep_curves: [CurveSpec; 3],
-    /// Returns a sentence that replaces the default one about latency, or `None` to keep that.
+    /// Returns the sentence that sums up the comparison, or `None` for the default, about latency.
     pub summarize: fn(&SummaryInput<'_>) -> Option<String>,
 }
 
@@ -35,12 +35,12 @@ pub struct CurveSpec {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SummaryInput<'a> {
+    /// The values of `ComparisonSpec::primary_metrics` in each cluster.
     pub primary: &'a [ComparedMetric],
-    /// Cluster names.
     pub cluster_names: &'a [String],
     /// Names of the metrics in the scenario's expectations.
     pub expectation_metrics: &'a [String],
-    /// A sentence about the `expectation_metrics` metrics already says how the clusters differ.
+    /// Whether another sentence already says how the clusters differ in `expectation_metrics`.
     pub has_expectation_summary: bool,
     /// Another run is overlaid for comparison.
     pub has_overlay: bool,
@@ -48,6 +48,7 @@ pub struct SummaryInput<'a> {
     pub has_expected_violation: bool,
 }
 
+/// Compares clusters by the throughput and latency of all client requests.
 pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
         ("throughput", "throughput"),
@@ -67,6 +68,7 @@ pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
     summarize: |_| None,
 };
 
+/// Compares clusters by the latency, message cost and staleness of their reads.
 pub const READ_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
         ("throughput", "throughput"),

@@ -3,11 +3,15 @@
 #[derive(Debug)]
 pub struct FaultMix {
     pub name: &'static str,
-    /// Scenario keywords, separated by spaces.
+    /// The nemesis's fault keywords, separated by spaces. Among them, `lose` drops messages, `tear`
+    /// tears writes in a crash, `lie` acknowledges writes before they are durable, `members`
+    /// changes a Raft group's membership, `transfer` moves its leadership and `campaign` forces an
+    /// election.
     pub faults: &'static str,
     pub description: &'static str,
+    /// The preset can be selected only if the cluster has a consensus group.
     pub requires_consensus: bool,
-    /// Appended if the cluster has a consensus group; includes the leading space.
+    /// Appended to `faults` if the cluster has a consensus group; includes the leading space.
     pub consensus_faults: &'static str,
 }
 

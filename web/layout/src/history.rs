@@ -10,8 +10,9 @@ use super::timeline::TimeScale;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationBar {
     pub client: String,
-    /// Request and response.
+    /// The text above the bar, which describes both the request and its response.
     pub label: String,
+    /// The response alone.
     pub response: String,
     /// Invocation time.
     pub from: u64,
@@ -27,6 +28,7 @@ pub struct OperationBar {
     pub state: String,
     /// The operation cannot be linearized.
     pub is_unlinearizable: bool,
+    /// The operation is among those that together demonstrate the violation.
     pub in_counterexample: bool,
     pub is_read: bool,
 }
@@ -39,8 +41,9 @@ pub struct HistoryReport {
     /// Whether the history is linearizable or strictly serializable, if known.
     pub holds: Option<bool>,
     pub reason: String,
-    /// Total over all keys.
+    /// Number of operations in the whole history.
     pub operations: u32,
+    /// Number of keys in the whole history.
     pub keys: u32,
     /// Selectable keys with their operation counts.
     pub busiest_keys: Vec<(String, u32)>,
@@ -98,12 +101,13 @@ const BOLD_CHAR_WIDTH: f64 = 7.2;
 /// Characters of a bar's label that the next bar's right-aligned label must leave room for.
 const RESERVED_LABEL_CHARS: usize = 12;
 
-/// Reserves `top` pixels for the axis.
+/// Lays out `bars`, which are in call order, below `top` pixels reserved for the axis.
 #[must_use]
 pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
     let start = bars.iter().map(|bar| bar.from).min().unwrap_or(0);
     let last =
         bars.iter().map(|bar| bar.returned_at.unwrap_or(bar.from)).max().unwrap_or(start + 1);
+    // Pad the time axis by about 4% on each side.
     let margin = ((last - start) / 24).max(1);
     let scale = TimeScale::new(start.saturating_sub(margin), last + margin, width);
     let edges = |bar: &OperationBar| {

@@ -6,7 +6,7 @@ pub struct PlacementLoad {
     pub name: String,
     /// Key count per node.
     pub key_counts: Vec<u32>,
-    /// Per-node capacity under bounded loads.
+    /// Maximum keys per node, if the placement uses consistent hashing with bounded loads.
     pub node_capacity: Option<u32>,
 }
 
@@ -15,8 +15,8 @@ const DASHED_COLOR_OFFSET: usize = 8;
 
 const MAX_PLACEMENTS: usize = 8;
 
-/// One descending line per placement and one line per bound. `None` with fewer than three nodes, no
-/// keys or too many placements.
+/// One descending line per placement, and a horizontal one at its `node_capacity`, if any. `None`
+/// with fewer than three nodes, no keys or too many placements.
 #[must_use]
 pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
     let max_nodes = placements.iter().map(|it| it.key_counts.len()).max()?;

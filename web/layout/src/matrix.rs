@@ -5,7 +5,7 @@ pub struct TransferMatrix {
     pub sources: Vec<String>,
     pub destinations: Vec<String>,
     pub rows: Vec<Vec<u32>>,
-    /// Total of the pairs that did not fit.
+    /// Sum of the counts whose row or column was cut off by the size limit.
     pub omitted: u32,
 }
 

@@ -7,13 +7,13 @@ use std::fmt::Write as _;
 
 use super::point::{Point, Rect, format_px};
 
-/// Most cells in a partition grid. Larger partition maps are sampled.
+/// Most cells in a partition grid, which shows one cell per partition. Larger maps are sampled.
 pub const MAX_CELLS: usize = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RingZoom {
     pub zoom: f64,
-    /// The angle in focus.
+    /// The angle of the *focus*, the point on the ring that is being magnified.
     pub angle: f64,
 }
 
@@ -36,7 +36,8 @@ impl RingZoom {
     #[must_use]
     pub fn apply(self, center: Point, radius: f64) -> (Point, f64) {
         let zoomed_radius = radius * self.zoom;
-        // The focus moves toward the center as the zoom grows.
+        // On screen, the focus moves toward `center` as the zoom grows. The enlarged ring is then
+        // positioned so that it passes through the focus.
         let focus = center.polar(self.angle, radius / self.zoom.max(1.0));
         let point_on_ring = Point::default().polar(self.angle, zoomed_radius);
         if self.zoom <= 1.0 {
@@ -121,7 +122,8 @@ pub fn bars(values: &[u32], frame: Rect) -> Vec<Rect> {
 #[must_use]
 pub fn circle_fraction(point: Point, center: Point) -> f64 {
     let (x, y) = (point.x - center.x, point.y - center.y);
-    // Bisect within the half circle that contains the point.
+    // Bisect within the half circle that contains the point. `low` and `high` are fractions of that
+    // half, and 40 halvings are far more precise than a pixel.
     let (mut low, mut high) = (0.0, 1.0);
     let half_start = if x >= 0.0 { 0.0 } else { 0.5 };
     for _ in 0..40 {
@@ -170,9 +172,10 @@ mod tests {
     fn partition_grid_fills_frame_and_merges_runs() {
         assert_eq!(grid_column_count(8, FRAME), 4);
         let owners = [0, 0, 1, 0, 1, 1, 1, 1];
-        assert_eq!(cells_path(&owners, 1, 4, FRAME), "M60 20h24v24h-24zM10 45h99v24h-99z");
+        assert_eq!(cells_path(&owners, /* owner */ 1, /* columns */ 4, FRAME), "M60 20h24v24h-24zM10 45h99v24h-99z");
         assert_eq!(cell_at(Point::new(12.0, 46.0), 8, 4, FRAME), Some(4));
         assert_eq!(cell_at(Point::new(9.0, 46.0), 8, 4, FRAME), None);
+        // With seven cells, the bottom right corner of the grid is empty.
         assert_eq!(cell_at(Point::new(109.0, 69.0), 7, 4, FRAME), None);
     }
 

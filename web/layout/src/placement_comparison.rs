@@ -1,8 +1,9 @@
 //! Compares placement strategies by load balance and data movement.
 //!
 //! `primary` holds the metrics of the main comparison table, with one cell per cluster. The metric
-//! `balance` is max/mean load, so lower is better. A *curve* plots a metric against the parameter
-//! that a scenario varies. Cell values are in millionths.
+//! `balance` is max/mean load, so lower is better, and `load-cv` is the load's coefficient of
+//! variation. A *curve* plots a metric against the parameter that a scenario varies. Cell values
+//! are in millionths; `in_base_units` divides them by a million.
 
 use super::chart::{AxisSpec, Plot, PlotSeries};
 use super::comparison::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};
@@ -10,6 +11,7 @@ use super::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
 use super::summary::join_names;
 
 pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
+    // Each metric's name and its heading.
     primary_metrics: &[
         ("balance", "max/mean load"),
         ("moved", "keys moved"),
@@ -25,17 +27,18 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         CurveSpec { metric: "moved", title: "keys moved", unit: "%", scale: 1.0 },
     ],
     summarize: |input| {
-        // Omit the summary if a sentence about the scenario's expectations already compares the
-        // clusters, unless another run is overlaid.
+        // The page may already have a sentence on how the clusters differ in the metrics of the
+        // scenario's `expect` lines. Add this one only if not, or if two runs are being compared.
         (!input.has_expectation_summary || input.has_overlay)
             .then(|| summarize_placements(input.primary, input.cluster_names))
     },
+    // The remaining settings are those for comparing clusters that serve client requests.
     ..REQUEST_COMPARISON
 };
 
 pub const VARIATION_CURVE: CurveSpec =
     CurveSpec { metric: "load-cv", title: "coefficient of variation", unit: "", scale: 1.0 };
-/// In theory, load variation falls with the square root of this parameter.
+/// Virtual nodes per node. In theory, `load-cv` is inversely proportional to its square root.
 pub const VNODES_PARAMETER: &str = "vnodes";
 
 /// The standard term for `balance` and `load-cv` (the first two curves); `None` for other metrics.
@@ -47,8 +50,8 @@ pub fn display_name(metric_name: &str) -> Option<&'static str> {
         .map(|curve| curve.title)
 }
 
-/// Movement within a tenth of the minimum ties for best, because a node may get too few keys by
-/// chance.
+/// A placement that moves at most `min + min / TIE_DIVISOR` keys ties for best. The minimum may be
+/// luck: fewer keys move if a joining node happens to receive less than its fair share.
 const TIE_DIVISOR: i64 = 10;
 
 /// Placements whose max/mean load exceeds this (in millionths) are not ranked by movement.
@@ -133,7 +136,7 @@ mod tests {
                 },
             )
         });
-        let (primary, _) = compare_clusters(metrics, 3, &PLACEMENT_COMPARISON, &[]);
+        let (primary, _) = compare_clusters(metrics, /* cluster_count */ 3, &PLACEMENT_COMPARISON, /* asserted_metrics */ &[]);
         find_cells(&primary, "moved").iter().map(|it| it.rank).collect()
     }
 

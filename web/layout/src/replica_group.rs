@@ -9,7 +9,7 @@ use super::point::{Point, Rect, format_px};
 use super::ring_layout::{NodePosition, RingGeometry, labels_overlap};
 
 const LOG_ROW_HEIGHT: f64 = 27.0;
-/// Header, scroll bar and legend.
+/// Height of the log table's header, scroll bar and legend.
 const LOG_CHROME_HEIGHT: f64 = 54.0;
 /// Includes the title.
 const PREFERRED_RING_HEIGHT: f64 = 230.0;
@@ -117,6 +117,7 @@ pub fn fit(
     }
 }
 
+/// Distance from the frame's left edge to the column of clients.
 fn client_inset(frame: Rect) -> f64 {
     (frame.width * 0.1).clamp(12.0, 30.0)
 }
@@ -186,7 +187,8 @@ pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> St
     path
 }
 
-/// The inclusive index range of the log tail to display.
+/// The inclusive index range of the log tail to display: up to `max_entries` entries that end at
+/// `last` and start no earlier than `min_index`. Log indexes start at 1.
 #[must_use]
 pub fn log_window(min_index: u64, last: u64, max_entries: u64) -> (u64, u64) {
     let last = last.max(1);
@@ -226,7 +228,7 @@ mod tests {
         let short_frame = Rect { width: 180.0, height: 150.0, ..FRAME };
         let (ring, logs) = split_frame(short_frame, 3);
         assert_eq!((ring, logs.height), (short_frame, 0.0));
-        let geometry = fit(above, 46.0, 5, true, true);
+        let geometry = fit(above, 46.0, 5, /* with_labels */ true, /* has_clients */ true);
         for node in &geometry.nodes {
             assert!(node.center.y - geometry.node_radius > above.y + 46.0, "{node:?}");
             assert!(node.center.y + geometry.node_radius < below.y, "{node:?}");
@@ -240,7 +242,7 @@ mod tests {
 
     #[test]
     fn twenty_five_nodes_do_not_touch() {
-        let geometry = fit(FRAME, 46.0, 25, true, true);
+        let geometry = fit(FRAME, 46.0, 25, /* with_labels */ true, /* has_clients */ true);
         let gap = geometry.nodes[0].center.distance(geometry.nodes[1].center);
         assert!(gap > geometry.node_radius * 2.0, "{gap} {}", geometry.node_radius);
     }
@@ -248,7 +250,7 @@ mod tests {
     #[test]
     fn three_nodes_do_not_touch_on_a_phone() {
         let small = Rect { x: 0.0, y: 0.0, width: 128.0, height: 112.0 };
-        let geometry = fit(small, 40.0, 3, true, true);
+        let geometry = fit(small, 40.0, 3, /* with_labels */ true, /* has_clients */ true);
         for (one, other) in [(0, 1), (1, 2), (2, 0)] {
             let gap = geometry.nodes[one].center.distance(geometry.nodes[other].center);
             assert!(gap > geometry.node_radius * 2.6, "{gap} {}", geometry.node_radius);

@@ -60,7 +60,8 @@ pub fn partition_slices(partitions: &[(usize, u32)]) -> Vec<RingSlice> {
         .collect()
 }
 
-/// The angle at `fraction` of the combined length of `owner`'s slices.
+/// The angle reached by walking `fraction` (0 to 1) of the way through `owner`'s slices, as if they
+/// were laid end to end.
 #[must_use]
 pub fn angle_within(slices: &[RingSlice], owner: usize, fraction: f64) -> f64 {
     let owned = || slices.iter().filter(|slice| slice.owner == owner);
@@ -68,7 +69,7 @@ pub fn angle_within(slices: &[RingSlice], owner: usize, fraction: f64) -> f64 {
     for slice in owned() {
         let width = slice.end - slice.start;
         if remaining <= width {
-            // Inset from the boundaries so that the owner is unambiguous.
+            // Use only the middle 94% of the slice, so that the owner is unambiguous.
             return slice.start + width * 0.03 + remaining * 0.94;
         }
         remaining -= width;
@@ -234,8 +235,8 @@ pub fn density_path(
     path
 }
 
-/// Iteratively pushes neighbors `gap` apart, preserving their cyclic order. The gap is capped at
-/// even spacing.
+/// Moves the `preferred` angles until neighbors are at least `gap` radians apart, preserving their
+/// cyclic order. The gap is capped just below even spacing, so that a solution exists.
 #[must_use]
 pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
     const MAX_ITERATIONS: usize = 200;

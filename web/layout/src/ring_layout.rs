@@ -1,8 +1,9 @@
 //! Fits a hash ring, its nodes and their labels into a rectangle.
 //!
 //! The ring is drawn as a band that shows key ownership, with the nodes on a larger circle around
-//! it. Lengths are in pixels, and angles in radians clockwise from twelve o'clock. A node's *name*
-//! is drawn inside its circle, and its two-line *label* outside.
+//! it, called the *orbit*. Lengths are in pixels, and angles in radians clockwise from twelve
+//! o'clock. A node's *name* is drawn inside its circle, and its two-line *label* outside. A label
+//! is *stacked* if it is above or below its node. Unnamed factors and offsets are purely visual.
 
 use std::f64::consts::TAU;
 
@@ -112,7 +113,8 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>
     let side = width.min(height);
     let show_labels = stacked.is_some();
     let preferred_node_radius = (side * 0.052).clamp(9.0, 24.0);
-    let estimated_arc_per_node = side * 0.36 * TAU / count;
+    let estimated_orbit_radius = side * 0.36;
+    let estimated_arc_per_node = estimated_orbit_radius * TAU / count;
     // A radius below half of the arc leaves a gap between neighbors.
     let node_radius = preferred_node_radius.min(estimated_arc_per_node * 0.38).max(5.0);
     // The margins separate the node centers from the frame's edge, leaving room for the labels.

@@ -133,7 +133,8 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
             "Throughput levels off at {rate}: there is no gain beyond {from} {parameter}.{model}"
         ));
     }
-    // X(2) ≤ X(1) means σ + 2κ ≥ 1, so the coefficients no longer read as fractions of the work.
+    // Reject a model that already loses throughput at N = 2. It has σ + 2κ ≥ 1, so it would be
+    // misleading to present σ and κ as percentages of the work.
     let Some(model) = fit(points).filter(|model| model.throughput(2.0) > model.throughput(1.0))
     else {
         let best_n = unit::count(n_at_max);

@@ -1,4 +1,4 @@
-//! The result grid of a seed sweep.
+//! The result grid of a seed sweep, which runs one scenario under many seeds: one cell per seed.
 
 pub const MAX_CELLS: usize = 1_000;
 /// Failing seeds shown beyond the first `MAX_CELLS`.

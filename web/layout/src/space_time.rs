@@ -16,7 +16,8 @@ pub fn lifeline_y(index: usize, count: usize, height: f64) -> f64 {
     (index as f64 + 0.5) * height / count.max(1) as f64
 }
 
-/// A lost message ends `shortfall` pixels before the receiver's lifeline.
+/// The segment ends a vertical distance of `shortfall` pixels before the receiver's lifeline. A
+/// nonzero shortfall marks a lost message.
 #[must_use]
 pub fn message_segment(
     scale: TimeScale,
@@ -46,7 +47,7 @@ mod tests {
 
     #[test]
     fn a_lost_message_ends_short_of_its_receiver() {
-        let scale = TimeScale::new(0, 100, 100.0);
+        let scale = TimeScale::new(/* start */ 0, /* end */ 100, /* width */ 100.0);
         let segment = message_segment(scale, (0, 10.0), (100, 50.0), 10.0);
         assert_eq!((segment.x2, segment.y2), (75.0, 40.0));
     }

@@ -9,6 +9,7 @@ use super::unit;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RequestStats {
     pub name: String,
+    /// Successful requests; `failed` ones are not included.
     pub completed: u64,
     pub failed: u64,
     pub stale_reads: u64,
@@ -20,6 +21,7 @@ pub struct RequestStats {
     pub closed_loop: bool,
 }
 
+/// With fewer completed requests, a p99 is just the slowest request.
 pub const MIN_QUANTILE_SAMPLES: u64 = 20;
 
 /// Latencies within this ratio are reported as equal.
@@ -206,7 +208,8 @@ pub fn summarize_metrics_in_expectations(
         let has_rank = |rank| cells.iter().any(|(cell, _)| cell.rank == Some(rank));
         let is_ranked = has_rank(Rank::Best) && has_rank(Rank::Worst);
         let candidates = || cells.iter().filter(|(cell, _)| !is_ranked || cell.rank.is_some());
-        // `min` and `max` each pair a cell with the name of its cluster.
+        // `min` and `max` each pair a cell with the name of its cluster. `millionths` is the cell's
+        // numeric value, in fixed point.
         let min = candidates().min_by_key(|(cell, _)| cell.millionths)?;
         let max = candidates().max_by_key(|(cell, _)| cell.millionths)?;
         if min.0.formatted == max.0.formatted {
@@ -224,7 +227,8 @@ pub fn summarize_metrics_in_expectations(
                     0 => with_cluster(extreme),
                     more => format!("{} ({} and {more} more)", extreme.0.formatted, extreme.1),
                 };
-            // One extreme is an outlier if all remaining clusters tie with the opposite extreme.
+            // One extreme is an outlier if all remaining clusters tie with the opposite extreme,
+            // `rest`. The 2 counts the two extremes themselves.
             let is_outlier = |(_, rest): &(_, &(&MetricCell, &String))| {
                 other_cells_equal_to(rest.0) + 2 == cells.len()
             };

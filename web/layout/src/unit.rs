@@ -80,7 +80,7 @@ pub fn time(micros: f64) -> String {
     }
 }
 
-/// Keeps millisecond precision below 100 s: `1.502 s`.
+/// Formats a time since the start of the run, keeping milliseconds below 100 s: `1.502 s`.
 #[must_use]
 pub fn timestamp(micros: u64) -> String {
     match micros {
@@ -143,7 +143,7 @@ fn singular(plural: &str) -> String {
     }
 }
 
-/// An exact time in scenario syntax: `1.2s`, `340ms`, `15us`.
+/// An exact time as written in a scenario (a simulator script): `1.2s`, `340ms`, `15us`.
 #[must_use]
 pub fn time_literal(micros: u64) -> String {
     if micros.is_multiple_of(1000) {

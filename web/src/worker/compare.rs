@@ -26,6 +26,7 @@ pub(super) fn run(job: CompareJob) {
     session.seek(Time(job.at_micros));
     while session.has_pending_work() {
         session.compute(EVENTS_PER_STEP);
+        // During startup the session places the keys, one cluster after another.
         if let Some(progress) = session.startup_progress() {
             respond::<CompareJob>(CompareResponse::Placing {
                 percent: (progress.done * 100 / progress.total.max(1)) as u32,
@@ -41,7 +42,7 @@ pub(super) fn run(job: CompareJob) {
             views::benchmark_lookups(session.cluster_nodes(cluster), TIMED_LOOKUPS)
         });
         let lookup_ns = elapsed_ms * 1e6 / TIMED_LOOKUPS as f64;
-        // Each cell has a display text and a numeric value.
+        // Each cell has a display text and a numeric value, in millionths of its column's unit.
         let columns = row.cells.iter().map(|cell| (cell.format(), cell.millionths as f64));
         let lookup = (format!("{} ns", unit::significant(lookup_ns)), lookup_ns);
         let (cells, values) = columns.chain([lookup]).unzip();

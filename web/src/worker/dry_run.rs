@@ -1,4 +1,5 @@
-//! Dry runs: executes slow SQL statements without a time limit, on the worker's own simulation.
+//! Dry runs: executes SQL that is too slow for the UI thread, without a time limit. The web worker
+//! runs its own copy of the simulation, so the page's run is unaffected.
 
 #![expect(
     clippy::disallowed_methods,
@@ -14,7 +15,8 @@ use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond};
 
-/// Small, so that a statement's result is read before later ones displace it.
+/// Simulation events between polls for the result. Small, because the simulation retains only the
+/// results of recent statements.
 const EVENTS_PER_STEP: u32 = 50;
 
 // `ExecutionBudget` takes a function pointer, which cannot capture this state.
@@ -26,8 +28,8 @@ thread_local! {
 
 /// Reports progress and never times out. The page cancels by terminating the worker.
 ///
-/// The callback is the budget's clock, and receives the number of newly processed rows. It always
-/// returns time zero.
+/// The SQL engine calls the closure with the number of newly processed rows, and takes its return
+/// value as the current time. A clock that stays at zero never reaches a deadline.
 static UNLIMITED: ExecutionBudget = ExecutionBudget::new(|rows| {
     ROWS.set(ROWS.get() + u64::from(rows));
     if now_ms() >= NEXT_REPORT_MS.get() {
@@ -44,7 +46,7 @@ pub(super) fn run(job: &DryRunJob) {
     }));
 }
 
-/// Runs the statement at every gateway and returns the last result.
+/// Runs the statement on a copy of each SQL cluster as of `at`, and returns the last result.
 fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
     let mut session = Session::open(LABS, scenario);
     session.seek(at);
@@ -60,6 +62,7 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
         None => Outcome::NotRun,
     }
 }
+/// Runs the whole scenario, which already contains the slow statement at time `at`.
 
 fn run_scenario(scenario: &str, at: Time) -> Outcome {
     start_progress();
@@ -67,6 +70,7 @@ fn run_scenario(scenario: &str, at: Time) -> Outcome {
     let (mut summary, mut finished) = (None, false);
     while !finished {
         finished = session.compute(EVENTS_PER_STEP);
+        // Until the run finishes, the "final" views show the latest state computed so far.
         let mut views = session.final_lab_views::<Process>();
         summary = summary.or_else(|| views.find_map(|view| dry_run::first_result_since(view, at)));
     }
@@ -80,6 +84,7 @@ fn start_progress() {
     STARTED_MS.set(now_ms());
     report(None);
 }
+/// Sends progress to the page. Only the last report has an `outcome`.
 
 fn report(outcome: Option<Outcome>) {
     let now = now_ms();

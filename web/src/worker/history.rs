@@ -9,7 +9,8 @@ use shardlab_worker::history::{
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
 
-/// Checker work per step at first; adapts until a step takes about one report interval.
+/// How many operations the checker's search may visit in its first step. The budget then adapts
+/// until a step takes about one progress report interval.
 const INITIAL_BUDGET: u64 = 200_000;
 const MAX_EXCERPT_CHARS: usize = 160;
 
@@ -26,6 +27,7 @@ pub(super) async fn run(job: HistoryJob) {
     let mut budget = INITIAL_BUDGET;
     loop {
         let step_started = now_ms();
+        // `advance` returns true once the check is complete.
         if check.advance(budget) {
             break;
         }
@@ -55,7 +57,8 @@ pub(super) fn select(selection: &Selection) {
 
 fn parse(job: &HistoryJob) -> Result<HistoryFileCheck, ImportError> {
     let bytes = job.bytes.0.to_vec();
-    // Each growth of wasm memory can trigger a garbage collection, so grow it once up front.
+    // Each growth of wasm memory can trigger a browser garbage collection, so grow it once up front
+    // by allocating and freeing a rough estimate of what parsing needs: four times the file's size.
     let mut reserve = Vec::<u8>::new();
     let _ = reserve.try_reserve(bytes.len().saturating_mul(4));
     drop(std::hint::black_box(reserve));

@@ -41,7 +41,8 @@ pub fn set_panic_hook() {
 /// If the message is not a [`Request`].
 #[wasm_bindgen(skip_typescript)]
 pub async fn handle_worker_request(message: JsValue) -> Result<(), JsValue> {
-    // Calling `run_job` through a pointer keeps the labs' code in the lazily loaded wasm file.
+    // The wasm binary is split into a part loaded at startup and a lazily loaded part with the
+    // simulations. A direct call to `run_job` would pull them into the former; a pointer does not.
     (crate::labs::loaded().run_job)(serde_wasm_bindgen::from_value(message)?).await;
     Ok(())
 }

@@ -21,6 +21,7 @@ pub(super) async fn run(job: ShrinkJob) {
     report(&shrinker, Some(shrinker.text()));
 }
 
+/// Reports progress to the page. `minimized` is the final scenario, or `None` while shrinking.
 fn report(shrinker: &Shrinker, minimized: Option<String>) {
     let (attempts, statements) = (shrinker.attempts(), shrinker.remaining_statements() as u32);
     respond::<ShrinkJob>(ShrinkResponse { attempts, statements, minimized });

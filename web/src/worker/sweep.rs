@@ -27,7 +27,8 @@ pub(super) async fn run(job: SweepJob) {
 }
 
 /// Converts the JavaScript API's report to the worker's, adding the scenario's first error, if any.
-/// `holds`, `undecided` and `untested` summarize the results of the scenario's `expect` lines.
+/// `holds` is true if all `expect` lines passed. `undecided` counts those without a verdict,
+/// `untested` lists those that the run never exercised, and `truncated` says why it stopped early.
 fn summarize(seed: u64, session: &Session) -> SeedReport {
     let report::SeedReport {
         holds,

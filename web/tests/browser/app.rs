@@ -1,7 +1,8 @@
 //! Behavior common to all labs: routing, seeds, focus and cleanup.
 //!
 //! In URLs, `at` opens the scenario paused at that simulated time and `sel` selects a node. Clock
-//! values are in microseconds. `.hero` is the start page's banner.
+//! values are in microseconds. `.hero` is the start page's banner, `.lab` is the page that runs a
+//! scenario, and `[data-role=storage]` is a drawn storage node.
 
 use leptos::prelude::{document, window};
 use shardlab::session::encode_link;
@@ -139,6 +140,7 @@ async fn unmounting_leaves_nothing_running() {
     for url in ["#".to_owned(), format!("#{}", encode_link(RING))] {
         page::open(&url).await;
         page::find("[data-role=storage]").await;
+        // `timer_activity` is a running count of timeouts, interval ticks and animation frames.
         let activity = page::timer_activity();
         wait_until("animation frames", || page::timer_activity() > activity + 10).await;
         assert_ne!(page::global_listeners(), listeners);

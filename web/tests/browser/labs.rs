@@ -47,6 +47,7 @@ macro_rules! cases {
 }
 
 cases! {
+    // The lab, its scenario's file name, and the start time in milliseconds.
     commit: "commit-in-doubt" at 1_000,
     ids: "ids-snowflake-limit" at 1_000,
     placement: "paper-heirs" at 500,
@@ -101,6 +102,7 @@ fn every_registered_lab_has_a_case() {
         assert!(
             sessions.iter().any(|session| view.is_used_by(session)),
             "no case for `{}`",
+            // This sample cluster declaration identifies the lab.
             view.starter_declaration
         );
     }
@@ -146,6 +148,7 @@ async fn raft() {
 }
 
 async fn ring() {
+    // `data-role=storage` marks a node in the cluster drawing.
     const CRASHED: &str = "[data-role=storage][data-state*=crashed]";
     expect_count("[data-role=storage]", 12).await;
     expect_count(CRASHED, 0).await;

@@ -94,7 +94,8 @@ async fn invalid_arguments_throw() {
     assert_eq!(field(&report, "ok").as_bool(), Some(false));
 }
 
-/// Without a length, `substr` takes more characters than a 32-bit `usize` can count.
+/// SQL's `substr` without a length defaults to a count too large for wasm's 32-bit `usize`. That
+/// count must still mean "the rest of the string".
 #[wasm_bindgen_test]
 async fn substr_without_length_returns_the_suffix() {
     load_labs().await;

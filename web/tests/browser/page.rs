@@ -34,7 +34,7 @@ extern "C" {
 /// Mounts the application at `url` with empty storage. Pair with [`close`].
 pub(crate) async fn open(url: &str) {
     unmount().await;
-    take_errors();
+    take_errors(); // Discards errors left by the previous test.
     window().local_storage().unwrap().unwrap().clear().unwrap();
     window().history().unwrap().push_state_with_url(&JsValue::NULL, "", Some(url)).unwrap();
     shardlab_ui::executor::init();
@@ -130,7 +130,8 @@ pub(crate) async fn expect_clock(micros: u64) {
 
 pub(crate) async fn click(selector: &str) {
     let event = MouseEvent::new("click").unwrap();
-    event.init_event_with_bubbles_and_cancelable("click", true, true);
+    let (bubbles, cancelable) = (true, true);
+    event.init_event_with_bubbles_and_cancelable("click", bubbles, cancelable);
     find(selector).await.dispatch_event(&event).unwrap();
 }
 

@@ -93,7 +93,8 @@ const CHAR_WIDTH: f64 = 7.5;
 const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 
 /// Captures the visible drawing: the stage (the picture of the clusters), a space-time diagram, a
-/// history or a chart. `overlay_svg` converts the stage's HTML overlays to SVG.
+/// timeline of client operations or a chart. `overlay_svg` converts the stage's HTML overlays to
+/// SVG.
 #[must_use]
 pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImage> {
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
@@ -110,7 +111,7 @@ pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Opti
     let mut image = SvgImage::capture(
         &source,
         Captions { title: &title, footer: &footer, link: &link },
-        (legend_height, ""),
+        (legend_height, /* note */ ""),
     )?;
     // Overlays and the legend are HTML outside the SVG element.
     let mut overlays =
@@ -172,6 +173,7 @@ impl SvgImage {
             .ok()?;
         copy.append_child(&text_line(captions.title, -9.0, BOLD_FONT_WEIGHT)?).ok()?;
         copy.append_child(&link).ok()?;
+        // One caption row each for the title and the footer.
         height += 2.0 * CAPTION_HEIGHT;
         copy.set_attribute("xmlns", SVG_NAMESPACE).ok()?;
         let view_box =

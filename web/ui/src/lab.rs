@@ -76,17 +76,19 @@ pub struct LabUi {
     pub halted_view: Option<fn(Player) -> AnyView>,
     /// Converts the lab's HTML overlay to SVG for export.
     pub overlay_svg: fn(&web_sys::Element) -> String,
-    /// A timeline lane per cluster.
+    /// An extra row of the playback timeline, drawn once for each of the lab's clusters.
     pub timeline_lane: Option<TimelineLane>,
     /// Suggested queries for the "Run until" field, most useful first.
     pub run_until_suggestions: &'static [&'static str],
-    /// "Run until" normally searches the text of events. These terms match the event's
-    /// kind instead, because the text of unrelated events may mention them.
+    /// "Run until" plays the run up to the next event whose text matches a query. These queries,
+    /// such as `leader`, match the event's kind instead, because unrelated events mention them too.
     pub run_until_event_kinds: &'static [&'static str],
+    /// Whether to offer the tool that looks up which nodes own a key.
     pub supports_key_lookup: bool,
-    /// Metrics are read at the current time rather than over the whole run.
+    /// Whether metrics default to their values at the playback position, not over the whole run.
     pub has_live_metrics: bool,
-    /// Overrides the default latency comparison for clusters with a workload.
+    /// The metrics by which this lab's clusters are compared side by side. By default, clusters
+    /// with a workload are compared by request latency.
     pub comparison: Option<&'static ComparisonSpec>,
 }
 
@@ -134,7 +136,7 @@ pub struct NodeDetails {
 #[derive(Clone, Copy)]
 pub struct TimelineLane {
     pub title: &'static str,
-    /// Takes the cluster index, the scale and the time simulated so far.
+    /// Takes the cluster index, the time-to-pixel scale and the microseconds simulated so far.
     pub view: fn(Player, usize, Memo<TimeScale>, Memo<u64>) -> AnyView,
 }
 
@@ -145,6 +147,7 @@ pub struct Panel {
     pub title: &'static str,
     /// Whether the panel is initially expanded.
     pub initially_open: bool,
+    /// Renders the contents, which may set the signal to show a message to the user.
     pub view: fn(Player, RwSignal<Option<Notice>>) -> AnyView,
 }
 
@@ -160,10 +163,11 @@ pub struct StageContext {
 }
 
 impl StageContext {
+    /// The rectangle of the stage in which `cluster` is drawn.
     #[must_use]
     pub fn frame(self, cluster: usize) -> Memo<Rect> {
-        let frames = self.cluster_bounds;
-        Memo::new(move |_| frames.with(|frames| frames.get(cluster).copied().unwrap_or_default()))
+        let bounds = self.cluster_bounds;
+        Memo::new(move |_| bounds.with(|bounds| bounds.get(cluster).copied().unwrap_or_default()))
     }
 }
 

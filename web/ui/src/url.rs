@@ -16,7 +16,7 @@ pub struct UrlState {
     pub selection: Vec<SelectedItem>,
     /// Overrides the scenario's default mode.
     pub stage_mode: Option<StageMode>,
-    /// Shows only the stage, paused.
+    /// For embedding in another site: shows only the stage, paused.
     pub embed: bool,
 }
 
@@ -66,7 +66,8 @@ pub const CHOOSE_KEY_ROUTE: &str = "choose-key";
 
 const GALLERY_PREFIX: &str = "gallery=";
 
-/// The fragment of a gallery scenario. Once opened, it is replaced by a link with the full text.
+/// The fragment that opens a bundled example by name. The page then replaces it with a fragment
+/// that encodes the scenario's full text.
 #[must_use]
 pub fn gallery_fragment(name: &str) -> String {
     format!("#{GALLERY_PREFIX}{name}")

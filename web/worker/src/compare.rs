@@ -12,7 +12,7 @@ use crate::{Attachments, Job, Request};
 pub struct CompareJob {
     /// The scenario source.
     pub scenario: String,
-    /// The scenario's files.
+    /// The data files that the scenario loads.
     pub files: Attachments,
     /// The simulated time at which to measure.
     pub at_micros: u64,
@@ -32,11 +32,11 @@ impl Job for CompareJob {
 /// A response to a [`CompareJob`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum CompareResponse {
-    /// Keys are being placed.
+    /// Progress of the first phase, which assigns the keys to nodes.
     Placing {
         /// Progress over all placements.
         percent: u32,
-        /// The number of placements that have all their keys.
+        /// The number of placements (clusters) whose keys have all been assigned.
         clusters_placed: u32,
     },
     /// The number of rows that will follow.

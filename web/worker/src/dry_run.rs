@@ -49,7 +49,7 @@ pub enum Outcome {
     Succeeded(String),
     /// The statement failed with this message.
     Failed(String),
-    /// No gateway could run the statement.
+    /// No gateway (the node that plans and coordinates SQL) could run the statement.
     NotRun,
     /// The whole scenario ran.
     Scenario {

@@ -42,7 +42,7 @@ pub enum HistoryResponse {
     },
     /// The check has finished.
     Checked {
-        /// The verdict, with the counterexample or the busiest key.
+        /// The verdict, with the operations of the counterexample or else of the most-used key.
         report: HistoryReport,
         /// Wall-clock time for parsing and checking.
         elapsed_ms: f64,
@@ -54,7 +54,7 @@ pub enum HistoryResponse {
 /// The part of a history to draw.
 #[derive(Serialize, Deserialize)]
 pub struct Selection {
-    /// The key. Defaults to the one with the violation, or else the busiest.
+    /// The key. Defaults to the one with the violation, or else the one with most operations.
     pub key: Option<String>,
     /// Whether to omit operations that are not needed to prove the violation.
     pub counterexample_only: bool,

@@ -45,7 +45,7 @@ pub enum Request {
     ParameterSweep(parameter_sweep::ParameterSweepJob),
     /// Compares placement strategies.
     Compare(compare::CompareJob),
-    /// Runs a slow SQL statement.
+    /// Previews a slow SQL statement, so that it does not block the page's main thread.
     DryRun(dry_run::DryRunJob),
     /// Checks an imported history.
     History(history::HistoryJob),

@@ -10,7 +10,7 @@ use crate::{Attachments, Job, Request};
 pub struct ParameterSweepJob {
     /// The scenario source.
     pub scenario: String,
-    /// The scenario's files.
+    /// Data files that the scenario refers to.
     pub files: Attachments,
     /// The variants to run.
     pub variants: Variants,
@@ -69,7 +69,7 @@ impl VariantResult {
 pub struct Metric {
     /// The name, possibly qualified by a cluster.
     pub name: String,
-    /// The value in the metric's base unit.
+    /// The value in the metric's base unit, such as seconds or bytes.
     pub value: f64,
     /// The value with its unit, for display.
     pub formatted: String,

@@ -9,7 +9,7 @@ use crate::{Attachments, Job, Request};
 pub struct ShrinkJob {
     /// The scenario source.
     pub scenario: String,
-    /// The scenario's files.
+    /// Data files that the scenario refers to.
     pub files: Attachments,
     /// The failing expectation as written in the scenario.
     pub expectation: String,

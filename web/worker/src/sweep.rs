@@ -13,7 +13,7 @@ use crate::{Attachments, Job, Request};
 pub struct SweepJob {
     /// The scenario source.
     pub scenario: String,
-    /// The scenario's files.
+    /// Data files that the scenario refers to.
     pub files: Attachments,
     /// The seeds to run.
     pub seeds: Range<u64>,

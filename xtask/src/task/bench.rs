@@ -1,5 +1,5 @@
-//! `cargo xtask bench`. Browser and commit benchmarks are in `tests/src/bench` and run through the
-//! `harness` binary. The others are in the `tests/peers` crate.
+//! `cargo xtask bench`. Browser and atomic commit benchmarks are in `tests/src/bench` and run
+//! through the `harness` binary. The others are in the `tests/peers` crate.
 
 use std::path::PathBuf;
 
@@ -38,7 +38,7 @@ enum Benchmark {
     Shards,
     /// Commit protocols in simulated time, against their formulas and Spanner's latencies.
     Commit,
-    /// The slowest of 200 random seeks in a trace of a million events, and its memory use.
+    /// The slowest of 200 jumps to a random time in a run of a million events; memory use.
     Seek,
     /// Linearizability checking against Porcupine, which is skipped without Go and its module
     /// (from the Go proxy, or the directory in PORCUPINE_SOURCE).
@@ -103,7 +103,8 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     if !browser.is_empty() {
         Engine::Chromium.find_or_install()?;
-        let dist = options.dist.clone().map_or_else(|| build::release_page(None), Ok)?;
+        let public_url = None;
+        let dist = options.dist.clone().map_or_else(|| build::release_page(public_url), Ok)?;
         let mut bench = harness("bench")?;
         bench.arg("--dist").arg(dist).args(browser.iter().map(value_name));
         success &= bench.status()?.success();

@@ -46,6 +46,7 @@ pub(crate) fn serve(port: Option<u16>) -> Result<()> {
     let probe = |port| TcpListener::bind(("127.0.0.1", port))?.local_addr();
     let address = match port {
         Some(port) => probe(port).with_context(|| format!("cannot listen on port {port}"))?,
+        // Port 0 makes the operating system choose a free one.
         None => probe(DEFAULT_PORT).or_else(|_| probe(0))?,
     };
     let mut trunk = trunk("serve", &target_dir().join("xtask/serve"))?;
@@ -69,6 +70,7 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
     // into separately loaded parts, so select the profile directly and let the hook optimize.
     trunk.args(["--cargo-profile=wasm-release", "--features=split"]);
     let module = target_dir().join(WASM_TARGET).join("wasm-release/shardlab-web.wasm");
+    // The environment variable tells the hook which module to split.
     run(remap_paths(trunk.env(SPLIT_INPUT_VARIABLE, module)))?;
     if let Some(url) = public_url {
         let index = dist.join("index.html");

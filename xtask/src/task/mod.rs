@@ -17,10 +17,10 @@ const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// This target has no `std`, so any dependency on it fails to compile.
 const NO_STD_TARGET: &str = "wasm32v1-none";
 
-/// Builds `harness`, the binary in `tests/` for tasks that need the engine.
+/// Builds `harness`, the binary in `tests/` for tasks that need the simulator.
 fn harness(subcommand: &str) -> Result<Command> {
     // `--workspace --examples` resolves features as `cargo test --workspace` does, including
-    // dev-dependencies, so both share one build of the engine.
+    // dev-dependencies, so both share one build of the simulator.
     run(&mut cargo("build --workspace --examples --bin harness"))?;
     let mut harness = command(target_dir().join("debug/harness"));
     harness.arg(subcommand).current_dir(std::env::current_dir()?);

@@ -3,7 +3,8 @@
 //! adds the files that the wasm module loads: the web worker and the gallery previews.
 //!
 //! Trunk is the bundler that builds the page into `dist`. Sizes and URLs reach the page as `data-`
-//! attributes of its `<link rel="engine">` element.
+//! attributes of its `<link rel="engine">` element, which the wasm loader reads. A *lab* is one
+//! simulated system, such as Raft.
 
 use std::fs;
 use std::path::Path;

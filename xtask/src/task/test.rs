@@ -122,6 +122,7 @@ impl Runner<'_> {
                 shell::run(cargo("doc --workspace --no-deps").env("RUSTDOCFLAGS", "-D warnings"))
             }
             Part::Vectors => {
+                // `oracle_wasm` builds the module that checks the test vectors and histories.
                 let engines = self.engine_args()?;
                 self.run_tests(harness("vectors")?.arg(build::oracle_wasm()?).args(engines))
             }
@@ -182,7 +183,7 @@ impl Runner<'_> {
         let engines = self.engine_args()?;
         let dist = match dist {
             Some(dist) => dist.clone(),
-            None if *full => build::release_page(None)?,
+            None if *full => build::release_page(/* public_url */ None)?,
             None => build::dev_page()?,
         };
         let mut e2e = harness("e2e")?;

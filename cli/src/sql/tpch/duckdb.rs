@@ -1,5 +1,5 @@
-//! DuckDB as the oracle, through its Python module. We load our own rows because its generator
-//! produces different addresses and comments.
+//! DuckDB as the TPC-H oracle, through its Python module. We load our own rows because DuckDB's
+//! data generator fills the address and comment columns differently.
 
 use std::io::Write;
 use std::process::{Command, Stdio};

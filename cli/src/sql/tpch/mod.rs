@@ -77,7 +77,7 @@ pub fn generate(scale: f64) -> Result<Tables, SqlCommandError> {
 pub fn load(cluster: &mut Cluster, tables: &Tables, key: ShardKey) -> Result<(), SqlCommandError> {
     run_query(cluster, SCHEMA)?;
     for (name, text) in tables {
-        import::copy(cluster, name, &[], text.clone())
+        import::copy(cluster, name, /* columns */ &[], text.clone())
             .map_err(|error| SqlCommandError::Load { table: name, error })?;
     }
     let reshard = match key {
@@ -93,13 +93,13 @@ fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlCommandError
     Ok(execute(cluster, text)?.pop().unwrap_or_default())
 }
 
-/// The first mismatch with DuckDB's rows. DuckDB divides in floating point, so quotients get a
-/// tolerance; all other values must match exactly.
+/// The first mismatch with DuckDB's rows, whose cells are separated by `|`. DuckDB divides in
+/// floating point, so quotients get a tolerance; all other values must match exactly.
 #[must_use]
 pub fn first_mismatch(actual: &[Row], expected: &[String]) -> Option<String> {
     let values_match = |(actual, expected): (&Value, &str)| match (actual, expected.parse::<f64>())
     {
-        // Only a quotient has more than six decimal places.
+        // TPC-H decimals have two places, and a product has at most six; more implies a quotient.
         (Value::Numeric(actual), Ok(expected)) if actual.scale() > 6 => {
             (actual.to_f64() - expected).abs() <= expected.abs() * 1e-13
         }
@@ -142,6 +142,7 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
                 reply = run_query(&mut cluster, query)?;
                 seconds = seconds.min(start.elapsed().as_secs_f64());
             }
+            // Traffic between the SQL gateway and the shards; `rounds` are sequential round trips.
             let traffic = reply.traffic;
             bytes += traffic.bytes;
             print!(

@@ -105,7 +105,7 @@ struct Client<'w> {
     cluster: Cluster,
     rng: Rng,
     costs: BTreeMap<&'static str, TxnStats>,
-    /// The kind of transaction that is running.
+    /// The kind of transaction that is running. While `None`, statement costs are not recorded.
     kind: Option<&'static str>,
     observer: StatementObserver<'w>,
 }
@@ -128,7 +128,8 @@ impl Client<'_> {
                 cost.messages += reply.traffic.messages;
                 cost.scatters += u64::from(reply.traffic.scatters);
                 cost.rolled_back += u64::from(reply.command_tag == "ROLLBACK");
-                // Two-phase commit takes four messages per written shard, so more imply several.
+                // Two-phase commit takes four messages per written shard (prepare, vote, commit
+                // and acknowledgement), so more than four imply several shards.
                 cost.multi_shard_commits +=
                     u64::from(reply.command_tag == "COMMIT" && reply.traffic.messages > 4);
             }

@@ -56,6 +56,7 @@ fn transact(
             add_to_balance(client, "checking", id, -amount)?;
             return add_to_balance(client, "checking", &recipient, amount).map(|()| Some(0));
         }
+        // A `transact-savings` or `send-payment` whose balance check above failed.
         _ => return Ok(None),
     };
     add_to_balance(client, table, id, amount).map(|()| Some(amount))
@@ -85,6 +86,6 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
         expected_total += delta.unwrap_or(0);
         client.run(if delta.is_some() { "commit" } else { "rollback" })?;
     }
-    // `check` requires an empty result, which EXCEPT yields if the totals are equal.
+    // EXCEPT yields no rows if the totals are equal.
     client.expect_no_rows(&format!("select sum(s.bal + c.bal) from savings s join checking c using (custid) except select {expected_total}"))
 }

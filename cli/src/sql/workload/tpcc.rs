@@ -6,6 +6,9 @@
 //! `args.scale` is the number of warehouses. `args.remote_lines` and `args.remote_payments` are the
 //! percentages of order lines and payments that involve another warehouse. `query_scalar` returns
 //! the first value of a result, and fails if there is none.
+//!
+//! The database has 1 % of the specification's items, customers and orders, so each district starts
+//! with 30 orders.
 
 use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 
@@ -62,6 +65,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
                 92..96 => ("delivery", delivery),
                 _ => ("stock-level", stock_level),
             };
+        // `start_txn` only attributes the following costs to this transaction type.
         client.start_txn(kind);
         client.run("begin")?;
         body(client, &terminal)?;
@@ -70,6 +74,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
 }
 
 /// TPC-C's non-uniform random function NURand (clause 2.1.6) over `1..=max`.
+/// `mask` is the specification's constant A, which callers scale down along with the tables.
 fn nurand(client: &mut Client<'_>, mask: u64, max: u64) -> u64 {
     (client.rng.between(0, mask) | client.rng.between(1, max)) % max + 1
 }
@@ -89,6 +94,7 @@ fn pick_customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, Work
     if client.percent_chance(40) {
         return Ok(nurand(client, 7, CUSTOMERS_PER_DISTRICT).to_string());
     }
+    // The last names are `last 0` to `last 9`.
     let last_name = nurand(client, 3, 10) - 1;
     let matches = client.query(&format!(
         "select c_id from customer where c_w_id = {w} and c_d_id = {d} and c_last = 'last {last_name}' order by c_first"

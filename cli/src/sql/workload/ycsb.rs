@@ -32,6 +32,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
         _ => (100, "read", "read"),
     };
     for txn_number in 1..=args.transactions {
+        // Draw a zero-based Zipfian rank: look up a uniform sample in the cumulative weights.
         let sample = total * client.rng.below(1 << 40) as f64 / (1_u64 << 40) as f64;
         let rank = cumulative_weights.partition_point(|it| *it < sample) as u64;
         // Workload D favors the most recently inserted records.
@@ -60,5 +61,6 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
             }
         }
     }
+    // EXCEPT yields no rows if the table has the expected number of records.
     client.expect_no_rows(&format!("select count(*) from usertable except select {records}"))
 }

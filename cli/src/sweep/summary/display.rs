@@ -53,6 +53,7 @@ impl SweepSummary {
         let warning = |((line, message), seeds): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seeds });
         json!({
             "title": self.title,
+            // Despite its name, this field holds only a hash of the scenario's text.
             "text": self.scenario_hash,
             "range": [self.range.start, self.range.end],
             "seeds": self.records_by_seed.len(),

@@ -12,7 +12,7 @@ pub enum HashFunction {
     Xxh64 = 1,
     /// The first half of MurmurHash3 x64 128, seed 0.
     Murmur3 = 2,
-    /// Cassandra's token: Murmur3 with a signed tail.
+    /// Cassandra's token: Murmur3, but sign-extending the bytes after the last full block.
     Cassandra = 3,
     /// The first eight digest bytes of MD5, big-endian.
     Md5 = 4,

@@ -1,6 +1,6 @@
 //! Hash functions for key placement and trace digests.
 //!
-//! Published hashes must match production systems bit for bit. None is used for security.
+//! The standard algorithms must match real databases bit for bit. None is for security.
 
 mod crc;
 mod fnv;

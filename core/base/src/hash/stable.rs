@@ -10,7 +10,7 @@ use core::ops::Deref;
 /// A platform-independent hasher: `usize` is always hashed as 64 bits.
 pub type StableHasher = WordHasher<Accumulator>;
 
-/// [`Hash`] restricted to the trace hasher, so that type-erased values can implement it with one
+/// [`Hash`] restricted to [`StableHasher`], so that type-erased values can implement it with one
 /// virtual call per value instead of one per word.
 pub trait Digest {
     /// Feeds the value to the hasher.
@@ -35,6 +35,7 @@ pub trait WordSink {
     fn finalize(&self) -> u64;
 }
 
+/// A sink that mixes the words into a running hash.
 #[derive(Clone, Debug, Default)]
 pub struct Accumulator(u64);
 
@@ -214,6 +215,7 @@ mod tests {
     fn the_digest_is_pinned() {
         // Shared links and golden files depend on these values; they must never change.
         assert_eq!(StableHasher::of(&(1_u32, "n1", 7_u64)), 15_717_688_703_185_704_811);
+        // `ring_position` is the hash that places a key on the consistent-hashing ring.
         assert_eq!(ring_position("user:1"), 4_276_021_600_403_166_465);
         assert_ne!(StableHasher::of("ab"), StableHasher::of("ba"));
         assert_ne!(StableHasher::of(&[0_u8; 3]), StableHasher::of(&[0_u8; 4]));

@@ -31,7 +31,8 @@ impl CountMin {
     #[must_use]
     pub fn with_error_bound(error: u32, probability: u32) -> Self {
         let width = E_MILLIONTHS.div_ceil(error.max(1));
-        // Find the smallest depth with e^-depth <= δ. The scale of 10^12 limits rounding error.
+        // Find the smallest depth with e^-depth <= δ. `failure_bound` is e^-depth times 10^12,
+        // which limits rounding error; each iteration divides it by e.
         let (mut depth, mut failure_bound) = (0, 1_000_000_000_000_u64);
         while failure_bound > u64::from(probability.max(1)) * 1_000_000 {
             failure_bound = failure_bound / 1_000_000 * INVERSE_E_MILLIONTHS
@@ -81,10 +82,11 @@ mod tests {
 
     #[test]
     fn never_underestimates_and_rarely_exceeds_error_bound() {
-        // With ε = 1% and δ = 5%, at most 150 of 3,000 keys may be off by over 300 of 30,000.
+        // With ε = 1% of 30,000 additions and δ = 5% of 3,000 keys, at most 150 keys may be
+        // overestimated by more than 300.
         let mut sketch = CountMin::with_error_bound(10_000, 50_000);
         assert_eq!(sketch.width_and_depth(), (272, 3));
-        let mut rng = Rng::derive(4, 1);
+        let mut rng = Rng::derive(/* seed */ 4, /* stream */ 1);
         let mut exact_counts = alloc::vec![0_u32; 3_000];
         for _ in 0..30_000 {
             let key = rng.below(100) * rng.below(30);
@@ -111,6 +113,7 @@ mod tests {
         assert_eq!((sketch.count(9), sketch.total()), (5, 5));
         sketch.add(1, u32::MAX);
         assert_eq!(sketch.count(1), u32::MAX);
+        // δ is raised to one millionth, and ln(10^6) rounds up to 14.
         assert_eq!(CountMin::with_error_bound(0, 0).width_and_depth(), (WIDTH_MAX, 14));
     }
 }

@@ -182,6 +182,7 @@ impl SpaceSaving {
 mod tests {
     use super::*;
     use crate::Rng;
+    // Used here only as a 64-bit string hash.
     use crate::hash::ring_position;
     use alloc::collections::BTreeMap;
     use alloc::format;

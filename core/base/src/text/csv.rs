@@ -206,7 +206,7 @@ impl ColumnReader {
 /// The non-empty cells of one column of a complete CSV file.
 pub fn column_of<'b>(table: &'b [u8], column: &str) -> impl Iterator<Item = Vec<u8>> + use<'b> {
     let (mut column, mut rest) = (ColumnReader::new(table, column), table);
-    core::iter::from_fn(move || column.next(&mut rest, true).map(<[u8]>::to_vec))
+    core::iter::from_fn(move || column.next(&mut rest, /* is_last_chunk */ true).map(<[u8]>::to_vec))
 }
 
 /// The first row, given a prefix of the input.
@@ -254,7 +254,7 @@ mod tests {
         {
             let (mut column, mut rest) =
                 (ColumnReader::new(table.as_bytes(), "1"), table.as_bytes());
-            while column.next(&mut rest, true).is_some() {}
+            while column.next(&mut rest, /* is_last_chunk */ true).is_some() {}
             assert_eq!(column.first_multiline_row(), first_multiline_row, "{table}");
         }
     }

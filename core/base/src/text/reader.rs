@@ -143,7 +143,7 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// Reports an unknown keyword and suggests the closest one.
+    /// Reports an unknown keyword and suggests the closest one. `kind` is a noun such as "event".
     pub fn fail_unknown_keyword<T>(
         &mut self,
         kind: &str,
@@ -189,7 +189,7 @@ impl<'l, 't> Reader<'l, 't> {
     /// In `n1 latncy 5ms`, `names` has already consumed the misspelled keyword as a node name. The
     /// error therefore points at the previous word if all of these hold:
     /// - A value or the end of the line follows it.
-    /// - It does not end in a digit, as node names do.
+    /// - It does not end in a digit; node names such as `n1` do.
     /// - It is the last of several names, or resembles one of `keywords`.
     pub fn one_of(&mut self, keywords: &[&str]) -> ParseResult<&'t str> {
         let next = self.peek();
@@ -364,7 +364,7 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// Reads a non-empty list of names.
+    /// Reads a non-empty list of names, up to a number, a non-word token or an option keyword.
     pub fn names(&mut self, expected: &str) -> ParseResult<Vec<String>> {
         let mut names = Vec::new();
         let is_number =
@@ -412,7 +412,7 @@ const NAME_TERMINATORS: [&str; 26] = [
     "skew",
     "write",
     "sync",
-    "lie",
+    "lie", // `lie` and `honest` say whether fsync acknowledges data that is not yet durable.
     "honest",
     "depth",
     "group-commit",

@@ -34,10 +34,10 @@ impl ReferenceSection {
         keywords: &[KeywordDoc],
         build_example: impl Fn(KeywordDoc) -> String,
     ) -> Self {
-        let to_entry = |entry: &KeywordDoc| ReferenceEntry {
-            keyword: entry.0,
-            description: entry.1,
-            example: build_example(*entry),
+        let to_entry = |&(keyword, description): &KeywordDoc| ReferenceEntry {
+            keyword,
+            description,
+            example: build_example((keyword, description)),
         };
         Self { title, entries: keywords.iter().map(to_entry).collect() }
     }

@@ -1,4 +1,4 @@
-//! The scenario lexer.
+//! The lexer for scenarios, the line-oriented text files that describe a simulation.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -52,7 +52,7 @@ pub struct Line<'t> {
     pub tokens: Vec<Token<'t>>,
     /// Verbatim text after one of `RAW_KEYWORDS`.
     pub verbatim_text: String,
-    /// Source offset at which `rest` ends; 0 unless the line starts with one of `RAW_KEYWORDS`.
+    /// Source offset at which `verbatim_text` ends; 0 without one of `RAW_KEYWORDS`.
     pub verbatim_end: u32,
     /// The trailing comment, without `#`.
     pub comment: Option<String>,

@@ -6,7 +6,7 @@
 //! - G1c: `ww` and `wr` edges.
 //! - G-single: exactly one `rw`.
 //! - G-nonadjacent: several `rw`, no two adjacent.
-//! - G2: any number of `rw`.
+//! - G2: several `rw`, two of them adjacent. Adya's G2 also covers the previous two classes.
 //! - G-cursor: one `rw`, otherwise `ww`, all on one key.
 //! - G-monotonic: one `rw`; a statement misses a write that an earlier statement depends on.
 //! - G-MSR (monotonic snapshot read): the same within one statement, which therefore did not read
@@ -14,6 +14,7 @@
 //!
 //! The suffix `-item` marks cycles without predicate edges; `-process` and `-realtime` mark those
 //! that need session or real-time order.
+//! A predicate edge is an `rw` from a predicate read to a write that changes what it matches.
 //!
 //! Adya's G-monotonic also counts overwritten versions as observed. We count only reads, because a
 //! history does not record when a buffered write was installed.
@@ -44,9 +45,9 @@ pub(super) enum CycleShape {
     AdjacentPredicate,
     /// One `rw`, and all edges are on its key.
     SingleKey,
-    /// One `rw`, and the cycle closes at an earlier read of the same transaction.
+    /// One `rw`, and the cycle returns to its reader at a read before the one that missed a write.
     EarlierRead,
-    /// One `rw`, and the cycle closes at the same statement.
+    /// One `rw`, and the cycle returns to its reader at the very statement that missed a write.
     SameRead,
 }
 

@@ -10,8 +10,8 @@
 //! its shape. `NonAdjacent` has several `rw` but no two in a row. `Adjacent` starts with two `rw`,
 //! and in `AdjacentPredicate` the second comes from a predicate read. The remaining shapes are
 //! special cases of Adya's G-single (exactly one `rw`). In `SingleKey`, all edges are on one key.
-//! In `EarlierRead` and `SameRead`, the cycle returns to a read before, or in, the statement at
-//! which the `rw` starts.
+//! In `EarlierRead` and `SameRead`, a transaction misses one write (the `rw`) although it observes
+//! a write that depends on it (the closing `wr`), in an earlier or in the same statement.
 
 use super::Anomaly;
 use super::class::{CLASSES, CycleShape, DATA_EDGES};
@@ -67,12 +67,13 @@ pub(super) fn find(
             {
                 continue;
             }
+            // A special case of G-single can exist only if G-single itself was found.
             let is_g_single = |it: &Anomaly| matches!(it.name, "G-single" | "G-single-item");
             if class.shape.refines_g_single() && !anomalies.iter().any(is_g_single) {
                 continue;
             }
             // A session or real-time cycle adds nothing if the level that forbids it is already
-            // violated. The search with data edges only (`order` 0) is never skipped for this.
+            // violated. The search with data edges only (index 0) is never skipped for this.
             let levels = order.checked_sub(1).map(|order| WEAKEST_FORBIDDING_LEVELS[order]);
             let adjacent = usize::from(class.shape == CycleShape::Adjacent);
             if levels.is_some_and(|levels| is_violated(anomalies, levels[adjacent])) {
@@ -120,8 +121,9 @@ struct CycleSearch<'g> {
     /// Component ID by node.
     component: Vec<u32>,
     current_component_id: u32,
-    /// Height by node, such that no allowed edge leads upward. A node lower than the start of the
-    /// cycle cannot lead back to it, so the search skips that node.
+    /// By node, the rank of its strongly connected component in reverse topological order, so no
+    /// edge of `kinds` leads to a greater height. A node lower than the start of the cycle cannot
+    /// lead back to it, so the search skips that node.
     heights: Vec<u32>,
 }
 
@@ -213,6 +215,7 @@ impl<'g> CycleSearch<'g> {
             CycleShape::SameRead => {
                 statements.is_some_and(|(observing_read, stale_read)| observing_read == stale_read)
             }
+            // `AFTER_RW` must be clear: a final `rw` would be adjacent to the first one.
             CycleShape::NonAdjacent => state == SECOND_RW,
             CycleShape::Adjacent | CycleShape::AdjacentPredicate => state == 0,
         }
@@ -254,9 +257,9 @@ impl<'g> CycleSearch<'g> {
                 }
                 let Some(next_state) = self.transition(state, edge.kind) else { continue };
                 if edge.to == first.from {
-                    // The cycle must not return through the hub by which it left. That means that
-                    // two transactions each read a version that the other overwrote: a lost update,
-                    // which is reported separately.
+                    // Skip a cycle that enters a hub and leaves it straight back to the start.
+                    // Lost updates, in which transactions overwrite the version that they all
+                    // read, are reported separately.
                     if node == first.to && graph.is_hub(node)
                         || !self.accepts(next_state, first, edge)
                     {

@@ -7,7 +7,8 @@
 //! Edges are write-write (`ww`), write-read (`wr`) or read-write (`rw`) dependencies. The
 //! `premise_txn` of an `rw` edge is the writer of the version that was read.
 //!
-//! Keys and values are interned as `Symbol`s.
+//! Keys and values are interned as `Symbol`s. A version is *installed* if it is the last one of its
+//! key that a committed transaction wrote, or the initial one.
 
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
 use super::{
@@ -33,7 +34,7 @@ pub struct Version {
     pub number: u64,
     /// `ABSENT` for a deletion.
     pub value: Symbol,
-    /// False if undone by a partial rollback.
+    /// False if undone while its transaction went on, as by a rollback to a savepoint.
     pub is_retained: bool,
 }
 
@@ -205,7 +206,8 @@ impl ExactChecker<'_> {
         }
     }
 
-    /// Reports the first anomaly of each name, with a `wr` edge on `key` between two transactions.
+    /// Records an anomaly, unless one with this name is already recorded. Its only edge is a `wr`
+    /// edge on `key`; `from` and `to` are both the reader if there is no writer to point to.
     fn report(
         &mut self,
         name: &'static str,
@@ -275,7 +277,7 @@ impl ExactChecker<'_> {
         }
     }
 
-    /// Checks a statement's read of one key; `seen` is the visible version, if any.
+    /// Checks a statement's read of one key; `seen` is the number of the visible version, if any.
     fn check_key_read<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         statement: &StatementRead<F>,
@@ -288,6 +290,7 @@ impl ExactChecker<'_> {
             Some((version, is_final)) => (Some(version), is_final || version.writer.is_none()),
             None => (None, true),
         };
+        // A read by key observes the row whatever its value; a scan observes only matching rows.
         let is_relevant = |value: Symbol| statement.keys.is_some() || is_match(value);
         // Seeing a non-matching version that never committed is still a dirty read if the version
         // hid a committed one that matches.
@@ -303,6 +306,7 @@ impl ExactChecker<'_> {
         {
             self.check_dirty_read(statement.reader, &version, is_final);
         }
+        // Even a deleted key has a visible version, so seeing none contradicts an initial version.
         let initial_match =
             installed.first().filter(|it| it.writer.is_none() && is_match(it.value));
         if version.is_none() && initial_match.is_some() {

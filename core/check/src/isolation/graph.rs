@@ -1,5 +1,7 @@
 //! The transaction dependency graph. Synthetic hub nodes represent many-to-many dependencies with a
-//! linear number of edges.
+//! linear number of edges: each source points to the hub, and the hub to each target.
+//!
+//! A `Symbol` is an interned key, value or client name.
 
 use super::history::{Transaction, TxnOutcome};
 use crate::history::OPEN;
@@ -15,14 +17,14 @@ pub(super) enum EdgeKind {
     Wr,
     /// Anti-dependency: the target overwrote a version that the source read.
     Rw,
-    /// Session order.
+    /// Session order: the same client (a "process" in Jepsen) ran the source before the target.
     Process,
     /// The target began after the source ended.
     Realtime,
     /// Leaves a hub. A path from one transaction through hubs to another counts as one dependency,
     /// of the kind of its first edge.
     FromHub,
-    /// The target made a row match the source's predicate read.
+    /// Predicate anti-dependency: the target made a row match a predicate that the source read.
     PredicateRw,
 }
 
@@ -63,7 +65,7 @@ pub(super) struct Edge {
     pub(super) kind: EdgeKind,
     pub(super) key: Symbol,
     pub(super) value: Symbol,
-    /// Index of the reading statement, or `UNKNOWN_STATEMENT`.
+    /// Index, within its transaction, of the read that witnesses the edge, or `UNKNOWN_STATEMENT`.
     statement_index: u16,
     /// A third transaction from which the edge was deduced. For `Rw`, the writer of the version
     /// read. For `Ww`, the transaction whose read reveals the order of the two writes.
@@ -71,7 +73,7 @@ pub(super) struct Edge {
     premise_txn: u32,
 }
 
-/// Statement indexes saturate at this value.
+/// Stands for no statement, or for an index too large for a `u16`.
 const UNKNOWN_STATEMENT: u16 = u16::MAX;
 const NO_PREMISE_TXN: u32 = u32::MAX;
 
@@ -125,7 +127,7 @@ impl DependencyGraph {
         self.add_edge_with_evidence(
             endpoints,
             kind,
-            Evidence { key, value, statement_index: usize::MAX, premise_txn: None },
+            Evidence { key, value, statement_index: usize::from(UNKNOWN_STATEMENT), premise_txn: None },
         );
     }
 
@@ -254,8 +256,9 @@ impl DependencyGraph {
         found
     }
 
-    /// Gives each node a height such that no edge of these kinds leads to a greater height. Later
-    /// transactions tend to be lower.
+    /// Numbers the strongly connected components in reverse topological order, and returns each
+    /// node's number as its *height*. A node cannot reach a higher one by edges of these kinds.
+    /// Later transactions tend to be lower.
     pub(super) fn heights(&self, kinds: EdgeKinds) -> Vec<u32> {
         let (mut heights, mut height) = (alloc::vec![0; self.node_count as usize], 0);
         let latest_first = true;
@@ -267,6 +270,8 @@ impl DependencyGraph {
     }
 
     /// Visits strongly connected components in reverse topological order (Tarjan, 1972; iterative).
+    /// `latest_first` tries the transactions as search roots in descending instead of ascending
+    /// order.
     fn for_each_scc(&self, kinds: EdgeKinds, latest_first: bool, visit: &mut dyn FnMut(&[u32])) {
         const UNSEEN: u32 = u32::MAX;
         let count = self.node_count as usize;

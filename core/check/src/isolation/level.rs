@@ -3,7 +3,11 @@
 //! Names follow Adya (1999) and Elle. The suffixes `-process` and `-realtime` mark cycles that need
 //! a session-order or real-time edge; `-item` marks those that need no predicate read.
 //!
-//! The `G` names are Adya's phenomena. The others mean:
+//! The `G` names are phenomena in the graph of dependencies between transactions. `G0` is a cycle
+//! of writes, `G1a` an aborted read, `G1b` an intermediate read and `G1c` a cycle of writes and
+//! reads. A `G2` cycle has anti-dependencies: exactly one in `G-single`, and no two in a row in
+//! `G-nonadjacent`. `G-cursor`, `G-monotonic`, `G-MSR`, `G-SIb` and `G-SI` are the phenomena by
+//! which Adya defines the levels that forbid them below. The other names mean:
 //! - `duplicate-elements`: a list contains an appended element twice.
 //! - `incompatible-order`: reads disagree on the order of a list.
 //! - `cyclic-versions`: a key's inferred version order has a cycle.

@@ -111,7 +111,8 @@ pub struct IsolationReport {
 }
 
 impl IsolationReport {
-    /// Returns the weakest violated levels, and the stronger levels that imply them.
+    /// Returns the weakest violated levels, and all stronger levels, which are violated as a
+    /// result.
     #[must_use]
     pub fn violated_levels(&self) -> (Vec<Level>, Vec<Level>) {
         level::violated_levels(self.anomalies.iter().map(|anomaly| anomaly.name))

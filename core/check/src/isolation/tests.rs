@@ -188,7 +188,7 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
         let (mut accesses, mut written) = (Vec::new(), Vec::new());
         for op_index in 0..rng.between(1, 3) {
             let key_index = rng.below(2) as usize;
-            if rng.bernoulli(500_000) {
+            if rng.bernoulli(/* ppm */ 500_000) {
                 accesses.push(MicroOp::ReadList {
                     key: keys[key_index],
                     values: snapshot[key_index].clone(),
@@ -238,14 +238,17 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
 
 #[test]
 fn matches_brute_force_given_full_version_order() {
-    let mut rng = Rng::derive(7, 7);
+    let mut rng = Rng::derive(/* seed */ 7, /* stream */ 7);
     // Counts of histories that are: not serializable, serializable but not strictly, and strictly.
     let mut counts = [0; 3];
     for round in 0..20_000 {
         let history = random_history(&mut rng);
         let report = check(&history);
         let (strict, serializable) =
-            (is_serializable(&history, true), is_serializable(&history, false));
+            (
+                is_serializable(&history, /* strict */ true),
+                is_serializable(&history, /* strict */ false),
+            );
         assert_eq!(
             report.allows("strict-serializable"),
             strict,
@@ -309,7 +312,7 @@ fn long_read_skew_chain_fits_work_limit() {
     let mut intern = |txn: u32| history.symbols.intern(&format!("{txn}"));
     for index in 0..15_000 {
         // Each writer reads the previous writer's key. Each reader misses one writer but sees the
-        // next.
+        // next. A key's only written value is its own name.
         let [previous, current, next] = [index, index + 1, index + 2].map(&mut intern);
         let writer = [
             MicroOp::ReadRegister {
@@ -323,6 +326,7 @@ fn long_read_skew_chain_fits_work_limit() {
             MicroOp::ReadRegister { key: next, value: if index == 14_999 { ABSENT } else { next } },
         ];
         for accesses in [writer, reader].map(Vec::from) {
+            // Without a return time (`OPEN`), no transaction precedes another in real time.
             let (return_time, outcome) = (crate::OPEN, TxnOutcome::Committed);
             history.transactions.push(Transaction {
                 client: ABSENT,

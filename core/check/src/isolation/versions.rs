@@ -4,6 +4,9 @@
 //!
 //! An edge's `Evidence` is the read that proves it. Its `premise_txn` is the transaction that the
 //! proof relies on: the writer of the value read or, for a ww edge, the reader that saw the order.
+//!
+//! `ABSENT` is the value of a key that has not been written. Graph edges refer to transactions by
+//! their index in the history.
 
 use super::Anomaly;
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
@@ -40,7 +43,7 @@ const MAX_DIRECT_EDGES: usize = 4_096;
 
 struct Analyzer<'h> {
     history: &'h TxnHistory,
-    /// Indexed by key, then sorted by value.
+    /// Indexed by key: each value written to it, with its writer, sorted by value.
     writes: Vec<Vec<(Symbol, Write)>>,
     /// Per transaction: whether it is known or inferred to have committed.
     committed: Vec<bool>,
@@ -453,7 +456,7 @@ impl<'h> Analyzer<'h> {
             self.graph.add_edge_with_evidence((txn_index, hub), kind, read);
         }
         for txn in unobserved_appenders {
-            self.graph.add_edge((hub, *txn), EdgeKind::FromHub, key, ABSENT);
+            self.graph.add_edge((hub, *txn), EdgeKind::FromHub, key, /* value */ ABSENT);
         }
     }
 

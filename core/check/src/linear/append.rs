@@ -7,9 +7,10 @@
 //! *unbound*.
 //!
 //! A state is a value of the key, and `space` numbers the states. `UNOBSERVED` stands for every
-//! value that is no prefix of an observed one. An operation *requires* the state that it read or
-//! compared against, and `consumers` counts the completed operations that require each state. An
-//! *open* operation never returned. A *class* is a group of operations with the same effect.
+//! value that is not a prefix of an observed one: no further appends can make it match a read. An
+//! operation *requires* the state that it read or compared against, and `consumers` counts the
+//! completed operations that require each state. An *open* operation never returned. A *class* is a
+//! group of operations with the same effect.
 
 use super::key_history::{Effect, KeyHistory, OpenOp};
 use super::space::{StateId, UNOBSERVED};
@@ -43,8 +44,8 @@ impl AppendIndex {
         appends.sort_by_key(|&(suffix, appender)| (text(suffix), appender));
         let mut append_index = Self::default();
         for (index, (symbol, appender)) in (0..).zip(appends) {
-            // Compare texts, not symbols: the missing value `ABSENT` has the empty string as its
-            // text.
+            // Compare texts, not symbols: two symbols have an empty text, namely the empty string
+            // and `ABSENT`, the value of a missing key.
             if append_index.texts.last().is_none_or(|(last, _)| text(*last) != text(symbol)) {
                 append_index.texts.push((symbol, index));
                 append_index.lengths.push(text(symbol).len());
@@ -93,6 +94,8 @@ impl AppendIndex {
 
 impl KeyHistory {
     /// Sorted pairs of an append class and a required state that it may produce.
+    /// The search uses them to prune branches in which a required state has no producer left. If
+    /// they cost too much to compute, clearing `producers_known` disables that pruning.
     pub(super) fn append_producers(&mut self, symbols: &SymbolTable) -> Vec<(u32, StateId)> {
         let appends = AppendIndex::new(self.class_effects.iter().copied().zip(0..), symbols);
         let mut producers = Vec::new();
@@ -248,7 +251,7 @@ mod tests {
 
     /// Builds a history of concurrent puts (`p`), appends (`a`) and gets (`g`).
     fn key_history(ops: &[(char, &str)]) -> (KeyHistory, SymbolTable) {
-        let mut recorder = HistoryRecorder::new(None);
+        let mut recorder = HistoryRecorder::new(/* initial_value */ None);
         let names: Vec<&str> = ["c0", "c1", "c2", "c3", "c4"].into_iter().take(ops.len()).collect();
         let key = recorder.intern("x");
         for (name, (verb, text)) in names.iter().zip(ops) {
@@ -258,16 +261,18 @@ mod tests {
                 'a' => Input::Append(symbol),
                 _ => Input::Get,
             };
-            recorder.call(name, key, input, 0).expect("client should be idle");
+            recorder.call(name, key, input, /* source line */ 0).expect("client should be idle");
         }
         for (name, (verb, text)) in names.iter().zip(ops) {
             let symbol = recorder.intern(text);
             let output = if *verb == 'g' { Output::Found(symbol) } else { Output::Done };
-            recorder.complete(name, output, 0).expect("call should be pending");
+            recorder.complete(name, output, /* source line */ 0).expect("call should be pending");
         }
         let history = recorder.into_history();
         let operations: Vec<u32> = (0..ops.len() as u32).collect();
-        (KeyHistory::new(&history, key, &operations, OPEN), history.symbols)
+        // `OPEN` is the largest time, so the history is not truncated.
+        let cutoff_time = OPEN;
+        (KeyHistory::new(&history, key, &operations, cutoff_time), history.symbols)
     }
 
     #[test]

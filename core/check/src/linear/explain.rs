@@ -42,6 +42,7 @@ pub(super) struct Explainer {
     phase: Phase,
     /// The probe in progress. A "partition" is a set of keys that is checked independently.
     search: Option<PartitionSearch>,
+    /// Memory limit of each probe.
     max_memory_words: usize,
     work: u64,
     /// A shrink probe exceeded its budget, so the result may not be minimal.
@@ -125,6 +126,7 @@ impl Explainer {
             let work_before = search.work();
             let outcome = search
                 .advance(history, work_limit.saturating_sub(self.work).clamp(1, MAX_PROBE_WORK));
+            // The extra unit ensures that this loop ends even if the search reports no work.
             self.work += search.work() - work_before + 1;
             if outcome.is_none() && search.work() < MAX_PROBE_WORK && self.work < MAX_WORK {
                 continue;

@@ -102,8 +102,8 @@ pub(super) struct KeyHistory {
 }
 
 impl KeyHistory {
-    /// Projects `operations`, given in call order, onto `key`. Operations that return after
-    /// `cutoff_time` count as open.
+    /// Projects `operations` (history indexes, in call order) onto `key`. Operations that return
+    /// after `cutoff_time` count as open.
     pub(super) fn new(
         history: &History,
         key: Symbol,
@@ -170,7 +170,7 @@ impl KeyHistory {
             space: StateSpace::new(observed, symbols),
         };
         key_history.initial_state = match versioned {
-            true => key_history.space.versioned_state(0, history.initial_value),
+            true => key_history.space.versioned_state(/* version */ 0, history.initial_value),
             false => key_history.space.value_state(history.initial_value, symbols),
         };
         let mut open_ops = Vec::new();
@@ -336,7 +336,8 @@ impl KeyHistory {
             || self.effects.iter().any(|effect| matches!(effect, Effect::ExpectNot(_)))
     }
 
-    /// Marks the states that may enable some operation.
+    /// Per state, whether it may *enable* some operation, that is, make it legal. A negative read
+    /// is legal in almost any state, so all states are marked if there is one.
     pub(super) fn enabling_states(&self, open_ops: &[OpenOp]) -> Vec<bool> {
         let mut useful = alloc::vec![self.has_negative_reads(); self.space.len()];
         for effect in self.effects.iter().chain(open_ops.iter().map(|(_, _, effect)| effect)) {

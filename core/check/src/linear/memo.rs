@@ -35,11 +35,13 @@ pub(super) struct Memo {
 }
 
 // Offsets of the header fields within a record.
+const NEXT_RECORD: usize = 0;
 const FRONTIER: usize = 1;
 const STATE: usize = 2;
 const HOLE_COUNT: usize = 3;
 const GROUP_COUNT: usize = 4;
 const HEADER_WORDS: usize = 5;
+/// The `ConfigId` that marks an empty table slot or the end of a chain of records.
 const NONE: u32 = u32::MAX;
 
 /// Zobrist hash of a hole; combined by XOR.
@@ -68,6 +70,7 @@ impl Memo {
 
     /// Inserts a configuration unless it is dominated. `external_words` is memory used outside the
     /// memo that also counts towards the limit. Each dominance test adds one to `work`.
+    /// `holes_hash` is the XOR of `hole_hash` over `holes`, and `use_counts` is indexed by group.
     pub(super) fn insert(
         &mut self,
         (frontier, state, holes): (u32, StateId, &[u32]),
@@ -95,7 +98,7 @@ impl Memo {
             if self.dominates(record, use_counts) {
                 return MemoInsert::Dominated;
             }
-            record = self.words[record as usize];
+            record = self.words[record as usize + NEXT_RECORD];
         }
         let config = self.words.len();
         if external_words + self.used_words() + HEADER_WORDS + holes.len() + 2 * use_counts.len()
@@ -125,14 +128,18 @@ impl Memo {
         let pairs_start = offset + HEADER_WORDS + self.words[offset + HOLE_COUNT] as usize;
         let pairs =
             &self.words[pairs_start..pairs_start + 2 * self.words[offset + GROUP_COUNT] as usize];
-        pairs.chunks_exact(2).all(|pair| pair[1] <= use_counts[pair[0] as usize])
+        pairs.chunks_exact(2).all(|pair| {
+            let (group, stored_count) = (pair[0], pair[1]);
+            stored_count <= use_counts[group as usize]
+        })
     }
 
     fn grow(&mut self) {
         let size = self.table.len() * 2;
         let old_table = core::mem::replace(&mut self.table, alloc::vec![(0, NONE); size]);
         for entry in old_table.into_iter().filter(|(_, config)| *config != NONE) {
-            let mut slot = entry.0 as usize & (size - 1);
+            let (fingerprint, _) = entry;
+            let mut slot = fingerprint as usize & (size - 1);
             while self.table[slot].1 != NONE {
                 slot = (slot + 1) & (size - 1);
             }
@@ -149,10 +156,11 @@ mod tests {
     fn using_more_open_operations_is_dominated() {
         let mut memo = Memo::new(1_000);
         let mut work = 0;
+        let (frontier, external_words) = (5, 0);
         let mut insert = |state, holes: &[u32], use_counts: &[u32]| {
             let holes_hash = holes.iter().fold(0, |holes_hash, hole| holes_hash ^ hole_hash(*hole));
             matches!(
-                memo.insert((5, state, holes), holes_hash, use_counts, 0, &mut work),
+                memo.insert((frontier, state, holes), holes_hash, use_counts, external_words, &mut work),
                 MemoInsert::New(_)
             )
         };
@@ -173,7 +181,9 @@ mod tests {
         let mut memo = Memo::new(30_000);
         let mut work = 0;
         let mut insert = |memo: &mut Memo, state: StateId| {
-            memo.insert((1, state, &[state]), hole_hash(state), &[], 0, &mut work)
+            // Each configuration gets one hole, arbitrarily numbered like its state.
+            let (frontier, hole, external_words) = (1, state, 0);
+            memo.insert((frontier, state, &[hole]), hole_hash(hole), &[], external_words, &mut work)
         };
         for state in 0..2_000 {
             assert!(matches!(insert(&mut memo, state), MemoInsert::New(_)));

@@ -7,10 +7,11 @@
 //! Kroening, 2015). The keys of a partition are first checked alone, a cheap necessary condition,
 //! and then together (`multi_key`).
 //!
-//! Our optimizations, all of which preserve the verdict:
+//! Our optimizations all preserve the verdict. Names in parentheses are the submodules.
 //!
 //! - Legal read-only operations are linearized greedily.
-//! - A set of linearized operations is stored as a prefix minus exceptions, not a bit set (`memo`).
+//! - A set of linearized operations is stored not as a bit set, but as a prefix of the history and
+//!   the few operations in that prefix that are not yet linearized (`memo`).
 //! - Open (never returned) operations with equal effects are interchangeable, so the search only
 //!   counts those used. Having used fewer is never worse, since the rest need not take effect.
 //! - If two operations have equal effects and one was both called and completed earlier, it is
@@ -190,6 +191,7 @@ impl LinearizabilityChecker {
     #[must_use]
     pub fn unchecked(history: Rc<History>) -> Self {
         let operations = (0..history.operations.len() as u32).collect();
+        // One placeholder partition holds all operations. `ABSENT` is its key if there are none.
         let key = history.operations.first().map_or(ABSENT, |operation| operation.key);
         let verdict = Some(Verdict::Unknown);
         let partition =
@@ -305,6 +307,7 @@ impl LinearizabilityChecker {
             history,
             remaining.min(work_limit.min(self.budget.work).saturating_sub(self.work)),
         );
+        // The extra unit ensures that `advance` terminates even if the search reports no work.
         self.work += search.work() - work_before + 1;
         let first_attempt_exhausted = self.untried > 0 && search.work() >= FIRST_ATTEMPT_WORK;
         if outcome.is_none() && !first_attempt_exhausted {

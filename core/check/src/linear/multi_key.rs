@@ -25,7 +25,7 @@ use crate::symbol::Symbol;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-/// Pairs of a key index and the effect class on that key.
+/// The effect of a class: (key index, per-key class) for each key that it accesses.
 type KeyEffects = Vec<(u32, u32)>;
 
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ pub(super) struct MultiKeyModel {
     intern_table: Vec<u32>,
     /// Scratch tuple for the successor state.
     next_states: Vec<StateId>,
-    /// Key index, required state, and whether that state may be reachable.
+    /// The target, per key: (key index, required state, whether that state may be reachable).
     targets: Vec<(u32, StateId, bool)>,
 }
 
@@ -78,6 +78,7 @@ impl MultiKeyModel {
         let mut entries: Vec<(u32, u32, u32)> = Vec::new();
         let mut key_models = Vec::new();
         for (key, (mut key_history, open)) in (0..).zip(key_histories) {
+            // `finish` adds the remaining open operations and returns the class of each.
             let classes = key_history.finish(&open, history);
             let completed = key_history.rows.operations.iter().zip(&key_history.rows.classes);
             entries.extend(completed.map(|(op_index, class)| (*op_index, key, *class)));
@@ -106,6 +107,7 @@ impl MultiKeyModel {
             }
         }
         effects.append(&mut open_effects);
+        // Merge equal effects: from here on, `effects` is indexed by class instead of by operation.
         let (effects, _) = rows.classify(effects, open_calls.into_iter());
         let mut model = Self {
             rows,
@@ -129,6 +131,7 @@ impl MultiKeyModel {
         &self.key_states[offset..offset + self.key_models.len()]
     }
 
+    /// The slot of `intern_table` that holds the tuple, or the free slot where it belongs.
     fn slot(&self, key_states: &[StateId]) -> usize {
         let mask = self.intern_table.len() - 1;
         let hash = key_states.iter().fold(1, |hash, state| mix(hash ^ u64::from(*state)));
@@ -195,6 +198,7 @@ impl SearchModel for MultiKeyModel {
         0
     }
 
+    /// Whether preprocessing has already shown some key to be non-linearizable.
     fn has_contradiction(&self) -> bool {
         self.key_models.iter().any(SearchModel::has_contradiction)
     }
@@ -300,13 +304,15 @@ impl SearchModel for MultiKeyModel {
             .all(|(key_model, key, class)| key_model.is_dead_write(class) && is_overwritten(key))
     }
 
-    /// Updates the pruning counters when an operation is linearized or, on backtracking, undone.
+    /// Updates each key's counts of remaining operations when one is linearized or, on
+    /// backtracking, undone. `is_completed` is false for an open operation.
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
         for (key, class) in &self.effects[class as usize] {
             self.key_models[*key as usize].update_counts(*class, is_completed, is_linearized);
         }
     }
 
+    /// Whether some key can no longer reach a state that a remaining operation requires.
     fn is_dead_end(&self, state: StateId) -> bool {
         let key_states = self.key_states(state);
         self.key_models

@@ -15,8 +15,9 @@ pub struct KeyPartition {
     /// Indexes into the history, in call order.
     pub operations: Vec<u32>,
     pub verdict: Option<Verdict>,
-    /// The linearization found. Includes operations that never returned only where needed, and
-    /// omits those that neither write nor observe.
+    /// The linearization found, as indexes into the history. An operation that never returned is
+    /// included only if the results depend on it. Operations that neither change nor report a value
+    /// are omitted.
     pub linearization: Vec<u32>,
 }
 

@@ -17,7 +17,8 @@ pub(super) enum PartitionSearch {
 }
 
 impl PartitionSearch {
-    /// Starts a search of the history truncated at time `cutoff_time`.
+    /// Starts a search of the history truncated at `cutoff_time`, a position among all calls and
+    /// returns. `operations` are indexes into the history. The memory limit is in 32-bit words.
     pub(super) fn new(
         history: &History,
         keys: &[Symbol],
@@ -46,6 +47,7 @@ impl PartitionSearch {
         }
     }
 
+    /// Number of operation visits so far.
     pub(super) fn work(&self) -> u64 {
         match self {
             Self::SingleKey(search) => search.work(),

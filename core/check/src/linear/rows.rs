@@ -18,7 +18,7 @@ pub(super) struct OpenGroup {
 pub(super) struct OperationTable {
     pub(super) call_times: Vec<u32>,
     pub(super) return_times: Vec<u32>,
-    /// Operations share a class if they have the same effect.
+    /// Each row's class. Operations share a class if their effect on the modelled object is equal.
     pub(super) classes: Vec<u32>,
     /// Indexes into the history.
     pub(super) operations: Vec<u32>,
@@ -39,7 +39,9 @@ impl OperationTable {
         self.operations.push(operation);
     }
 
-    /// Assigns classes. `effects` has one element per row, followed by one per open operation.
+    /// Fills `classes`, `groups` and `earliest_return`.
+    ///
+    /// `effects` has one element per row, followed by one per open operation.
     /// `open` yields the history index and call time of each open operation. Returns each class's
     /// effect and each open operation's class.
     pub(super) fn classify<E: Ord + Clone>(

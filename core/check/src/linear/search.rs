@@ -33,11 +33,11 @@ pub(super) enum SearchOutcome {
     OutOfMemory,
 }
 
-/// Whether a class writes only values that no remaining operation observes.
+/// Whether a class is a dead write and, if so, to how many keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DeadWrite {
     No,
-    /// Holds the key index.
+    /// A dead write to the key with this index.
     SingleKey(usize),
     MultiKey,
 }
@@ -61,8 +61,8 @@ pub(super) trait SearchModel {
     fn read_matches(&self, row: u32, state: StateId) -> bool;
     /// The successor state, or `None` if the class is illegal.
     fn step(&mut self, state: StateId, class: u32, history: &History) -> Option<StateId>;
-    /// Returns `None` if the move is illegal, or writes a value while real-time order requires
-    /// another value to be written first (see the `zone` module).
+    /// Previews a move for ranking. Returns `None` if the move is illegal, or writes a value while
+    /// real-time order requires another value to be written first (see the `zone` module).
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead>;
     /// Targets the state that `row` requires.
     fn set_target(&mut self, row: u32, state: StateId);
@@ -71,7 +71,7 @@ pub(super) trait SearchModel {
     /// False if the classes passed to `add_candidate` cannot lead to the target.
     fn is_target_reachable(&self) -> bool;
     fn dead_write(&self, class: u32) -> DeadWrite;
-    /// Whether the class includes a blind write.
+    /// Whether the class includes a blind write, which replaces a key's value whatever it was.
     fn overwrites(&self, class: u32) -> bool;
     /// Whether `class` is a dead write that `overwriter` overwrites completely.
     fn is_masked_by(&self, class: u32, overwriter: u32) -> bool;
@@ -109,6 +109,7 @@ pub(super) struct Search<S> {
     /// Moves so far. A move is a row index, or the row count plus a group index.
     trail: Vec<u32>,
     frames: Vec<Frame>,
+    /// The moves to try from each frame, concatenated.
     moves: Vec<u32>,
     /// Per class: the last round of move generation that saw it, and its earliest return then.
     class_seen: Vec<(u32, u32)>,
@@ -263,6 +264,7 @@ impl<S: SearchModel> Search<S> {
     /// `u32::MAX`).
     fn earliest_return(&self) -> (u32, u32) {
         let rows = self.model.rows();
+        // `rows.earliest_return[i]` is the earliest return among rows `i..`.
         let mut min_return = (rows.earliest_return[self.frontier as usize], u32::MAX);
         for hole in &self.holes {
             let return_time = rows.return_times[*hole as usize];
@@ -306,6 +308,7 @@ impl<S: SearchModel> Search<S> {
                 break;
             }
         }
+        // `index` is the number of holes that the first loop examined and left in place.
         self.work += index as u64;
     }
 
@@ -406,6 +409,8 @@ impl<S: SearchModel> Search<S> {
         for group in 0..self.use_counts.len() {
             let use_count = self.use_counts[group] as usize;
             let OpenGroup { class, ref call_times, .. } = self.model.rows().groups[group];
+            // A group's operations are used in call order. Its next one must have been called
+            // before the blocking row returns.
             if call_times.get(use_count).is_none_or(|call| *call >= min_return) {
                 continue;
             }
@@ -447,7 +452,7 @@ impl<S: SearchModel> Search<S> {
             self.holes_hash ^= hole_hash(move_id);
             self.holes.remove(index);
         }
-        self.update_counts(move_id, true);
+        self.update_counts(move_id, /* is_linearized */ true);
     }
 
     fn backtrack_to(&mut self, frame: Frame) {
@@ -460,7 +465,7 @@ impl<S: SearchModel> Search<S> {
             if move_id >= row_count {
                 self.use_counts[(move_id - row_count) as usize] -= 1;
             }
-            self.update_counts(move_id, false);
+            self.update_counts(move_id, /* is_linearized */ false);
         }
         let (frontier, state, holes) = self.memo.read(frame.config);
         (self.frontier, self.state, self.holes_hash) = (frontier, state, frame.holes_hash);

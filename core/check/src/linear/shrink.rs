@@ -8,8 +8,9 @@
 //! an observed value is always retained, so that every read has a visible source. A batch (an
 //! operation with several accesses) must be removable on each of its keys.
 //!
-//! A *negative read* is a failed comparison: it observes only that a value is not present. The
-//! *culprit* is the operation whose return, at `cutoff_time`, makes the history non-linearizable.
+//! A *negative read* is a failed comparison: it observes only that the key does not hold the
+//! expected value. A *versioned read* returns or compares the key's version number. The *culprit*
+//! is the operation whose return, at `cutoff_time`, makes the history non-linearizable.
 //! An *extension* of a value results from appending to it. An *open* operation has not returned.
 //! Operations are identified by their index in `History::operations`.
 
@@ -28,6 +29,7 @@ pub(super) struct Shrinker {
     chunk_start: usize,
     /// Whether anything was removed since the last single-operation pass began.
     changed: bool,
+    /// The subset that `next_candidate` last returned, which awaits `record_result`.
     candidate: Vec<u32>,
 }
 
@@ -45,6 +47,8 @@ impl Shrinker {
         let mut remaining: Vec<u32> = operations.to_vec();
         remaining.retain(|index| {
             let operation = &history.operations[*index as usize];
+            // A read that is still open at the cutoff constrains nothing. Neither does a `Failed`
+            // operation, which certainly had no effect.
             let is_relevant = operation.return_time <= cutoff_time || history.may_write(operation);
             operation.call_time <= cutoff_time && operation.output != Output::Failed && is_relevant
         });
@@ -102,7 +106,7 @@ impl Shrinker {
         }
     }
 
-    /// The operations in `range` that can be removed together.
+    /// The operations in `remaining[range]` that can be removed together.
     fn removable(&self, history: &History, range: core::ops::Range<usize>) -> Vec<u32> {
         let collect_accesses = |index: u32, accesses: &mut Vec<TimedAccess>| {
             let operation = self.as_of_cutoff(&history.operations[index as usize]);
@@ -172,6 +176,7 @@ impl TimedAccess {
             && same_key().any(|other| {
                 other.call_time > self.call_time && written_value(&other.access) == value
             });
+        // The time by which this write was certainly overwritten. `OPEN` is later than any time.
         let overwritten_at = later_overwrites
             .map(|other| other.return_time)
             .min()
@@ -183,6 +188,8 @@ impl TimedAccess {
     }
 }
 
+/// A compare-and-set whose comparison fails writes nothing. It reports `Mismatch`, or `Found` with
+/// the actual value.
 fn may_write(access: &Access) -> bool {
     access.input != Input::Get && !matches!(access.output, Output::Mismatch | Output::Found(_))
 }

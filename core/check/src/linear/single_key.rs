@@ -6,8 +6,8 @@
 //! `producers_known` is false, the producer counts are incomplete and cannot be used for pruning.
 //!
 //! A *row* is an operation's index in the `OperationTable`, and a *class* is a set of operations
-//! with the same effect. A *candidate* is a class that may be linearized before the next operation
-//! to return.
+//! with the same effect. Of the operations not yet linearized, the search considers the one that
+//! returns first; a *candidate* is a class that may be linearized before that return.
 //!
 //! A value with a single producer is current only once, so it must stay current from that write
 //! until its last consumer. That interval is its *zone*, and zones cannot overlap.
@@ -188,7 +188,7 @@ impl SearchModel for SingleKeyModel {
             || state == UNOBSERVED && self.total_consumers > 0 && self.resets == 0
     }
 
-    /// The memory of states that counts against the search's limit. This model reports none.
+    /// Only the multi-key model allocates states that count against the search's memory limit.
     fn memory_words(&self) -> usize {
         0
     }

@@ -21,7 +21,7 @@ pub(super) const UNOBSERVED: StateId = 1;
 /// Number of predefined states: `MISSING` and `UNOBSERVED`.
 const RESERVED_STATES: u32 = 2;
 
-/// Granularity of common-prefix comparisons.
+/// `distinct_suffixes` compares values in blocks of this size, rounding shared prefixes down.
 const BLOCK_BYTES: usize = 16;
 
 #[derive(Clone, Debug)]
@@ -31,6 +31,7 @@ pub(super) struct StateSpace {
     /// Indexed by `StateId`. A prefix state is (index of the first `observed` value with the
     /// prefix, prefix length); a versioned state is (version, value symbol).
     states: Vec<(u32, u32)>,
+    /// Hash table from an entry of `states` to its `StateId`. Reserved states are not entered.
     /// Open-addressing index of `states`; 0 marks a free slot.
     table: Vec<u32>,
     /// Open-addressing table of (state, suffix symbol, resulting state + 1); 0 marks a free slot.
@@ -44,6 +45,7 @@ impl StateSpace {
         observed.dedup();
         observed.retain(|symbol| *symbol != ABSENT);
         observed.sort_by(|left, right| symbols.text(*left).cmp(symbols.text(*right)));
+        // Placeholder for the reserved states. Its index is out of range, so `text` returns `None`.
         let sentinel = (u32::MAX, u32::MAX);
         Self {
             observed,
@@ -62,9 +64,10 @@ impl StateSpace {
         if value == ABSENT {
             return MISSING;
         }
-        self.extend_prefix(0, 0, symbols.text(value), symbols)
+        self.prefix_state(symbols.text(value), symbols)
     }
 
+    /// The state of a key that holds `text`, found by extending the empty prefix.
     pub(super) fn prefix_state(&mut self, text: &str, symbols: &SymbolTable) -> StateId {
         self.extend_prefix(0, 0, text, symbols)
     }
@@ -101,7 +104,8 @@ impl StateSpace {
 
     /// Valid only for versioned states.
     pub(super) fn version_of(&self, state: StateId) -> u32 {
-        self.states[state as usize].0
+        let (version, _value) = self.states[state as usize];
+        version
     }
 
     pub(super) fn append(

@@ -122,6 +122,7 @@ impl HistoryGenerator {
                             state = to;
                             Output::Done
                         }
+                        // A failed comparison may or may not report the actual value.
                         Input::Cas { .. } if self.rng.below(2) == 0 => Output::Mismatch,
                         Input::Cas { .. } => Output::Found(state),
                         Input::PutIfVersion { version: expected_version, value }
@@ -131,6 +132,7 @@ impl HistoryGenerator {
                             Output::Done
                         }
                         Input::PutIfVersion { .. } => Output::Mismatch,
+                        // Never generated.
                         Input::Transaction(_) | Input::Batch { .. } => Output::Failed,
                     };
                     running[client] = Some((index, Some(output)));
@@ -167,6 +169,8 @@ impl HistoryGenerator {
         history
     }
 
+    /// A random operation that the model supports, 40 % of them reads. A write stores `unique`, a
+    /// value not yet written, if there is one. `current` and `version` are the key's actual state.
     fn input(
         &mut self,
         values: &[Symbol],
@@ -179,6 +183,7 @@ impl HistoryGenerator {
         match (self.model_kind, self.rng.below(10)) {
             (_, 0..4) => Input::Get,
             (ModelKind::Versioned, _) => Input::PutIfVersion {
+                // The current version or, half of the time, the one before it.
                 version: (version + self.rng.below(2) as u32).saturating_sub(1),
                 value: written_value,
             },
@@ -200,6 +205,7 @@ fn compare<M: Model>(model: &M, model_kind: ModelKind, rounds: u64) -> (u32, u32
     compare_with(model, model_kind, rounds, |rng| 1 + rng.below(5))
 }
 
+/// `value_count` picks `HistoryGenerator::value_count` for each history.
 fn compare_with<M: Model>(
     model: &M,
     model_kind: ModelKind,
@@ -208,7 +214,7 @@ fn compare_with<M: Model>(
 ) -> (u32, u32) {
     let (mut linearizable, mut violations) = (0, 0);
     for seed in 0..rounds {
-        let mut rng = Rng::derive(seed, 77);
+        let mut rng = Rng::derive(seed, /* stream */ 77);
         let (value_count, corrupt_percent, loss_percent) =
             (value_count(&mut rng), rng.below(50), rng.below(40));
         let (operations, clients) = (2 + rng.below(7) as usize, 2 + rng.below(4));
@@ -220,6 +226,7 @@ fn compare_with<M: Model>(
         match checker.verdict() {
             Some(Verdict::Linearizable) => {
                 assert!(expected, "seed {seed}: {history:?}");
+                // The checker partitions a history by key, and there is only one key.
                 assert_linearization(model, &history, &checker.partitions()[0].linearization, OPEN);
                 linearizable += 1;
             }
@@ -334,6 +341,7 @@ fn versioned_store_matches_brute_force() {
 
 #[test]
 fn unique_values_match_brute_force() {
+    // `|_| 0` sets `value_count` to 0, which makes every written value unique.
     let (linearizable, violations) = compare_with(&Register, ModelKind::Register, 20_000, |_| 0);
     assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
     let (linearizable, violations) =
@@ -354,7 +362,8 @@ fn keys_are_checked_independently() {
     };
     let mut history = generator.history(60, 4);
     let [written_value, second_key, _] = ["p", "q", "r"].map(|text| history.symbols.intern(text));
-    // Add a linearizable register history on a second key.
+    // Add a linearizable register history on a second key, later in time and with its own clients.
+    // Its symbols belong to another table, so all its values become `written_value`.
     let register_history =
         HistoryGenerator { model_kind: ModelKind::Register, ..generator }.history(9, 3);
     let (first_key_op_count, clients) =
@@ -401,6 +410,7 @@ fn exhausted_budget_yields_unknown() {
         loss_percent: 30,
     };
     let history = Rc::new(generator.history(400, 6));
+    // The first two budgets run out of search steps, and the third out of memory.
     for (work, max_memory_words) in [(0, 1 << 20), (100, 1 << 20), (u64::MAX, 100)] {
         let budget = Budget { work, max_memory_words };
         let checker = LinearizabilityChecker::new(history.clone(), ModelKind::CasRegister, budget);

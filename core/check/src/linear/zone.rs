@@ -31,10 +31,12 @@ const NONE: u32 = u32::MAX;
 
 impl Zones {
     /// Creates a zone for each state with a consumer and exactly one producer. The initial state
-    /// gets none, because it is also current before its producer runs. `producers` and `consumers`
-    /// are counts by state; `producers_known` is false if the former is incomplete.
+    /// gets none, because it is also current before its producer runs. In `key_history`,
+    /// `producers` and `consumers` count operations by state. If the producer counts are
+    /// incomplete (`producers_known` is false), no zones are created.
     pub(super) fn new(key_history: &KeyHistory) -> Self {
         let state_count = key_history.producers.len();
+        // (earliest return, latest call) by state. `OPEN` is later than any real time.
         let mut bounds = alloc::vec![(OPEN, 0); state_count];
         let mut include = |state: StateId, call_time: u32, return_time: u32| {
             let (min_return, max_call) = &mut bounds[state as usize];
@@ -158,18 +160,19 @@ mod tests {
 
     /// Builds zones from `(verb, value)` puts (`p`) and gets (`g`).
     fn zones(ops: &[(char, &str)], concurrent: bool) -> Zones {
-        let mut recorder = HistoryRecorder::new(None);
+        let mut recorder = HistoryRecorder::new(/* initial_value */ None);
         let names = ["c0", "c1", "c2", "c3", "c4"];
         let key = recorder.intern("x");
+        let source_line = 0;
         let complete = |recorder: &mut HistoryRecorder, name: &str, (verb, text): (char, &str)| {
             let found = Output::Found(recorder.intern(text));
             let output = if verb == 'g' { found } else { Output::Done };
-            recorder.complete(name, output, 0).expect("call should be pending");
+            recorder.complete(name, output, source_line).expect("call should be pending");
         };
         for (name, (verb, text)) in names.iter().zip(ops) {
             let value = recorder.intern(text);
             let input = if *verb == 'g' { Input::Get } else { Input::Put(value) };
-            recorder.call(name, key, input, 0).expect("client should be idle");
+            recorder.call(name, key, input, source_line).expect("client should be idle");
             if !concurrent {
                 complete(&mut recorder, name, (*verb, text));
             }

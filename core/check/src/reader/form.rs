@@ -101,8 +101,8 @@ impl<'t> FormParser<'t> {
         self.line
     }
 
-    /// The next form and its line. A history may wrap its operations in one top-level list, whose
-    /// elements are then returned one by one.
+    /// The next form and its line. A Jepsen history file may wrap its operations in one top-level
+    /// list, whose elements are then returned one by one.
     pub(super) fn next(&mut self) -> Result<Option<(u32, Form<'t>)>, HistoryParseError> {
         loop {
             self.skip_trivia();
@@ -130,7 +130,7 @@ impl<'t> FormParser<'t> {
                     }
                     self.offset += 1;
                 }
-                _ => return self.parse_form(0).map(|form| Some((line, form))),
+                _ => return self.parse_form(/* depth */ 0).map(|form| Some((line, form))),
             }
         }
     }
@@ -138,7 +138,7 @@ impl<'t> FormParser<'t> {
     /// The next form, treating a list as one value.
     pub(super) fn next_value(&mut self) -> Result<Option<Form<'t>>, HistoryParseError> {
         self.skip_trivia();
-        if self.peek().is_none() { Ok(None) } else { self.parse_form(0).map(Some) }
+        if self.peek().is_none() { Ok(None) } else { self.parse_form(/* depth */ 0).map(Some) }
     }
 
     fn parse_form(&mut self, depth: usize) -> Result<Form<'t>, HistoryParseError> {
@@ -340,12 +340,12 @@ mod tests {
     fn parses_edn_and_json() {
         let edn = "({:a 1, :b nil} ; comment\n #tag{:c [1 \"x \\\"y\"]}\n)";
         assert_eq!(
-            parse_all(edn, false),
+            parse_all(edn, /* is_json */ false),
             Ok(["1 {a 1 b null }", "2 {c [1 x \"y] }"].map(String::from).to_vec())
         );
         let json = "[{\"a\":1,\"b\":null},\n{\"c\":[true,\"\\u0041\"]}]";
         assert_eq!(
-            parse_all(json, true),
+            parse_all(json, /* is_json */ true),
             Ok(["1 {a 1 b null }", "2 {c [true A] }"].map(String::from).to_vec())
         );
     }
@@ -360,9 +360,9 @@ mod tests {
             ("{:a \"unterminated\n\n", 1),
             ("[(]", 1),
         ] {
-            assert_eq!(parse_all(text, false).map_err(|error| error.line), Err(line), "{text}");
+            assert_eq!(parse_all(text, /* is_json */ false).map_err(|error| error.line), Err(line), "{text}");
         }
         let deep = "[".repeat(100_000);
-        assert!(parse_all(&deep, true).is_err());
+        assert!(parse_all(&deep, /* is_json */ true).is_err());
     }
 }

@@ -8,11 +8,12 @@
 //! These rules affect verdicts:
 //!
 //! - An operation that ends in `info`, or never ends, is indeterminate.
-//! - A `fail` has no effect and observes nothing, except that a CAS without an error saw a
-//!   mismatch.
+//! - An operation that ends in `fail` has no effect and says nothing about the state. The exception
+//!   is a failed CAS without an `error` field: it shows that the value was not the expected one.
 //! - Numbers and strings with the same spelling are equal.
 //!
-//! `Format::read` parses transactions for display only; use `transactions` to check isolation.
+//! `Format::read` treats a transaction as one opaque operation, which suffices to display it. Use
+//! `parse_transactions` to check isolation.
 
 mod event;
 mod form;
@@ -58,7 +59,7 @@ impl fmt::Display for HistoryParseError {
 
 /// Used for events without a key.
 pub const DEFAULT_KEY: &str = "register";
-/// Placeholder key for transactions.
+/// The pseudo-key under which `Format::read` records transactions, which may span many keys.
 pub const ALL_KEYS: &str = "all keys";
 
 impl Format {

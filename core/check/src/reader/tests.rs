@@ -24,8 +24,9 @@ INFO  jepsen.util - 2\t:fail\t:read\t:timed-out
 #[test]
 fn parses_jepsen_log() {
     let history = Format::Etcd.read(LOG.as_bytes()).expect("log should parse");
-    // `return_time` is the position among all calls and returns, or `OPEN` if the outcome is
-    // unknown. `call_ref` and `return_ref` are line numbers in `LOG`.
+    // `return_time` is the zero-based position among all calls and returns. An operation with an
+    // unknown outcome (`:info`) never returns, and has `OPEN` instead. `call_ref` and `return_ref`
+    // are one-based line numbers in `LOG`, blank lines included.
     let outputs: Vec<(Output, u32, u32, u32)> = history
         .operations
         .iter()
@@ -99,6 +100,7 @@ fn a_batch_is_one_operation_of_several_accesses() {
     let history = Format::Jepsen.read(text.as_bytes()).expect("JSON should parse");
     assert_eq!(history.operations.len(), 2);
     assert_eq!(history.format_operation(0), "put x 1 and cas y 2 to 3 and get x = 1");
+    // One result per access: the put, the compare-and-set and the get.
     assert_eq!(history.format_return(0), "done and done and found 1");
     assert_eq!(history.format_operation(1), "delete x failed");
     let (call, rest) = text.split_once('\n').expect("input should have several lines");

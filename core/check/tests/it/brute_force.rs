@@ -25,7 +25,7 @@ fn text(history: &History, symbol: Symbol) -> Option<String> {
     (symbol != ABSENT).then(|| history.symbols.text(symbol).to_owned())
 }
 
-/// Applies those of the accesses that touch `keys`. Returns `None` if an output is illegal.
+/// Applies the operation's accesses to `keys`, ignoring others. `None` if an output is illegal.
 fn step(
     history: &History,
     state: &KeyStates,
@@ -134,7 +134,7 @@ enum Progress {
 
 impl HistoryGenerator {
     fn new(seed: u64) -> Self {
-        let mut rng = Rng::derive(seed, 78);
+        let mut rng = Rng::derive(seed, /* stream */ 78);
         let mut history = History::default();
         // Some histories have torn batches as their only bug, which takes many reads to expose.
         let torn_only = rng.below(3) == 0;
@@ -242,6 +242,7 @@ impl HistoryGenerator {
             output: Output::Unknown,
             call_time: self.time,
             return_time: OPEN,
+            // The `_ref` fields locate an event in a trace. There is none here, so reuse the time.
             call_ref: self.time,
             return_ref: self.time,
         });
@@ -260,6 +261,8 @@ impl HistoryGenerator {
             _ => vec![None],
         }
     }
+    /// Applies a called operation to the store. Returns the client's new in-flight state, which is
+    /// `None` if the operation was rejected and so has already returned.
 
     fn execute(&mut self, op_index: usize) -> Option<(usize, Progress)> {
         let operation = self.history.operations[op_index];
@@ -517,6 +520,7 @@ fn multi_key_histories_match_brute_force() {
         let all_ops: Vec<u32> = (0..history.operations.len() as u32).collect();
         let keys = keys_of(&history);
         counts.record(&history);
+        // The `Store` model supports get, put, append, delete and CAS.
         let mut checker =
             LinearizabilityChecker::new(history.clone(), ModelKind::Store, Budget::default())
                 .expect("model should support all operations");

@@ -21,6 +21,7 @@ fn scheme() -> impl Strategy<Value = IdScheme> {
 /// Clock steps in milliseconds: mostly forward, sometimes zero, backward or extreme.
 fn clock_steps() -> impl Strategy<Value = Vec<i64>> {
     let step = prop_oneof![
+        // Each arm is `relative weight => step`.
         6 => 0..3_i64,
         2 => 1..2_000_i64,
         2 => -2_000..0_i64,
@@ -81,7 +82,8 @@ proptest! {
     #[test]
     fn ids_increase_with_a_monotonic_clock(steps in prop::collection::vec(0..3_u64, 1..300)) {
         for scheme in [IdScheme::Increment, IdScheme::Uuid7, IdScheme::Ulid, IdScheme::Snowflake, IdScheme::Composite] {
-            let mut generator = IdGenerator::new(scheme, 3, ClockRegressionPolicy::Refuse);
+            let node = 3;
+            let mut generator = IdGenerator::new(scheme, node, ClockRegressionPolicy::Refuse);
             let (mut rng, mut now, mut last) = (Rng::derive(2, 2), 1_700_000_000_000, 0);
             for step in &steps {
                 now += step;
@@ -129,6 +131,7 @@ proptest! {
         prop_assert_eq!(leaves.leaf_sizes().sum::<usize>(), expected.len());
         // A capacity below 2 is raised to 2, so that a leaf can split.
         prop_assert!(leaves.leaf_sizes().all(|size| size <= capacity.max(2)));
+        // The fill factor and the share of inserts into the last leaf are in parts per million.
         prop_assert!(leaves.fill_ppm() <= 1_000_000 && leaves.rightmost_insert_ppm() <= 1_000_000);
         prop_assert_eq!(leaves.leaf_count(), leaves.splits() + 1);
     }

@@ -6,6 +6,10 @@
 //! `Optimistic`. A planted bug (`Bug`) is a deliberate engine defect that the checker must detect.
 //! A `RandomRun` records a random interleaving of a few transactions; its `histories` are the
 //! statements and results of those that committed.
+//!
+//! The models `monotonic-view` and `monotonic-snapshot-read` are Adya's PL-2L and PL-MSR. In the
+//! first, no statement misses a transaction that an earlier one observed; in the second, each
+//! statement also reads a single snapshot.
 
 use super::{RandomRun, has_serial_order, random_run, random_run_with_bugs};
 use crate::{
@@ -51,6 +55,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
         Version { writer: None, key, number: *version_id, value, is_retained: true }
     });
     let (mut versions, mut reads): (Vec<Version>, _) = (loaded.collect(), Vec::new());
+    // Writes undone by a rollback to a savepoint; their versions are not `is_retained`.
     let undone = run.accesses.iter().filter_map(|access| match access.kind {
         AccessKind::Undo(_, version_id) => Some(version_id),
         AccessKind::Read(..) | AccessKind::Write(..) => None,
@@ -176,6 +181,7 @@ fn planted_bugs_are_caught_by_random_runs() {
         // Garbage collection removes versions that a snapshot still needs.
         (Bug::EarlyGc, IsolationLevel::RepeatableRead, "read-committed"),
         (Bug::UntrackedPredicateReads, IsolationLevel::Serializable, "serializable"),
+        // Write locks are released right after the write.
         (Bug::EarlyUnlock, IsolationLevel::ReadCommitted, "read-committed"),
         // There are two timestamp oracles, and a transaction sees the other one's commits late.
         (Bug::TwoOracles, IsolationLevel::RepeatableRead, "snapshot-isolation"),
@@ -227,8 +233,8 @@ fn reused_timestamp_is_caught() {
             StatementStatus::Done(StatementOutput::Ended { committed: true })
         );
         assert_eq!(engine.commit(second), StatementStatus::Failed(TxnError::SerializationFailure));
-        // With the bug, the retry reads at the aborted attempt's timestamp and misses the write of
-        // `first`.
+        // `retry` follows `second` in the same session. With the bug, it reads at that aborted
+        // attempt's timestamp and misses the write of `first`.
         let retry = engine.begin_after(second, level);
         engine.execute(retry, Statement::Read(Filter::All));
         engine.execute(retry, Statement::Update(Filter::Key(2), Assignment::To(0)));
@@ -315,7 +321,7 @@ fn assert_guarantees(levels: &[Guarantee]) {
             let mut run = random_run(level, &mut rng);
             let report = check_run(&run);
             let is_reported_serializable = report.allows("serializable");
-            let has_order = has_serial_order(&mut run.histories, &mut Vec::new(), &run.rows);
+            let has_order = has_serial_order(&mut run.histories, /* prefix */ &mut Vec::new(), &run.rows);
             assert!(
                 has_order || !is_reported_serializable,
                 "{level:?} {round}: {:?} {:?}\n{:?}",
@@ -324,11 +330,12 @@ fn assert_guarantees(levels: &[Guarantee]) {
                 run.accesses
             );
             // PostgreSQL can violate its model when a deleted key is re-inserted (see
-            // `reinserts_deleted_key`), so such runs are exempt. Statement errors play no part:
-            // aborting on them only serves to identify the PostgreSQL-like levels.
+            // `reinserts_deleted_key`), so such runs are exempt. As an approximation, any level
+            // that aborts the transaction on a failed statement counts as PostgreSQL-like.
+            let is_postgres_like = !level.survives_statement_error();
             assert!(
                 report.allows(guarantee)
-                    || !level.survives_statement_error() && reinserts_deleted_key(&run),
+                    || is_postgres_like && reinserts_deleted_key(&run),
                 "{level:?} {round}: {report:?}\n{:?}",
                 run.accesses
             );

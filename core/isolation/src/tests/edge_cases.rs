@@ -4,7 +4,7 @@
 //! Scripted schedules start with the rows 1=10 and 2=20, and `lock` is SELECT FOR UPDATE. Each step
 //! yields one outcome. `blocked` means that it waits, and a later `T2:ok` is its result on
 //! resuming; `locked` means that it failed on a lock instead of waiting.
-//! `none` is a read without rows, and `conflict` is a serialization failure. `update 1+1` adds 1 to
+//! `none` is a read without rows, and `conflict` reports a concurrent update. `update 1+1` adds 1 to
 //! row 1, and `read *` reads all rows. `run_with_levels` takes the levels of T1, T2 and T3.
 
 use super::checker::check_run;
@@ -141,14 +141,15 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             continue;
         }
         let statement = random_statement(&mut rng);
+        // Cases 6 and 7 lock the rows that the statement would read, instead of running it.
         let status = match rng.below(16) {
             0..4 => {
                 *session_txn = None;
                 engine.commit(id)
             }
-            4 => engine.savepoint(id, SavepointOp::Set(1)),
+            4 => engine.savepoint(id, SavepointOp::Set(/* savepoint ID */ 1)),
             5 if !engine.transactions[id.index()].savepoints.is_empty() => {
-                engine.savepoint(id, SavepointOp::RollbackTo(1))
+                engine.savepoint(id, SavepointOp::RollbackTo(/* savepoint ID */ 1))
             }
             6 => engine.execute(
                 id,
@@ -160,7 +161,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
                 read_filter(statement)
                     .map_or(statement, |it| Statement::Lock(it, WaitPolicy::NoWait)),
             ),
-            8 => engine.execute(id, Statement::Insert(rng.between(1, 4) as i64, 20)),
+            8 => engine.execute(id, Statement::Insert(rng.between(1, 4) as i64, /* value */ 20)),
             _ => engine.execute(id, statement),
         };
         let mut next = Some((id, status));
@@ -179,6 +180,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
         );
     }
     let (rows, accesses) = (engine.committed_rows(), engine.take_accesses());
+    // `check_run` reads neither `histories` nor `had_conflict_abort`, so they are placeholders.
     RandomRun {
         committed,
         histories: Vec::new(),
@@ -196,6 +198,7 @@ fn long_runs_satisfy_weakest_level() {
     let runs = shardlab_test_scale::count(quick_runs, full_runs);
     let mut violations = Vec::new();
     // Each case mixes some levels in one run, and names the guarantee that the mix must keep.
+    // `monotonic-snapshot-read` is Adya's PL-MSR, in which each statement reads one snapshot.
     for (levels, guarantee) in [
         (&[IsolationLevel::Serializable][..], "serializable"),
         (&[IsolationLevel::LockingSerializable], "serializable"),

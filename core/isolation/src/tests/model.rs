@@ -31,7 +31,8 @@ fn model_read(
 fn historical_reads_match_model() {
     let (mut collected_versions, mut rejected_snapshots, mut compared_reads) = (0, 0, 0);
     for seed in 0..12 {
-        let mut rng = Rng::derive(seed, 20);
+        let rng_stream = 20;
+        let mut rng = Rng::derive(seed, rng_stream);
         // Every fifth key starts absent, so that it can be inserted.
         let rows = (0..KEY_COUNT as Key).filter(|key| key % 5 > 0).map(|key| (key, key));
         let mut engine = Engine::new(rows.clone());
@@ -92,6 +93,8 @@ fn historical_reads_match_model() {
                     ) {
                         Ok(id) => readers.push((id, read_ts)),
                         Err(failure) => {
+                            // Garbage collection may only discard snapshots older than every
+                            // reader.
                             assert!(
                                 failure == TxnError::SnapshotUnavailable
                                     && readers.iter().all(|(_, active_ts)| read_ts < *active_ts)

@@ -48,6 +48,7 @@ fn retry_inherits_age_of_first_attempt() {
     engine.inherit_age(retry, first);
     let write = Statement::Update(Filter::Key(1), Assignment::By(1));
     engine.execute(other, write);
+    // Under wait-die, only an older transaction may wait. `retry` began last but counts as older.
     assert_eq!(engine.execute(retry, write), StatementStatus::Blocked(other));
 }
 
@@ -57,6 +58,8 @@ fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
     assert_eq!(run("T1 begin-read-only; T1 read *; T1 read 1").engine.ssi_read_count(), 0);
     assert_eq!(run("T1 read *; T1 read 1").engine.ssi_read_count(), 2);
     // Skip the outcomes of the four setup steps.
+    // T1 must precede T2, whose update it missed. T3 sees T2's update but not T1's, closing a cycle,
+    // so T1 aborts. A deferrable T3 instead waits for T1 and then takes a new snapshot.
     let outcomes = |steps| run(steps).outcomes[4..].join(" ");
     assert_eq!(
         outcomes(
@@ -85,9 +88,13 @@ fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
 
 #[derive(Default)]
 struct TestClient {
+    /// `None` until the client begins its only transaction.
     id: Option<TransactionId>,
+    /// `None` for a read-write transaction.
     mode: Option<ReadOnlyMode>,
+    /// Every statement issued, including failed ones.
     statements: Vec<Statement>,
+    /// The successful statements with their results.
     history: TxnHistory,
     is_blocked: bool,
     ended: bool,
@@ -99,7 +106,7 @@ fn run_random_transactions(
     deadlock_policy: DeadlockPolicy,
     seed: u64,
 ) -> u32 {
-    let (mut rng, mut engine) = (Rng::derive(seed, 21), Engine::new(INITIAL_ROWS));
+    let (mut rng, mut engine) = (Rng::derive(seed, /* stream */ 21), Engine::new(INITIAL_ROWS));
     engine.set_deadlock_policy(deadlock_policy);
     engine.enable_conflict_reports();
     let mut clients: [TestClient; 4] = Default::default();
@@ -157,6 +164,8 @@ fn run_random_transactions(
                     .expect("every transaction should have a client")
             };
             let index = client_index(id);
+            // Every failure caused by a conflict must have a report. `Aborted` only means that the
+            // transaction had already failed.
             if let StatementStatus::Failed(failure) = status
                 && !matches!(failure, TxnError::Aborted | TxnError::DuplicateKey)
             {
@@ -182,11 +191,12 @@ fn run_random_transactions(
                     .iter()
                     .filter(|it| read_filter(**it).is_some_and(|it| it.covers_key(report.key)))
                     .count();
-                // Both statements must cover the key, except at the lock-based levels, where a gap
-                // lock covers keys that were not asked for. Among the levels tested here,
-                // `survives_statement_error` happens to identify exactly the lock-based ones.
+                // Both statements' filters must cover the key. At the lock-based levels one is
+                // enough, because a gap lock also covers keys outside the statement's filter. Of
+                // the levels tested here, exactly those keep a transaction open after an error.
+                let is_lock_based = level.survives_statement_error();
                 assert!(
-                    covering == 2 || covering == 1 && level.survives_statement_error(),
+                    covering == 2 || covering == 1 && is_lock_based,
                     "{level:?} {seed}: {report:?}"
                 );
                 report_count += 1;
@@ -206,7 +216,7 @@ fn run_random_transactions(
         }
     }
     assert!(
-        has_serial_order(&mut committed, &mut Vec::new(), &engine.committed_rows()),
+        has_serial_order(&mut committed, /* order so far */ &mut Vec::new(), &engine.committed_rows()),
         "{level:?} {deadlock_policy:?} {seed}: {committed:?}"
     );
     report_count
@@ -214,7 +224,7 @@ fn run_random_transactions(
 
 #[test]
 fn all_options_preserve_serializability_and_report_conflicts() {
-    let runs = shardlab_test_scale::count(300, 1_500);
+    let runs = shardlab_test_scale::count(/* quick */ 300, /* full */ 1_500);
     for level in [
         IsolationLevel::Serializable,
         IsolationLevel::LockingSerializable,
@@ -228,6 +238,7 @@ fn all_options_preserve_serializability_and_report_conflicts() {
         {
             let report_count: u32 =
                 (0..runs).map(|seed| run_random_transactions(level, deadlock_policy, seed)).sum();
+            // Conflicts must be common enough for the checks of their reports to mean something.
             assert!(
                 u64::from(report_count) > runs / 30,
                 "{level:?} {deadlock_policy:?}: {report_count}"

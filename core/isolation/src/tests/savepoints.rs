@@ -119,6 +119,7 @@ fn has_serial_order(
 ) -> bool {
     let mut engine = Engine::new(INITIAL_ROWS);
     for index in prefix.iter() {
+        // The transactions run one at a time, so the isolation level does not matter.
         let id = engine.begin(IsolationLevel::ReadCommitted);
         for (op, output) in &histories[*index] {
             if execute_op(&mut engine, id, *op) != StatementStatus::Done(output.clone()) {
@@ -177,6 +178,7 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
                 StatementStatus::Failed(_) => {}
             }
         }
+        // The step may have released locks, so retry the blocked statements.
         while let Some((id, status)) = engine.resume_next() {
             let index = txns
                 .iter()
@@ -197,12 +199,13 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
 
 #[test]
 fn partial_rollbacks_preserve_serializability() {
+    // `LEVELS` holds PostgreSQL's read committed, repeatable read and serializable.
     for level in LEVELS.into_iter().chain([
         IsolationLevel::Optimistic,
         IsolationLevel::CockroachSerializable,
         IsolationLevel::LockingSerializable,
     ]) {
-        let mut rng = Rng::derive(15, 50);
+        let mut rng = Rng::derive(/* seed */ 15, /* stream */ 50);
         let (mut non_serializable, mut total_rollbacks) = (0, 0);
         for _ in 0..6_000 {
             let (has_serial_order, rollbacks) = random_run(level, &mut rng);

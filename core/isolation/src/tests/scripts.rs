@@ -6,12 +6,14 @@
 //! `multiple-of:3` selects rows by value. The outcomes `locked` and `conflict` are failures due to
 //! another transaction's uncommitted and committed write, respectively; `blocked` is a wait.
 //! A read of an unrelated row, such as `T3 read 9`, only makes the transaction take its snapshot.
+//! `none` is an empty result, `no-snapshot` an unavailable `begin-as-of` state, `read-only` a write
+//! in a read-only transaction, and `invalid-state` a step after the transaction has ended.
 //!
-//! toyDB aborts the second writer of a row immediately, like Memgraph's snapshot level. 21 of its
-//! 24 scripts are ported here; `storage::mvcc` covers the one on key encoding, and the scripts
-//! `resume` and `unversioned` have no counterpart. TinyKV's timestamped gets and scans are also
-//! tested in `storage::mvcc`. Its lock expiry and resolution tests are omitted, because they apply
-//! only to cross-shard commits.
+//! Each `scripts!` block names the isolation level at which it runs. toyDB aborts the second writer
+//! of a row immediately, like Memgraph's snapshot level. 21 of toyDB's 24 scripts are ported here;
+//! `storage::mvcc` covers the one on key encoding, and the scripts `resume` and `unversioned` have
+//! no counterpart. TinyKV's timestamped gets and scans are also tested in `storage::mvcc`. Its lock
+//! expiry and resolution tests are omitted, because they apply only to cross-shard commits.
 
 use super::Schedule;
 use crate::IsolationLevel;

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 pub(super) struct AuditChecker {
     /// Number of commits on each shard that were acknowledged to clients.
     acked_commits: Vec<u64>,
-    /// Lower bound on each shard's write count.
+    /// Lower bound on each shard's write count, from acknowledged commits and completed audits.
     min_writes: Vec<u64>,
     /// For each client's latest transfer: its shard indexes, each with `min_writes` at its start.
     transfers: BTreeMap<u32, Vec<(usize, u64)>>,
@@ -37,7 +37,7 @@ pub(super) struct AuditChecker {
 }
 
 impl AuditChecker {
-    /// Returns true on the first violation of either invariant.
+    /// Returns true on the first violation of either invariant. `seq` is the event's trace index.
     pub(super) fn observe(&mut self, seq: u32, event: &BankEvent, settings: &BankSettings) -> bool {
         self.acked_commits.resize(settings.shards.len(), 0);
         self.min_writes.resize(settings.shards.len(), 0);
@@ -53,6 +53,8 @@ impl AuditChecker {
             BankEventKind::Completed(TransferOutcome::Committed, _) => {
                 for &(index, writes_at_start) in self.transfers.get(&client).into_iter().flatten() {
                     self.acked_commits[index] += 1;
+                    // The shard holds this write on top of those known when the transfer began, and
+                    // at least one write per acknowledged commit.
                     self.min_writes[index] = self.min_writes[index]
                         .max(writes_at_start + 1)
                         .max(self.acked_commits[index]);

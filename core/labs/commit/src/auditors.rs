@@ -6,6 +6,9 @@
 //! `uncertainty_limit`, and the audit restarts at the newest such commit, as in CockroachDB. One
 //! restart suffices: a commit that no shard knew in the first round cannot have completed before
 //! the audit began.
+//!
+//! An *auditor* is a client that runs audits. An audit is identified by an `AttemptId`, whose
+//! `client` is the auditor's ID and whose `attempt` is the audit number.
 
 use super::clients::Clients;
 use super::clock::{TimestampSource, timestamp_at};
@@ -19,7 +22,7 @@ use shardlab_base::{Duration, NodeId, Time};
 /// Minimum and maximum pause between an auditor's audits.
 const AUDIT_INTERVAL_MICROS: (u64, u64) = (5_000, 50_000);
 
-/// An uncertainty limit or uncertain commit timestamp that means there is none.
+/// Stands for "none" in `AuditRead::uncertainty_limit` and `Subtotal::uncertain_ts`.
 const NO_UNCERTAINTY: u64 = 0;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -46,7 +49,7 @@ pub(super) struct Auditor {
 }
 
 impl Clients {
-    /// Runs a scripted audit on an idle auditor outside the background workload.
+    /// Runs one audit that the scenario requested, without using a periodic (background) auditor.
     pub(super) fn start_manual_audit(&mut self, ctx: Ctx<'_, '_>) {
         // Background auditors have the IDs below `config.auditors`.
         let mut auditor_id = self.config.auditors;
@@ -70,6 +73,7 @@ impl Clients {
     }
 
     fn begin_audit(&mut self, auditor_id: u32, ctx: Ctx<'_, '_>) {
+        // `first_attempt` derives from the boot time, so numbers keep increasing across restarts.
         let last_attempt =
             self.auditors.get(&auditor_id).map_or(self.first_attempt, |it| it.attempt);
         let audit = AttemptId { client: auditor_id, attempt: last_attempt.wrapping_add(1) };
@@ -91,7 +95,8 @@ impl Clients {
                 // `Oracle` is also the default when snapshot reads are off. No node then timestamps
                 // audits, and each shard returns its current state.
                 (TimestampSource::Oracle, None) => (LATEST, NO_UNCERTAINTY),
-                // This clock may lag by `max_offset` while the writer's leads by `max_offset`.
+                // This clock may lag by `max_offset` while the writer's leads by `max_offset`. One
+                // more microsecond covers the logical counter in the writer's timestamp.
                 (TimestampSource::Hybrid(max_offset), _) => (
                     timestamp_at(ctx.wall),
                     timestamp_at(ctx.wall + max_offset + max_offset + Duration(1)),
@@ -110,7 +115,7 @@ impl Clients {
             .filter(|it| it.attempt == audit.attempt && it.started_at.is_some())
     }
 
-    /// `read_ts` holds either one timestamp for all shards or one per shard.
+    /// `read_ts` holds one oracle timestamp for all shards, or a Calvin sequence number per shard.
     pub(super) fn on_audit_timestamp(
         &mut self,
         audit: AttemptId,
@@ -159,6 +164,7 @@ impl Clients {
         let subtotals: Option<Vec<Subtotal>> =
             auditor.shard_reads.iter().map(|(_, reply)| *reply).collect();
         let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
+        // `uncertain_ts` is a shard's newest commit within the uncertainty interval.
         match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {
             None => {}
             Some(NO_UNCERTAINTY) => {

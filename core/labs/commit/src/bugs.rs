@@ -1,4 +1,6 @@
 //! Planted commit-protocol bugs that scenarios enable to exercise the invariant checkers.
+//!
+//! The transactions are bank transfers between accounts on different shards.
 
 /// See `BUGS` for descriptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -8,6 +10,7 @@ pub enum Bug {
     ForgetCommit,
     UnlockAtPrepare,
     SkipCoordinatorRecovery,
+    /// Applies to Percolator, where one of a transaction's locks is the primary.
     PrimaryLast,
     CompensateTwice,
     WallClockTimestamps,

@@ -63,7 +63,7 @@ impl Spec {
         groups
     }
 
-    /// Initial balances for position `index` of `first_replicas`, in which shards come first.
+    /// Initial balances of shard `index`. Indexes beyond the shards are the coordinator and oracle.
     fn initial_state(&self, index: u32, initial_shared_balance: i64) -> DurableState {
         let shards = i64::from(self.shards);
         let share = match self.protocol.has_shared_account() {
@@ -94,6 +94,7 @@ impl Spec {
             let state = self.initial_state(index, settings.initial_shared_balance);
             if self.replicas > 1 {
                 builder.install(*node, ProcessConfig::Replica(settings.clone(), Rc::new(state)));
+                // Start with an empty Raft log, since `None` would denote a wiped disk.
                 builder.preload(*node, |disk| disk.log = Some(Box::default()));
             } else {
                 builder.install(*node, ProcessConfig::Node(settings.clone()));
@@ -137,7 +138,8 @@ impl Capabilities for Spec {
         true
     }
 
-    /// A single bank with only scripted transfers is a demonstration, not a benchmark.
+    /// Whether the UI leads with metrics. It does not for a single bank without background clients,
+    /// which demonstrates scripted transfers and is no benchmark.
     fn shows_metrics_first(&self, is_only_cluster: bool) -> bool {
         self.clients > 0 || !is_only_cluster
     }
@@ -162,6 +164,7 @@ impl Setup for Spec {
     type Command = BankCommand;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
+        // The generic timeout limits a protocol wait here, and the generic deadline one attempt.
         let (protocol_timeout, attempt_timeout) = builder.cluster().common.timeout;
         let bugs = builder.bugs().collect::<Vec<Bug>>();
         let shards: Vec<NodeId> = (1..=self.shards)
@@ -202,8 +205,8 @@ impl Setup for Spec {
             clients: self.clients,
             migration_clients: self.migration_clients,
             auditors: self.auditors,
-            // Audits take their snapshot from the oracle, or else from a coordinator that sequences
-            // transactions.
+            // Audits take their snapshot from the oracle, or else from the coordinator, which under
+            // Calvin is the sequencer.
             timestamp_node: oracle.or(coordinator).filter(|_| self.snapshot_reads),
             debit_shared_account: self.initial_shared_balance.is_some()
                 || self.protocol.has_shared_account(),
@@ -223,7 +226,7 @@ impl Setup for Spec {
 
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        // The placement strategy above is required but unused: accounts are placed by ID.
+        // The placement strategy is required but unused: accounts are placed by ID.
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
         while reader.peek().is_some() {
             spec.parse_option(reader, &mut common)?;
@@ -234,6 +237,7 @@ impl ClusterSyntax for Spec {
         if let Some(reason) = spec.option_conflict(&common) {
             return reader.fail(String::from(reason));
         }
+        // Only nodes named `n1`, `n2` and so on count, not `coordinator`, `oracle` or `c`.
         common.nodes = spec.numbered_node_count();
         Ok((spec, common))
     }
@@ -305,9 +309,8 @@ impl RequestHooks for Spec {}
 impl InspectionHooks for Spec {
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
-        // In a lab with several Raft groups, the rank is the number of groups that the node leads;
-        // here a node is in only one. `member.hosted_node` is the state that it keeps while
-        // leading.
+        // The rank is the number of Raft groups that the node leads, here at most one.
+        // `hosted_node` is the protocol state, which a replica has only while it is the leader.
         member.hosted_node.as_ref().map(|_| 1)
     }
 }
@@ -335,6 +338,7 @@ impl MetricHooks for Spec {
         monitor: &BankMonitor,
         cluster: &ClusterView<'_, Process>,
     ) {
+        // The permanent imbalance is money created or destroyed, allowing for transfers in flight.
         metrics.reconcile_with_state(monitor.permanent_imbalance(), cluster);
     }
 }

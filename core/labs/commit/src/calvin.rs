@@ -6,7 +6,9 @@
 //! crash reproduces it.
 //!
 //! A *leg* is a debit or credit of one account, and a *branch* is one shard's part of a transfer.
-//! Under Calvin, `state.max_timestamp` is the sequence number of the last transfer queued here.
+//! Under Calvin, a transfer's sequence number serves as its timestamp, so `state.max_timestamp` is
+//! the sequence number of the last transfer queued here. `funds_checks` holds the read results
+//! received, by transfer and shard.
 //! `state.outcomes` maps a finished transfer to its commit timestamp, or to `None` if it aborted.
 //! `state.prepared` holds the branches that have their locks and funds, and await other reads.
 
@@ -154,6 +156,7 @@ impl BankNode {
             let branch =
                 participants.into_iter().find(|participant| participant.shard == this_node)?.branch;
             let has_funds = match self.rejection_reason(&branch) {
+                // An account is still locked, so the transfer stays queued.
                 Some(TransferOutcome::Conflict) => return None,
                 reason => reason.is_none(),
             };
@@ -176,6 +179,7 @@ impl BankNode {
                 WalRecord::Prepared(PreparedTxn { branch, prepared_at: ctx.now, min_commit_ts: 0 }),
                 ctx,
             );
+            // If this timer fires, the shard asks again for the read results that it lacks.
             ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
             events.push((txn, BankEventKind::Prepared));
         }

@@ -12,7 +12,7 @@ use shardlab_base::machine::{Context, Input};
 impl Clients {
     pub(super) fn start_local_coordinator(&mut self, state: &DurableState, ctx: Ctx<'_, '_>) {
         if self.config.coordinator == Some(ctx.id) {
-            // A coordinator's incarnation is its boot time.
+            // Clients tell a coordinator's restarts apart by its incarnation: its boot time.
             self.incarnations.insert(ctx.id, ctx.now);
             self.local_coordinator
                 .insert(BankNode::new(&self.config.settings, state, ctx.now))
@@ -30,8 +30,8 @@ impl Clients {
                 ..
             } => return,
             Input::Message { from, message } => {
-                // The router notes the sender as its group's leader and returns the group's
-                // address.
+                // The coordinator knows a replicated shard by one fixed node ID. The router maps
+                // the sending replica to that ID, and remembers the replica as the shard's leader.
                 Input::Message { from: self.router.observe_sender(from), message }
             }
             local_input @ (Input::Timer(Timer::CoordinatorTimeout(_)) | Input::WriteFailed(_)) => {
@@ -39,6 +39,7 @@ impl Clients {
             }
             Input::Timer(_) | Input::Request { .. } => return,
         };
+        // Collect the coordinator's effects, so that its messages can be routed to shard leaders.
         let mut effects = Vec::new();
         let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
         inner.wall = ctx.wall;

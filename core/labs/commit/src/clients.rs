@@ -36,9 +36,10 @@ pub struct ClientsConfig {
     /// Number of background clients that migrate accounts.
     pub migration_clients: u32,
     pub auditors: u32,
-    /// The oracle or sequencer that timestamps audits.
+    /// The node that tells an audit which snapshot to read: the timestamp oracle, or Calvin's
+    /// sequencer.
     pub timestamp_node: Option<NodeId>,
-    /// Whether every background transfer debits `SHARED_ACCOUNT`.
+    /// Whether every background transfer debits `SHARED_ACCOUNT` (account 0), making it a hot spot.
     pub debit_shared_account: bool,
     pub accounts: u32,
     pub shards_per_txn: u32,
@@ -53,8 +54,8 @@ const START_JITTER_MICROS: u64 = 2_000;
 const AMOUNT_LIMIT: u64 = 10;
 const BASE_BACKOFF_MICROS: u64 = 2_000;
 const MAX_BACKOFF_DOUBLINGS: u32 = 5;
-/// After a restart, attempt numbers start at the current time divided by this. They exceed all
-/// earlier numbers, provided that attempts take at least this long on average.
+/// After the clients' node restarts, attempt numbers start at the current time divided by this.
+/// They exceed all earlier numbers, provided that attempts take at least this long on average.
 const MICROS_PER_ATTEMPT: u64 = 256;
 
 #[derive(Clone, Debug, Default)]
@@ -84,7 +85,8 @@ pub struct Clients {
     location_cache: BTreeMap<u32, u8>,
     /// The attempt number from which every client counts in this boot.
     pub(super) first_attempt: u32,
-    /// Last known incarnation (restart epoch) of each coordinator; zero if absent.
+    /// Last known incarnation of each coordinator; zero if absent. A Raft term is also stored as a
+    /// `Time`.
     pub(super) incarnations: BTreeMap<NodeId, Time>,
 }
 
@@ -128,7 +130,8 @@ impl Clients {
     pub(super) fn on_request(&mut self, request: &Request, ctx: Ctx<'_, '_>) {
         match request {
             Request::Transfer(legs) => {
-                // Each command takes an idle scripted client, so commands can overlap.
+                // Each command takes an idle scripted client, so commands can overlap. Migrations
+                // have their own range of client IDs.
                 let mut client_id = if migration::migration_target(legs).is_some() {
                     AttemptId::FIRST_MIGRATION_CLIENT
                 } else {
@@ -186,6 +189,7 @@ impl Clients {
         let mut chosen: Vec<u32> = Vec::new();
         while chosen.len() < shards_per_txn.max(2) as usize {
             let account = ctx.rng.below(u64::from(*accounts)) as u32;
+            // Accounts must share a shard if `shards_per_txn` is 1, and must not otherwise.
             let is_compatible = |other: &u32| {
                 *other != account && (other % shards == account % shards) == (shards_per_txn == 1)
             };
@@ -205,6 +209,7 @@ impl Clients {
     fn random_migration(&self, ctx: Ctx<'_, '_>) -> Rc<[Leg]> {
         let shards = self.config.settings.shards.len() as u64;
         let account = ctx.rng.below(self.config.accounts.into()) as u32;
+        // Without a cache entry, the `% shards` below reduces the account to its initial shard.
         let from =
             self.location_cache.get(&account).map_or(account.into(), |index| u64::from(*index));
         migration::migration_legs(account, ((from + 1 + ctx.rng.below(shards - 1)) % shards) as u8)
@@ -228,6 +233,7 @@ impl Clients {
         let first_shard = settings.shards_of(&legs).first().copied();
         let transfer = Rc::new(Transfer { txn, legs });
         if let Some(to) = self.config.coordinator.or(first_shard) {
+            // `without_cost`: the event adds no messages or forced writes to the protocol's cost.
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
             let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();
             self.router.send(to, Message::Transfer { transfer, incarnation }, ctx);
@@ -236,8 +242,8 @@ impl Clients {
     }
 
     pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
-        // Record the sender as its replica group's leader, and identify it by the group from here
-        // on.
+        // If the sender belongs to a Raft group, record it as the leader. `from` becomes the ID
+        // that stands for the whole group, so that it stays the same when the leader changes.
         let from = self.router.observe_sender(from);
         if let Message::Response { incarnation, .. } | Message::NewLeader(incarnation) = message {
             let latest_incarnation = self.incarnations.entry(from).or_default();
@@ -256,7 +262,8 @@ impl Clients {
             Message::Timestamp { txn: audit, timestamp, purpose: TimestampPurpose::Read } => {
                 self.on_audit_timestamp(audit, &[timestamp], ctx);
             }
-            // Under Calvin, an audit reads each shard at a position in that shard's sequence.
+            // Calvin has no timestamps: an audit reads each shard at a position in that shard's
+            // ordered log of transactions.
             Message::ReadPositions(audit, positions) => {
                 self.on_audit_timestamp(audit, &positions, ctx);
             }
@@ -285,6 +292,7 @@ impl Clients {
             // redirects.
             self.location_cache.insert(client.legs[0].account, to);
         }
+        // An `Unknown` attempt may have committed, so a retry could move the money twice.
         let is_retryable = !matches!(
             outcome,
             TransferOutcome::Committed

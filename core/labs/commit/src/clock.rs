@@ -9,6 +9,11 @@
 //!
 //! Spanner overlaps the wait with logging the decision. Here the wait comes first, so recovery need
 //! not repeat it.
+//!
+//! A node tracks two timestamps. `last_timestamp`, in memory, is the highest that it has issued or
+//! received in a vote; the vote handler raises it, which is how the votes' maximum reaches
+//! `assign_commit_timestamp`. `state.max_timestamp`, recovered from the log after a crash, is an
+//! upper bound on the timestamps of the reads and commits on this shard.
 
 use super::bugs::Bug;
 use super::coordinator::CoordinatorPhase;
@@ -31,12 +36,14 @@ pub enum TimestampSource {
 /// Timestamps per microsecond: the last three decimal digits are the logical counter.
 const LOGICAL_TICKS: u64 = 1_000;
 
-/// The first timestamp of a microsecond, clamped so that increments cannot overflow.
+/// The first timestamp of a microsecond, clamped so that increments cannot overflow. The logical
+/// counter starts at 1, because 0 means "no timestamp".
 pub(super) fn timestamp_at(wall: Time) -> u64 {
     wall.0.min(u64::MAX / LOGICAL_TICKS / 2) * LOGICAL_TICKS + 1
 }
 
 impl BankNode {
+    /// The wall clock's timestamp, raised if necessary above every timestamp known to this node.
     pub(super) fn hybrid_now(&self, wall: Time) -> u64 {
         timestamp_at(wall).max(self.last_timestamp.max(self.state.max_timestamp) + 1)
     }
@@ -119,6 +126,8 @@ impl BankNode {
             // A clock is far ahead. Abort rather than hold locks that long.
             self.abort(txn, TransferOutcome::ClockAhead, ctx);
         } else {
+            // This is no failure timeout: in the `CommitWait` phase the timer's handler calls this
+            // function again, which ends the wait.
             ctx.set_timer(Timer::CoordinatorTimeout(txn), remaining);
         }
     }

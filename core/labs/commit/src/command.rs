@@ -13,7 +13,7 @@ pub enum BankCommand {
     Pay(Rc<[Leg]>),
     /// Migrates an account to another shard.
     Relocate { account: u32, shard_index: u8 },
-    /// Heuristically commits or aborts a shard's prepared transfers.
+    /// Forces a shard's prepared transfers to commit or abort, like an XA heuristic decision.
     Resolve { commit: bool },
     /// Reads and sums the balances of all accounts.
     Audit,
@@ -26,6 +26,7 @@ fn parse_account(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     Ok(reader.count("an account number", 1, super::spec::MAX_ACCOUNTS)? as u32 - 1)
 }
 
+/// Parses account numbers up to the word `terminator`, or to the end of the line if it is empty.
 fn parse_accounts(reader: &mut Reader<'_, '_>, terminator: &str) -> ParseResult<Vec<u32>> {
     let mut accounts = Vec::from([parse_account(reader)?]);
     while reader.peek().is_some_and(|token| token.raw != terminator) {
@@ -73,7 +74,7 @@ fn parse_relocate(reader: &mut Reader<'_, '_>) -> ParseResult<BankCommand> {
     Ok(BankCommand::Relocate { account, shard_index: u8::try_from(index).unwrap_or(u8::MAX) })
 }
 
-/// Parses a command's arguments. Also returns the names of its target nodes.
+/// Parses a command's arguments. Also returns the names of its target nodes; none means all nodes.
 pub fn parse(
     keyword: &str,
     reader: &mut Reader<'_, '_>,
@@ -104,6 +105,7 @@ impl BankCommand {
         match self {
             Self::Pay(legs) => is_client.then(|| Request::Transfer(legs.clone())),
             Self::Relocate { account, shard_index: to } => {
+                // A migration runs as a transaction between the account's old and new shard.
                 is_client.then(|| Request::Transfer(migration_legs(*account, *to)))
             }
             Self::Audit => is_client.then_some(Request::Audit),

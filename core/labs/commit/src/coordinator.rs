@@ -24,25 +24,27 @@ pub struct ActiveTransfer {
     pub client: NodeId,
     pub participants: Vec<Participant>,
     pub phase: CoordinatorPhase,
-    /// Zero until assigned. Under parallel commits, the highest vote timestamp so far.
+    /// The commit timestamp; zero until assigned. Under parallel commits, each yes vote carries a
+    /// timestamp, and this is the highest so far.
     pub commit_ts: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CoordinatorPhase {
-    /// The transfer may have started before a crash, so only the primary knows its outcome.
+    /// An earlier attempt may have run before the coordinator crashed, so the coordinator is asking
+    /// the shard of the primary lock for the outcome.
     QueryingPrimary,
     AwaitingStartTs,
     Voting,
     AwaitingCommitTs,
-    /// Waiting for this timestamp to pass.
+    /// Spanner's commit wait: waiting until this commit timestamp is certainly in the past.
     CommitWait(u64),
-    /// The client already has its response.
+    /// Waiting for the participants' acknowledgements. The client already has its response.
     AwaitingAcks,
     CommittingPrimary,
-    /// Reached only with the planted bug `Bug::PrimaryLast`.
+    /// Reached only with the planted bug `Bug::PrimaryLast`, which commits the secondaries first.
     CommittingSecondaries,
-    /// Running a saga step. If the saga was recovered, later steps may already have run.
+    /// Running a saga step. If the saga was recovered after a crash, later steps may have run too.
     Executing {
         step_index: usize,
         is_recovered: bool,

@@ -43,6 +43,7 @@ pub struct TransferCost {
 /// messages; a coordinator on a shard saves the messages to that shard.
 fn formulas(spec: &Spec, n: u32, debited_shards: Option<u32>) -> Option<[(&'static str, u32); 2]> {
     let (uses_oracle, first_shard_coordinates) = (spec.has_oracle(), spec.first_shard_coordinates);
+    // Forced writes per participant, plus one for the transfer as a whole.
     let (two_writes_each, one_write_each) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
     Some(match (spec.protocol, uses_oracle, first_shard_coordinates) {
         (Protocol::TwoPhase, false, true) => [("4n − 4", 4 * n - 4), two_writes_each],
@@ -76,6 +77,7 @@ impl TransferCost {
             view.lab_metrics().filter(|it| it.committed() > 0)?,
         );
         let settings = GlobalLedger::from_cluster(&view.cluster)?.settings;
+        // `timelines` has one entry for each recent transfer.
         let participant_counts =
             metrics.timelines.iter().map(|it| settings.shards_of(&it.transfer.legs).len() as u32);
         let min_shards = participant_counts.clone().min()?;

@@ -5,7 +5,8 @@
 //! transaction that moves an account to another shard. Accounts, clients and shards are displayed
 //! one-based.
 //!
-//! Steps and compensations belong to sagas; sequence numbers and read results belong to Calvin.
+//! Steps and compensations belong to sagas. Under Calvin, transfers execute in sequence-number
+//! order, and each shard sends the others a *read result*: whether its accounts cover its debits.
 //! Under the escrow and counter protocols, every shard holds a *share* of one account's balance and
 //! gossips *counters* of how much it has withdrawn and how much it has granted to each peer.
 
@@ -23,7 +24,7 @@ use shardlab_raft as raft;
 #[must_use]
 pub fn txn_name(txn: AttemptId) -> String {
     let noun = if txn.is_migration() { "migration" } else { "transfer" };
-    // Migration clients have their own ID range, and are also numbered from 1.
+    // Migration clients' IDs start at `FIRST_MIGRATION_CLIENT`; the modulo removes that offset.
     format!("{noun} {}.{}", txn.client % AttemptId::FIRST_MIGRATION_CLIENT + 1, txn.attempt)
 }
 
@@ -35,6 +36,7 @@ pub fn audit_name(audit: AttemptId) -> String {
 /// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
 pub fn format_legs(legs: &[Leg]) -> String {
+    // An `Outgoing` leg belongs to a migration: the account itself moves to the shard `to`.
     if let [Leg { account, location: AccountLocation::Outgoing { to, .. }, .. }, ..] = *legs {
         return format!("account {} to n{}", account + 1, u32::from(to) + 1);
     }
@@ -84,6 +86,7 @@ pub(super) fn format_vote(outcome: TransferOutcome) -> &'static str {
 
 fn describe_prepare(branch_legs: &[Leg]) -> String {
     match *branch_legs {
+        // In a migration, `delta` carries the account's whole balance.
         [Leg { account, location: AccountLocation::Incoming { .. }, delta }] => {
             format!("prepare to receive account {} with balance {delta}", account + 1)
         }
@@ -296,6 +299,7 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
             (TimelineLane::Network, "share-changed", text)
         }
         BankEventKind::BecameLeader(takeover) => {
+            // A shard's Raft group is identified by the node ID of its first replica.
             let text = format!(
                 "leads the group of {} in term {}",
                 nodes.name(takeover.group),
@@ -322,7 +326,8 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
     Some((keyword, node))
 }
 
-/// Whether and how the page's timeline marks the event. `Rejected` marks a refused admin command.
+/// Whether and how the page's timeline marks the event. `LabelledWithNode` names the node in the
+/// label. `TimelineMarker::Rejected` marks a refused operator command, not a "no" vote.
 #[must_use]
 pub fn marker(event: &BankEvent) -> TimelineMarker {
     match event.kind {

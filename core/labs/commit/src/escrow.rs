@@ -1,5 +1,5 @@
-//! Coordination-free withdrawals. Every shard holds a share of account 1 and credits its local
-//! accounts from it in one write.
+//! Coordination-free withdrawals from one shared account, whose balance is divided among the
+//! shards. A withdrawal moves money from a shard's share to an account on that shard, in one write.
 //!
 //! Shards gossip grow-only counters, which tolerate loss and duplication. In the `counters`
 //! protocol, a shard pays while it believes that the global balance suffices, so the account can be
@@ -14,7 +14,7 @@ use super::wal::{DurableState, WalRecord};
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId};
 
-/// Account 1 in scenarios, which count from 1.
+/// Index of the shared account. Scenarios count from 1 and call it account 1.
 pub const SHARED_ACCOUNT: u32 = 0;
 const MIN_GOSSIP_INTERVAL: Duration = Duration::millis(20);
 
@@ -32,7 +32,9 @@ pub struct PeerCounters {
 /// One shard's view of the shared account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ShareSummary {
+    /// This shard's remaining part of the balance.
     pub share: i64,
+    /// Total withdrawn at this shard.
     pub withdrawn: i64,
     pub peers_withdrawn: i64,
     /// Grants sent minus grants received.
@@ -58,6 +60,7 @@ impl BankNode {
             Protocol::Escrow => summary.share,
             _ => self.settings.initial_shared_balance - summary.withdrawn - summary.peers_withdrawn,
         };
+        // A leg is the change to one account's balance.
         let (debit, credit) = match *transfer.legs {
             [debit, credit] if debit.account == SHARED_ACCOUNT => (-debit.delta, credit),
             _ => return,
@@ -135,6 +138,7 @@ impl BankNode {
         if peer == previous {
             return;
         }
+        // The grant is announced only after this record is durable: later sends wait for the write.
         self.append_to_wal(WalRecord::Reconciled { peer: from, counters: Rc::new(peer) }, ctx);
         if peer.granted > previous.granted {
             self.send_counters(from, ctx);

@@ -71,6 +71,7 @@ pub struct GroupMember {
     deferred_effects: VecDeque<(Index, Effect<Process>)>,
     /// Messages received while no leader is ready.
     buffered_inputs: Vec<Input<Process>>,
+    /// Emits the hosted node's effects, and sends each message to its target group's leader.
     router: LeaderRouter,
 }
 
@@ -128,8 +129,8 @@ impl GroupMember {
     }
 
     pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
-        // Batch Raft's writes at the end of the step, so that other effects do not wait for the
-        // local disk.
+        // Effects issued after a disk write wait for it. Batching moves Raft's writes to the end of
+        // the step, so that the other effects do not wait for the local disk.
         let raft_node = self.replica.node_mut();
         raft_node.begin_batch();
         match input {
@@ -185,12 +186,14 @@ impl GroupMember {
     }
 
     fn take_over(&mut self, term: Term, ctx: Ctx<'_, '_>) {
-        // Incarnations have the type `Time`, but here they count terms, starting at zero.
+        // `BankNode` takes its incarnation as a `Time`. Here that is no clock reading, but the term
+        // minus one.
         let (group, incarnation) =
             (self.settings.group_address(ctx.id), Time(term.0.saturating_sub(1).into()));
         let state = self.replica.state();
         let prepared = state.prepared.keys().copied().collect();
         let takeover = Takeover { group, term: term.0, prepared };
+        // A takeover belongs to no transaction and adds nothing to the message and write counts.
         ctx.trace(BankEvent::without_cost(
             AttemptId::NONE,
             BankEventKind::BecameLeader(Rc::new(takeover)),
@@ -237,7 +240,7 @@ impl GroupMember {
             Ok(last) => self
                 .deferred_effects
                 .extend(deferred.into_iter().map(|effect| (last.index, effect))),
-            // Memory is now ahead of the log, as after a failed write.
+            // The hosted node's state now includes records that the log lacks, so it must stop.
             Err(_) => ctx.halt(),
         }
     }

@@ -7,6 +7,9 @@
 //! A `Process::Node` is an unreplicated shard, coordinator or timestamp oracle. With replication,
 //! each is a Raft group of `Process::Replica`s, whose leader hosts the node. The `GlobalLedger`
 //! gathers the state of all of them; a group's `address` is the ID of its first replica.
+//!
+//! A transfer's `branch` is its part on one shard, and each of its `legs` debits or credits one
+//! account. `running_on` is the replica that currently hosts a node, if any.
 
 use super::clock::TimestampSource;
 use super::ledger::{GlobalLedger, NodeState};
@@ -36,6 +39,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let node = match process {
         Process::Clients(clients) => {
             row("Awaiting response", pluralize(clients.waiting_count(), "client"));
+            // Present if clients coordinate their own transfers.
             clients.local_coordinator.as_ref()
         }
         Process::Node(node) => Some(&**node),
@@ -43,7 +47,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
             let raft_node = member.replica.node();
             row("Role", format!("{} in term {}", raft_node.role().name(), raft_node.term().0));
             row("Applied", pluralize(member.replica.state().next_lsn, "record"));
-            member.hosted_node.as_ref().map(|(_, node)| node)
+            member.hosted_node.as_ref().map(|(_term, node)| node)
         }
     };
     if let Some(node) = node {
@@ -80,7 +84,7 @@ pub struct BankView {
     pub protocol: &'static str,
     /// A label for how audits get their snapshot timestamp; `None` if they use no snapshots.
     pub clock: Option<&'static str>,
-    /// Replicas of the coordinator and the timestamp oracle.
+    /// One list of replicas per non-shard node, that is, the coordinator or the timestamp oracle.
     pub control_groups: Vec<Vec<BankNodeView>>,
     /// Per-shard subtotals of the last audit.
     pub audit_subtotals: Vec<i64>,
@@ -118,7 +122,9 @@ pub struct AccountView {
     /// One-based.
     pub number: u32,
     pub balance: i64,
+    /// How long a prepared transfer has held the account's lock.
     pub locked_for: Option<Duration>,
+    /// The shard has had to ask for that transfer's outcome.
     pub in_doubt: bool,
 }
 
@@ -128,6 +134,7 @@ fn replica_views(
     node_state: &NodeState<'_>,
 ) -> Vec<BankNodeView> {
     let replicas = ledger.settings.replicas(node_state.address);
+    // `replicas` is `None` for an unreplicated node, which is not shown as a leader.
     let node_view = |node: &NodeId| BankNodeView {
         name: view.cluster.node_table().name(*node),
         is_up: view.cluster.machine(*node).is_some(),

@@ -6,6 +6,9 @@
 //!
 //! Each *attempt* at a transfer is a separate transaction. A replicated shard is identified by its
 //! `group_address`, the ID of its first replica. Events are identified by trace sequence number.
+//!
+//! A saga runs each leg as a separate *step*. An audit is *fractured* if it saw no consistent
+//! snapshot, and *stale* if it missed a commit that had completed before it began.
 
 use super::audit_checker::AuditChecker;
 use super::ledger::{GlobalLedger, NodeState};
@@ -72,11 +75,12 @@ pub struct BankMonitor {
     /// Recent transfers of each client, with their attempt numbers.
     transfers: BTreeMap<u32, VecDeque<(u32, TransferRecord)>>,
     initial_totals: Option<Totals>,
-    /// Current excess over `initial_totals`, unchanged since `imbalance_event`.
+    /// Current totals minus `initial_totals`. The event `imbalance_event` last changed it.
     imbalance: Totals,
     imbalance_event: u32,
-    /// Acquisition time of the oldest lock on a running shard, as of `oldest_lock_event`.
+    /// Acquisition time of the oldest lock on a running shard.
     oldest_lock_since: Option<Time>,
+    /// The latest event at which `oldest_lock_since` was recomputed.
     oldest_lock_event: u32,
     prepare_count: u64,
     shard_commit_count: u64,
@@ -92,7 +96,7 @@ pub struct BankMonitor {
     leaders: BTreeMap<NodeId, (u32, NodeId)>,
 }
 
-/// Per client. Unfinished attempts are never evicted.
+/// Limit on each client's records in `transfers`. Unfinished attempts are never evicted.
 const MAX_TRACKED_ATTEMPTS: usize = 32;
 /// An older lock counts as leaked.
 const MAX_LOCK_AGE: Duration = Duration::seconds(1);
@@ -329,7 +333,8 @@ impl Monitor<Process> for BankMonitor {
         let oldest_lock = |node_state: &NodeState<'_>| {
             let since =
                 node_state.state.prepared.values().map(|prepared| prepared.prepared_at).min()?;
-            // Convert from the node's own clock to simulated time.
+            // Convert to simulated time from the clock of `running_on`, which is the node itself
+            // or, for a replicated shard, its leader.
             Some(Time(
                 meta.at.0.saturating_sub(cluster.clock(node_state.running_on?).since(since).0),
             ))
@@ -508,6 +513,7 @@ impl Invariant<Process> for BankInvariant {
         }
     }
 
+    /// The sequence numbers of the trace events that show the violations.
     fn evidence(self, clusters: &[BankCheckInput<'_>]) -> Vec<u32> {
         clusters.iter().filter_map(|input| self.violation(*input)).map(|(seq, _)| seq).collect()
     }

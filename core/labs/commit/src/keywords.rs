@@ -1,9 +1,12 @@
 //! Scenario keywords of the atomic commit lab, which simulates a bank, with their help texts.
 //!
-//! The text of an option or command ends with a usage example after the colon. Account 1 doubles as
-//! the *stock*, a contended balance that `escrow` and `counters` spread over all shards.
+//! The text of an option or command ends with a usage example after the colon. Account 1 can model
+//! the *stock* of a product that every client buys. The `escrow` and `counters` protocols spread
+//! this contended balance over all shards.
 //! An *audit* is a read-only transaction that sums all balances. *Background* clients run a random
 //! workload, as opposed to the scenario's explicit commands.
+//!
+//! A `KeywordDoc` is a keyword and its text.
 
 use shardlab_base::text::KeywordDoc;
 

@@ -7,7 +7,7 @@
 //!
 //! Totals are corrected for transfers in flight. A prepared branch counts as applied once any node
 //! has recorded the commit. `eventual_total` also leaves out the applied legs of unfinished sagas
-//! and Calvin transfers, since a finished transfer's legs sum to zero. `state.sum` is the sum of
+//! and Calvin transfers, since a finished transfer's legs sum to zero. `total_balance` is the sum of
 //! one node's balances.
 
 use super::Process;
@@ -44,6 +44,8 @@ fn group_state<'w>(
     let disks = replicas.iter().filter_map(|node| cluster.durable(*node)?.log.as_deref());
     let latest_disk = disks.max_by_key(|disk| (disk.log.last().term, disk.log.last().index));
     let Some(latest_disk) = latest_disk else { return (None, Cow::Borrowed(initial_state)) };
+    // Only a leader has a `hosted_node`, the shard or coordinator that the group runs. A leader
+    // whose term is behind the latest log entry has been deposed.
     for replica in replicas {
         if let Some(Process::Replica(member)) = cluster.machine(*replica)
             && let Some((term, hosted_node)) = &member.hosted_node
@@ -90,8 +92,9 @@ fn settings<'w>(cluster: &ClusterView<'w, Process>) -> Option<&'w BankSettings> 
     })
 }
 
-/// Returns a predicate for transfers that readers may see partly applied. It is false if the
-/// transfer has finished or its protocol locks all participants before any applies.
+/// Returns a predicate for transfers that readers may see partly applied: those in flight under a
+/// saga or Calvin, and all under a shared-account protocol. The other protocols lock every
+/// participant before any applies its legs.
 pub(super) fn may_be_partly_visible<'w>(
     cluster: &ClusterView<'w, Process>,
 ) -> impl Fn(AttemptId) -> bool + use<'w> {
@@ -166,7 +169,7 @@ impl<'w> GlobalLedger<'w> {
             .sum()
     }
 
-    /// The sum without the effects of transfers that Calvin's sequencer still tracks.
+    /// The sum without the effects of Calvin transfers that some participant has yet to acknowledge.
     fn total_excluding_sequenced(&self) -> i64 {
         let mut total: i64 = self.states().map(|state| state.total_balance).sum();
         for (txn, sequenced) in self.states().flat_map(|state| state.unacked_sequenced.iter()) {
@@ -198,7 +201,7 @@ impl<'w> GlobalLedger<'w> {
         self.nodes.iter().any(|it| it.address == shard && !it.state.has_seen(txn))
     }
 
-    /// `None` if the transfer is not a saga or has not started.
+    /// The number of applied `legs`; `None` if the transfer is not a saga or has not started.
     pub(super) fn applied_saga_legs(&self, txn: AttemptId, legs: &[Leg]) -> Option<usize> {
         let status =
             |leg: &Leg| self.states().find_map(|it| it.saga_steps.get(&(txn, leg.account)));

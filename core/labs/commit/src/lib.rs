@@ -6,8 +6,8 @@
 //! - `saga`: shards commit in turn; a failure compensates the earlier steps.
 //! - `queued`: a saga that responds as soon as all debits have succeeded.
 //! - `calvin`: a sequencer logs a total order, which shards run deterministically.
-//! - `escrow`: each shard pays from its own share of one account.
-//! - `counters`: like `escrow`, but a shard may exceed its share.
+//! - `escrow`: one account's balance is divided among the shards; each pays only from its share.
+//! - `counters`: like `escrow`, but a shard may exceed its share, which can overdraw the account.
 //!
 //! One state machine, `BankNode`, implements participant, coordinator and timestamp oracle. Each
 //! `WalRecord` updates its `DurableState` in memory at once and on disk when the write completes,

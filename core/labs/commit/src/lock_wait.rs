@@ -53,11 +53,13 @@ impl BankNode {
 
     /// Drops aborted waiters and retries the first whose blocker has finished.
     pub(super) fn wake_next_waiter(&mut self, ctx: Ctx<'_, '_>) {
-        // An attempt counts as seen once it has prepared or aborted here, or a later one has.
+        // `has_seen` is true once this attempt, or a later one by the same client, has prepared or
+        // aborted on this shard. Merely waiting does not count.
         self.waiters.retain(|it| !self.state.has_seen(it.branch.txn));
         let is_unblocked = |waiter: &LockWaiter| !self.state.prepared.contains_key(&waiter.holder);
         let Some(index) = self.waiters.iter().position(is_unblocked) else { return };
         let LockWaiter { from, branch, .. } = self.waiters.remove(index);
+        // The remaining waiters are retried one per timer event.
         self.schedule_wakeup(ctx);
         self.prepare(from, &branch, ctx);
     }
@@ -115,7 +117,7 @@ impl WaitsForGraph {
         reached.contains(&to)
     }
 
-    /// One edge of a current cycle, if any.
+    /// One (waiter, holder) edge of a current cycle, if any.
     pub(super) fn deadlock(&self) -> Option<(AttemptId, AttemptId)> {
         let mut edges = self.edges.iter().map(|((waiter, _), holder)| (*waiter, *holder));
         edges.find(|(waiter, holder)| self.has_path(*holder, *waiter))

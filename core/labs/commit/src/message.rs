@@ -6,6 +6,9 @@
 //!
 //! A coordinator's *incarnation* distinguishes its runs: it is the boot time or, for a coordinator
 //! replicated by Raft, the term counted from zero and stored in a `Time`.
+//!
+//! In the escrow and counter protocols, one account's balance is divided among the shards, which
+//! pay withdrawals from it without coordinating. A shard's part of that balance is its *share*.
 
 use super::auditors::AuditResult;
 use super::escrow::{PeerCounters, ShareSummary};
@@ -47,7 +50,8 @@ pub struct Leg {
     /// Zero-based account index.
     pub account: u32,
     pub delta: i64,
-    /// The shard that the client believes to hold the account or, in a migration, the move.
+    /// The shard that the client believes to hold the account. In a migration, this instead marks
+    /// the leg as the account's departure from one shard or its arrival at another.
     pub location: AccountLocation,
 }
 
@@ -111,7 +115,7 @@ pub enum TransferOutcome {
     /// An account was locked, or was written after the start timestamp.
     Conflict = 1,
     InsufficientFunds = 2,
-    /// A participant timed out, or the attempt is stale.
+    /// A participant timed out, or has already seen this or a later attempt by the client.
     Expired = 3,
     /// The client timed out; the transfer may have committed.
     Unknown = 4,
@@ -202,8 +206,8 @@ pub enum Message {
         has_funds: bool,
     },
     QueryReadResult(AttemptId),
-    /// Gossip of the escrow and counter protocols, in which every shard holds a share of one
-    /// account: the state of the sender's share, and its grow-only counters for the recipient.
+    /// Gossip of the escrow and counter protocols: the state of the sender's share, and its running
+    /// totals of the funds withdrawn at, granted to and received from the recipient.
     Counters(Rc<(ShareSummary, PeerCounters)>),
     Raft(Rc<raft::Message<ReplicatedWal>>),
     /// Announces the sender as its group's leader, with the new incarnation.
@@ -319,8 +323,8 @@ impl Message {
     #[must_use]
     pub fn expects_reply(&self, protocol: Protocol) -> bool {
         match self {
-            // Aborts are never acknowledged. Nor is a parallel commit's decision, which
-            // participants can derive from the votes.
+            // Aborts are never acknowledged. Nor is any decision under parallel commits, where
+            // participants can derive it from the votes.
             Self::Decision { commit, .. } => *commit && protocol != Protocol::Parallel,
             Self::Transfer { .. }
             | Self::Prepare(_)
@@ -364,7 +368,8 @@ pub enum Timer {
     ClientTimeout {
         client_id: u32,
     },
-    /// A reply is overdue, or the commit wait has ended.
+    /// The coordinator's single timer per attempt. Depending on the attempt's phase, it triggers a
+    /// retransmission, an abort, or the normal end of commit wait.
     CoordinatorTimeout(AttemptId),
     /// A prepared participant has received no decision.
     InDoubt(AttemptId),
@@ -396,6 +401,7 @@ pub struct BankEvent {
     pub txn: AttemptId,
     pub kind: BankEventKind,
     pub messages: u32,
+    /// Log writes that had to reach the disk before the node could proceed.
     pub forced_writes: u32,
 }
 
@@ -434,6 +440,7 @@ pub enum BankEventKind {
     Prepared,
     /// A participant refused its branch for this reason.
     Rejected(TransferOutcome),
+    /// A prepared participant timed out waiting for the decision.
     InDoubt,
     /// The coordinator reached its final decision.
     Decided {
@@ -458,8 +465,8 @@ pub enum BankEventKind {
     /// The client's outcome, and the time since its first attempt.
     Completed(TransferOutcome, Duration),
     AuditStarted,
-    /// The audit found a commit so shortly after its read timestamp that, given the clock error,
-    /// the commit may have come first.
+    /// The audit found a commit just above its read timestamp. Given the clock error, that commit
+    /// may have preceded the audit, so the audit reads again at a later timestamp.
     AuditRestarted,
     AuditCompleted(Rc<AuditResult>),
     AuditFailed,

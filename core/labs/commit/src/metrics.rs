@@ -157,12 +157,15 @@ pub struct BankMetrics {
     /// Latency of committed transfers, including retries.
     pub(super) latency: Histogram,
     conflicts: u64,
+    /// Attempts that aborted for a reason that a retry may avoid, other than those counted apart.
     transient_aborts: u64,
+    /// Attempts that aborted because of insufficient funds or a missing account.
     permanent_aborts: u64,
     timeouts: u64,
     /// Attempts that reached a shard from which the account had migrated.
     misrouted: u64,
-    /// By migration client: whether its current attempt changes the account's shard.
+    /// For each client that migrates accounts, whether its current attempt has a destination other
+    /// than the account's present shard.
     migration_changes_shard: BTreeMap<u32, bool>,
     migrations: u64,
     pub(super) messages: u64,
@@ -296,7 +299,7 @@ impl BankMetrics {
             .then_some(group)
     }
 
-    /// Fills in lock events that the previous leader did not emit.
+    /// Adds the timeline steps for locks that the previous leader took or released without tracing.
     fn record_takeover(&mut self, takeover: &Rc<Takeover>, at: Time, seq: u32) {
         for timeline in &mut self.timelines {
             let txn = timeline.transfer.txn;
@@ -444,7 +447,8 @@ impl MetricsCollector for BankMetrics {
                 self.last_audit = Some(audit.clone());
             }
             BankEventKind::ShareChanged(summary) => {
-                // A grant is missing from the total between being sent and being received.
+                // A grant is missing from the total between being sent and being received. All share
+                // changes carry the same placeholder `txn`, so the two sides cancel out.
                 let before = self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
                 self.imbalance
                     .update(txn, at, |partial| partial.net_delta += before - summary.net_granted);

@@ -6,6 +6,7 @@
 //! forwarding address and redirects clients.
 //!
 //! A *leg* debits or credits one account, and a *branch* holds a transaction's legs on one shard.
+//! An *audit* sums all balances. A *planted bug* is a deliberate defect that a scenario enables.
 //!
 //! Invariant: two shards may both store an account while a migration commits, but at most one of
 //! the copies is unlocked.
@@ -18,7 +19,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 /// Prevents overflow when a planted locking bug doubles the money on each migration. A correct run
-/// never reaches it.
+/// never reaches this balance.
 const MAX_MIGRATED_BALANCE: i64 = 1 << 32;
 
 /// Where the client believes an account to be, or how it migrates. Shards are given by index.
@@ -103,7 +104,7 @@ fn with_delta(branch: &TxnBranch, delta: i64) -> Rc<TxnBranch> {
 
 impl DurableState {
     /// Applies the balance change, creating an incoming account or removing an outgoing one.
-    /// `sign` is 1 to apply the leg and -1 to undo it.
+    /// `sign` multiplies the balance change: 1 applies it and -1 reverses it.
     pub(super) fn apply_leg(&mut self, leg: &Leg, sign: i64, timestamp: u64) {
         if let AccountLocation::Incoming { .. } = leg.location {
             self.forwarding_shards.remove(&leg.account);
@@ -111,8 +112,8 @@ impl DurableState {
         }
         self.adjust_balance(leg.account, sign * leg.delta, timestamp);
         if let Some(to) = leg.destination() {
-            // `sum` is the shard's total balance. The leg has just emptied the account, so this
-            // subtracts zero, unless a planted bug let another transfer ignore the lock.
+            // The leg has just emptied the account, so this subtracts zero, unless a planted bug
+            // let another transfer ignore the lock.
             self.total_balance -= self.accounts.remove(&leg.account).map_or(0, |it| it.balance);
             self.forwarding_shards.insert(leg.account, to);
         }
@@ -154,7 +155,7 @@ impl DurableState {
 }
 
 impl BankNode {
-    /// Sends clients the forwarding addresses of the branch's migrated accounts.
+    /// Tells the client where each of the branch's accounts has gone, if it has left this shard.
     pub(super) fn redirect(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
         for leg in &*branch.legs {
             if let Some(to) = self.state.forwarding_shards.get(&leg.account).copied() {

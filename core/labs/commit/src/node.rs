@@ -34,10 +34,12 @@ pub struct BankNode {
     /// monotonic across crashes. If the node is replicated by Raft, a failover acts as a restart,
     /// and this is not a time but the leader's term, counted from zero.
     incarnation: Time,
-    /// Highest timestamp issued or seen in a vote.
+    /// Highest timestamp that this node has issued or seen in a vote; lost in a crash. It restarts
+    /// from `state.max_timestamp`, a logged upper bound that the oracle raises in batches.
     pub(super) last_timestamp: u64,
     /// Reads blocked on locks, by auditor.
     pub(super) pending_reads: BTreeMap<u32, PendingRead>,
+    /// Branches that wait for account locks on this shard.
     pub(super) waiters: Vec<LockWaiter>,
     /// Calvin: transfers received out of order, by their predecessor's sequence number.
     pub(super) reorder_buffer: BTreeMap<u64, Rc<SequencedTransfer>>,
@@ -47,7 +49,7 @@ pub struct BankNode {
     batch: Option<Vec<WalRecord>>,
     /// Parallel commits: prepare timestamps collected from other participants while in doubt.
     pub(super) recovery_votes: BTreeMap<AttemptId, BTreeMap<NodeId, u64>>,
-    /// Protocol messages sent since the last trace event.
+    /// Messages to other nodes, except for client traffic, since the last trace event.
     unreported_messages: u32,
     /// Forced writes since the last trace event.
     unreported_writes: u32,
@@ -190,6 +192,7 @@ impl BankNode {
         }
     }
 
+    /// Emits a trace event, which also reports the messages and forced writes since the last one.
     pub(super) fn emit(&mut self, txn: AttemptId, kind: BankEventKind, ctx: Ctx<'_, '_>) {
         let messages = core::mem::take(&mut self.unreported_messages);
         let forced_writes = core::mem::take(&mut self.unreported_writes);
@@ -302,6 +305,7 @@ impl BankNode {
         let Some(active) = self.active_transfers.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         for Participant { shard, .. } in active.participants {
+            // An abort has no commit timestamp, so 0 is a placeholder.
             self.send(shard, Message::Decision { txn, commit: false, commit_ts: 0 }, ctx);
         }
         self.respond(active.client, txn, reason, ctx);
@@ -344,7 +348,9 @@ impl BankNode {
             // Votes are durable and final, so collecting them again is safe.
             Protocol::Parallel => self.begin_two_phase(from, transfer, ctx),
             Protocol::Percolator => {
-                self.begin_percolator(from, transfer, incarnation == self.incarnation, ctx);
+                // For an attempt from before a restart, only the outcome is looked up.
+                let is_new = incarnation == self.incarnation;
+                self.begin_percolator(from, transfer, is_new, ctx);
             }
             // Had the earlier incarnation committed this attempt, the log would record it and
             // `try_begin` would have rejected it as a duplicate. Reporting failure is thus safe.
@@ -423,6 +429,7 @@ impl BankNode {
             Timer::CoordinatorTimeout(txn) => self.on_coordinator_timeout(txn, ctx),
             Timer::WakeWaiters => self.wake_next_waiter(ctx),
             Timer::Gossip => self.gossip(ctx),
+            // The remaining timers belong to clients or to the hosting Raft replica.
             Timer::NextTransfer { .. }
             | Timer::Retry { .. }
             | Timer::ClientTimeout { .. }
@@ -432,6 +439,7 @@ impl BankNode {
     }
 
     fn on_coordinator_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        // During commit wait, this timer signals the end of the wait and not a missing reply.
         if let Some(CoordinatorPhase::CommitWait(timestamp)) =
             self.active_transfers.get(&txn).map(|active| active.phase)
         {

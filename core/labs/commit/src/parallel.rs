@@ -13,7 +13,8 @@
 //!
 //! A transfer is this lab's transaction, and a branch is one participant's part of it. Votes reuse
 //! `TransferOutcome`: `Committed` means yes, and any other value, such as `Expired`, means no.
-//! `BankNode::active` holds the transfers that the node coordinates.
+//! A participant `has_confirmed` once it has voted yes, and its `min_commit_ts` is its prepare
+//! timestamp. `BankNode::active_transfers` holds the transfers that the node coordinates.
 
 use super::message::{AttemptId, BankEventKind, Message, Timer, TransferOutcome, TxnBranch};
 use super::node::{BankNode, Ctx};
@@ -133,6 +134,7 @@ impl BankNode {
         if outcome == TransferOutcome::Committed && !all_voted {
             return;
         }
+        // One no vote aborts the branch at once; a commit needs every other participant's yes.
         let timestamp = votes.values().copied().fold(self.state.logged_timestamp(txn), u64::max);
         if let Some(kind) =
             self.finish_branch(txn, (outcome == TransferOutcome::Committed, timestamp), ctx)

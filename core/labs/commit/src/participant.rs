@@ -8,6 +8,10 @@
 //! `state.outcomes` maps a finished transfer to its commit timestamp, or to `None` if it aborted.
 //! `Protocol::Parallel` is parallel commits, where a transfer is committed once every branch is
 //! prepared. `has_bug` tests for a planted bug, a deliberate mistake that the checkers must detect.
+//!
+//! A branch's `decider` is the node that knows the outcome: the coordinator or, under Percolator,
+//! the primary shard. `emit` records a trace event; `min_balance` in one is the lowest balance among
+//! the branch's accounts.
 
 use super::bugs::Bug;
 use super::message::{AttemptId, BankEventKind, Leg, Message, Timer, TransferOutcome, TxnBranch};
@@ -63,6 +67,7 @@ impl BankNode {
             return self.send_vote(from, txn, TransferOutcome::Committed, ctx);
         }
         if self.settings.protocol == Protocol::Parallel && self.state.outcomes.contains_key(&txn) {
+            // The attempt has already finished here, so repeat the vote.
             return self.on_vote_query(from, txn, ctx);
         }
         if self.wait_if_locked(from, branch, ctx) {
@@ -119,6 +124,7 @@ impl BankNode {
         let finish_event = self.finish_branch(txn, (commit, commit_ts), ctx);
         let was_prepared = finish_event.is_some();
         if commit && !was_prepared {
+            // A repeated commit is acknowledged only once the first one's record is durable.
             ctx.fence();
         } else if !was_prepared {
             // The abort may have overtaken the prepare, which must then be rejected.
@@ -153,6 +159,7 @@ impl BankNode {
     ) -> Option<BankEventKind> {
         let branch = self.state.prepared.get(&txn)?.branch.clone();
         ctx.cancel_timer(Timer::InDoubt(txn));
+        // Under parallel commits, an in-doubt shard collects the other shards' votes here.
         self.recovery_votes.remove(&txn);
         self.schedule_wakeup(ctx);
         let keeps_outcome = self.keeps_outcome(&branch, ctx);
@@ -182,6 +189,7 @@ impl BankNode {
             return self.query_participants(&branch, ctx);
         }
         if self.settings.protocol == Protocol::Calvin {
+            // Calvin has no votes: each shard derives the outcome from the shards' read results.
             ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
             self.request_missing_reads(txn, ctx);
             return self.emit(txn, BankEventKind::InDoubt, ctx);

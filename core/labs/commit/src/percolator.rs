@@ -29,8 +29,9 @@ enum Recipients {
 }
 
 impl BankNode {
-    /// `is_new` is false if the attempt may have begun before this coordinator restarted. The
-    /// coordinator then only asks the primary for the outcome.
+    /// Starts coordinating a transfer for the client `from`. `is_new` is false if the request is a
+    /// retransmission that this coordinator may have handled before it restarted. Having no log, it
+    /// then only asks the primary for the outcome.
     pub(super) fn begin_percolator(
         &mut self,
         from: NodeId,
@@ -40,10 +41,10 @@ impl BankNode {
     ) {
         let txn = transfer.txn;
         // A new transfer is divided among its shards later, once it has a start timestamp. An
-        // outcome query only needs to find the primary, so it passes 0 as the timestamp. `None`
-        // makes the first shard the primary.
+        // outcome query only needs to find the primary, so its timestamp is a placeholder. Without
+        // an explicit decider (the node that knows the outcome), the first shard takes that role.
         let participants =
-            if is_new { Vec::new() } else { self.split_by_shard(&transfer, None, 0) };
+            if is_new { Vec::new() } else { self.split_by_shard(&transfer, /* decider */ None, /* start_ts */ 0) };
         self.active_transfers.insert(
             txn,
             ActiveTransfer {
@@ -93,13 +94,14 @@ impl BankNode {
         let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::AwaitingStartTs => {
-                let participants = self.split_by_shard(&active.transfer.clone(), None, timestamp);
+                let participants = self.split_by_shard(&active.transfer.clone(), /* decider */ None, timestamp);
                 if let Some(active) = self.active_transfers.get_mut(&txn) {
                     active.participants = participants;
                 }
                 self.send_prepares(txn, ctx);
             }
-            // Ignore a duplicate of the start timestamp.
+            // The guard keeps a duplicated start timestamp from being taken for the commit
+            // timestamp. Under Percolator, `commit_at` calls `commit_percolator`.
             CoordinatorPhase::AwaitingCommitTs if purpose == TimestampPurpose::Commit => {
                 self.commit_at(txn, timestamp, ctx);
             }
@@ -137,6 +139,8 @@ impl BankNode {
         }
     }
 
+    /// Handles a shard's reply to a commit or an outcome query; `committed` is that shard's
+    /// outcome.
     pub(super) fn on_percolator_ack(
         &mut self,
         from: NodeId,
@@ -164,12 +168,14 @@ impl BankNode {
                 let outcome = if committed {
                     TransferOutcome::Committed
                 } else {
+                    // The transfer aborted; this outcome tells the client why.
                     TransferOutcome::CoordinatorRestarted
                 };
                 self.respond(client, txn, outcome, ctx);
                 ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
                 self.active_transfers.remove(&txn);
             }
+            // The primary's lock expired, and it aborted before the commit arrived.
             CoordinatorPhase::CommittingPrimary if is_primary => {
                 self.abort(txn, TransferOutcome::Expired, ctx);
             }
@@ -186,9 +192,11 @@ impl BankNode {
         // A known outcome is the commit timestamp, or `None` for an abort.
         let outcome = self.state.outcomes.get(&txn).copied();
         match outcome {
-            // Log a rollback so that a delayed prewrite cannot succeed.
+            // The primary never saw the transfer. Log a rollback and keep it in `outcomes`, so that
+            // a delayed prewrite cannot succeed.
             None => self.log_forced(WalRecord::Aborted { txn, keep_outcome: true }, ctx),
-            // Delay the reply until the logged outcome is durable.
+            // The fence holds back the reply until earlier writes, including the outcome, are
+            // durable.
             Some(_) => ctx.fence(),
         }
         let timestamp = outcome.flatten();

@@ -1,4 +1,5 @@
-//! Read-cost attribution. This lab has no key-value reads, so no message is attributed to one.
+//! Every lab must classify its messages for the messages-per-read metric. This lab has no key-value
+//! reads, so no message counts toward it.
 
 use super::{BankEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

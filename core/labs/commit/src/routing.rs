@@ -41,12 +41,14 @@ impl LeaderRouter {
             Effect::Fence => ctx.fence(),
             Effect::Trace(event) => ctx.trace(event),
             Effect::Halt => ctx.halt(),
+            // The commit protocols never emit these; they answer clients with messages.
             Effect::Reply { .. } | Effect::ReadDisk { .. } => {}
         }
     }
 
     pub(super) fn send(&mut self, to: NodeId, message: Message, ctx: Ctx<'_, '_>) {
         let Some(replicas) = self.settings.replicas(to) else { return ctx.send(to, message) };
+        // A message to the sender's own group stays here, since the sender is that group's leader.
         if replicas.contains(&ctx.id) {
             return ctx.send(ctx.id, message);
         }

@@ -62,7 +62,8 @@ impl BankNode {
     }
 
     fn activate_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, phase: CoordinatorPhase) {
-        // These serve other commit protocols. A saga has no in-doubt state and no timestamps.
+        // Other commit protocols name the node that in-doubt participants ask for the outcome, and
+        // a snapshot timestamp. A saga needs neither.
         let (decider, start_ts) = (None, 0);
         let steps = order_steps(self.split_by_shard(&transfer, decider, start_ts));
         self.active_transfers.insert(
@@ -101,7 +102,7 @@ impl BankNode {
 
     /// The saga, if `step` is its current step. `None` means that a reply for `step` is stale.
     fn saga_at_step(&self, step: SagaStepId) -> Option<&ActiveTransfer> {
-        let (txn, _) = step;
+        let (txn, _first_account) = step;
         let active = self.active_transfers.get(&txn)?;
         let (CoordinatorPhase::Executing { step_index: index, .. }
         | CoordinatorPhase::Compensating { step_index: index, .. }) = active.phase

@@ -1,9 +1,12 @@
-//! Calvin's sequencer (Thomson et al., 2012). It logs each transfer with a sequence number, the
-//! only write that a client waits for.
+//! Calvin's sequencer (Thomson et al., 2012). It logs each bank transfer with a sequence number.
+//! That log record is the only disk write that a client waits for.
 //!
 //! The sequencer decides no outcomes. It retransmits a transfer until every participant has logged
 //! the result. Calvin runs a sequencer per node and merges their batches by epoch; here there is
-//! one, and its disk does the batching.
+//! a single sequencer without epochs, which leaves any batching of log writes to its disk.
+//!
+//! The sequencer reuses the two-phase commit coordinator's types. `Timer::CoordinatorTimeout` is
+//! its retransmission timer.
 
 use super::coordinator::{ActiveTransfer, CoordinatorPhase};
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
@@ -20,7 +23,8 @@ pub struct SequencedTransfer {
     pub transfer: Rc<Transfer>,
     /// One-based position in the global order.
     pub sequence: u64,
-    /// Each participant with the sequence number of its previous transfer.
+    /// Each participating shard with the sequence number of its previous transfer, or 0. A shard
+    /// receives only its own transfers, so it needs this to detect a missing one.
     pub predecessors: Vec<(NodeId, u64)>,
     pub sequencer: NodeId,
 }
@@ -52,13 +56,15 @@ impl BankNode {
     /// Starts tracking a transfer. Calvin has no votes: `Voting` means that no outcome is known
     /// yet.
     pub(super) fn track_sequenced_transfer(&mut self, sequenced: &SequencedTransfer) {
-        let (transfer, from) = (sequenced.transfer.clone(), self.settings.client_node);
-        let participants = self.split_by_shard(&transfer, None, sequenced.sequence);
+        let (transfer, client) = (sequenced.transfer.clone(), self.settings.client_node);
+        // No node is named to resolve in-doubt outcomes, because each shard computes them itself.
+        let (decider, start_ts) = (None, sequenced.sequence);
+        let participants = self.split_by_shard(&transfer, decider, start_ts);
         self.active_transfers.insert(
             transfer.txn,
             ActiveTransfer {
                 transfer,
-                client: from,
+                client,
                 participants,
                 phase: CoordinatorPhase::Voting,
                 commit_ts: 0,
@@ -80,7 +86,7 @@ impl BankNode {
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
-    /// Responds to the client, at most once.
+    /// Tells the client the outcome, at most once. Only insufficient funds can abort a transfer.
     pub(super) fn report_outcome(&mut self, txn: AttemptId, commit: bool, ctx: Ctx<'_, '_>) {
         let Some(active) =
             self.active_transfers.get_mut(&txn).filter(|it| it.phase == CoordinatorPhase::Voting)
@@ -110,6 +116,7 @@ impl BankNode {
         }
         if active.participants.iter().all(|participant| participant.has_confirmed) {
             self.active_transfers.remove(&txn);
+            // Forget the debited shards' reports of whether they had sufficient funds.
             self.funds_checks.remove(&txn);
             ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
             self.append_to_wal(WalRecord::Ended(txn), ctx);
@@ -121,6 +128,7 @@ impl BankNode {
     pub(super) fn send_read_positions(&self, to: NodeId, audit: AttemptId, ctx: Ctx<'_, '_>) {
         let positions =
             self.settings.shards.iter().map(|shard| self.last_sequence_on(*shard)).collect();
+        // The fence holds back the message until this node's pending writes are durable.
         ctx.fence();
         ctx.send(to, Message::ReadPositions(audit, Rc::new(positions)));
     }

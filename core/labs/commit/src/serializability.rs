@@ -15,6 +15,8 @@
 //!
 //! A *leg* is a transfer's debit or credit of one account. A transfer is *partial* while only some
 //! of its legs are applied.
+//!
+//! An `AttemptId` identifies one attempt at a transfer; the checker treats each as a transaction.
 
 use super::display::txn_name;
 use super::invariants::FirstViolation;
@@ -50,7 +52,7 @@ struct PartialTxn {
     successors: BTreeMap<Successor, DependencyOrigin>,
     /// The first fully applied transfer that depends on this one.
     committed_successor: Option<AttemptId>,
-    /// Reported only if this transfer completes.
+    /// An anomaly that involves this transfer. It is reported only if all legs get applied.
     pending_anomaly: Option<String>,
 }
 
@@ -84,7 +86,7 @@ impl SerializabilityChecker {
         leg_count: usize,
     ) {
         let txn = event.txn;
-        // A migration changes no balance.
+        // Migrating an account to another shard changes no balance.
         if txn.is_migration() || self.exceeded_partial_limit || self.anomaly.is_some() {
             return;
         }
@@ -118,6 +120,8 @@ impl SerializabilityChecker {
         self.anomaly = anomaly.map(|description| (seq, description));
     }
 
+    /// Handles a write of `accounts` by `txn`: marks other transfers' prepared reads of them as
+    /// overwritten, removes its own, and reports a lost update if one of its own was overwritten.
     fn check_lost_update(&mut self, txn: AttemptId, accounts: &[u32]) -> Option<String> {
         let mut lost_update = None;
         self.reads.retain_mut(|read| {
@@ -132,7 +136,7 @@ impl SerializabilityChecker {
             read.txn != txn
         });
         let (other, account) = lost_update?;
-        // Messages number accounts from one.
+        // User-facing text numbers accounts from one.
         let (current, other, account) = (txn_name(txn), txn_name(other), account + 1);
         Some(format!(
             "{current} used a balance of account {account} that {other} had overwritten (lost \
@@ -141,6 +145,7 @@ impl SerializabilityChecker {
     }
 
     /// Records a write, making `txn` a successor of everything that precedes these accounts.
+    /// Returns the transfer's pending anomaly if this write completes it.
     fn apply(&mut self, txn: AttemptId, accounts: &[u32], leg_count: usize) -> Option<String> {
         let mut current = self.partials.remove(&txn).unwrap_or_default();
         self.logical_clock += 1;
@@ -159,6 +164,7 @@ impl SerializabilityChecker {
         current.applied_legs += accounts.len();
         let is_complete = current.applied_legs >= leg_count;
         for (other_txn, other) in self.partials.iter_mut() {
+            // `other` precedes `txn` through an earlier write of `txn` or through this one.
             let precedes_account =
                 |it: &u32| other.successors.contains_key(&Successor::Account(*it));
             let precedes_write = accounts.iter().any(precedes_account);
@@ -235,9 +241,11 @@ mod tests {
 
     const ACCOUNTS: u64 = 5;
 
-    /// The history checker is an independent oracle that builds the full dependency graph.
+    /// The history checker is an independent oracle that builds the full dependency graph. A return
+    /// time of `OPEN` (never returned) keeps it from ordering transactions by real time.
     #[test]
     fn agrees_with_history_checker() {
+        // Counts of non-serializable and serializable runs; both must be common.
         let mut verdict_counts = [0; 2];
         for seed in 0..3_000 {
             let mut rng = Rng::derive(seed, 0x7365);
@@ -291,7 +299,7 @@ mod tests {
                         AttemptId { client: txn_index as u32, attempt: 1 },
                         kind,
                     );
-                    checker.observe(0, &event, Vec::from([Leg::new(account, 1)]), sizes[txn_index]);
+                    checker.observe(/* seq */ 0, &event, Vec::from([Leg::new(account, 1)]), sizes[txn_index]);
                     if was_read {
                         break;
                     }
@@ -311,8 +319,8 @@ mod tests {
             let mut rng = Rng::derive(seed, 0x7361);
             let (mut checker, mut history) =
                 (SerializabilityChecker::default(), TxnHistory::default());
-            // Per saga: its account count and its steps in reverse order; true marks a
-            // compensation.
+            // Per saga: its leg count and a stack of (account, is compensation) steps. An aborted
+            // saga stops before its last leg and compensates the others.
             let mut sagas: Vec<(usize, Vec<(u32, bool)>)> = Vec::new();
             for index in 0..rng.between(2, 5) as u32 {
                 let (first, size) = (rng.below(ACCOUNTS), rng.between(2, 3));
@@ -363,7 +371,7 @@ mod tests {
                     AttemptId { client: txn_index as u32, attempt: 1 },
                     kind,
                 );
-                checker.observe(0, &event, Vec::from([Leg::new(account, 1)]), sagas[txn_index].0);
+                checker.observe(/* seq */ 0, &event, Vec::from([Leg::new(account, 1)]), sagas[txn_index].0);
             }
             let is_serializable = isolation::check(&history).allows("serializable");
             assert_eq!(checker.anomaly.is_none(), is_serializable, "{seed}: {:?}", checker.anomaly);

@@ -24,12 +24,14 @@ pub struct BankSettings {
     pub groups: Vec<Vec<NodeId>>,
     /// The node that hosts all clients.
     pub client_node: NodeId,
-    /// Initial balance of the first account, which the `escrow` and `counters` protocols share
-    /// among all shards.
+    /// Initial balance of the first account. Under the `escrow` and `counters` protocols, this is
+    /// the *shared account*: every transfer debits it, and any shard can execute that debit.
     pub initial_shared_balance: i64,
     /// Initial sum of all balances.
     pub initial_total: i64,
+    /// Timeout for requests between nodes, which is also the retransmission interval.
     pub timeout: Duration,
+    /// The planted bugs that the scenario enables.
     pub bugs: Rc<[Bug]>,
 }
 
@@ -67,7 +69,8 @@ impl BankSettings {
     #[must_use]
     pub fn shards_of(&self, legs: &[Leg]) -> Vec<NodeId> {
         let mut shards = Vec::new();
-        // Skip the first leg if it debits the shared account: it runs on the credited shard.
+        // With a shared account, the first leg is its debit. That adds no participant, because
+        // it runs on the shard of the credited account.
         for leg in legs.iter().skip(usize::from(self.protocol.has_shared_account())) {
             let shard = self.shard_of(leg);
             if !shards.contains(&shard) {

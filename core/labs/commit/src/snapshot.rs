@@ -1,8 +1,8 @@
 //! Snapshot reads of a shard's total balance.
 //!
-//! A read takes no locks but waits for those present on arrival, whose transfers may commit below
-//! its timestamp; later ones commit above it. A past state is reconstructed by subtracting newer
-//! commits from the current sum.
+//! A read takes no locks, but waits for the bank transfers that hold locks when it arrives, since
+//! they may commit below its timestamp. Transfers that prepare later commit above it. A past state
+//! is reconstructed by subtracting newer commits from the current sum.
 //!
 //! With clock-based timestamps a shard logs each new highest read timestamp, so that the commit
 //! timestamps it proposes stay above it after a crash. Production systems avoid that write with
@@ -24,7 +24,7 @@ pub const LATEST: u64 = u64::MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AuditRead {
     pub audit: AttemptId,
-    /// Inclusive.
+    /// The read sees commits up to and including this timestamp.
     pub read_ts: u64,
     /// Commits above `read_ts` and up to this limit may have completed before the audit began.
     pub uncertainty_limit: u64,
@@ -96,7 +96,7 @@ impl BankNode {
                 blockers.iter().any(|txn| state.prepared.contains_key(txn))
             };
             if !is_blocked {
-                // Hold the reply until pending log writes are durable.
+                // The fence delays the reply until this node's pending log writes are durable.
                 ctx.fence();
                 let reply = match state.subtotal(*query) {
                     Some(subtotal) => Message::Sum(Rc::new((*query, subtotal))),

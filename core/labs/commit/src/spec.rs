@@ -4,6 +4,8 @@
 //! The statement declares a *bank*: accounts spread over shards, with clients that transfer money
 //! between them and *auditors* that sum all balances. Accounts are numbered from 1. *Background*
 //! clients generate requests on their own, in addition to those that a scenario scripts.
+//!
+//! `reader.count(description, min, max)` parses an integer within those bounds.
 
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
@@ -108,7 +110,7 @@ pub struct Spec {
     /// Replication factor of each shard, the coordinator and the oracle.
     pub replicas: u32,
     pub timestamp_source: TimestampSource,
-    /// Audits read at a timestamp from the oracle or sequencer.
+    /// Audits read all shards at one timestamp, from `timestamp_source` or Calvin's sequencer.
     pub snapshot_reads: bool,
     pub auditors: u32,
     pub locking: LockPolicy,
@@ -119,13 +121,14 @@ pub struct Spec {
     pub initial_balance: i64,
     /// Number of background transfer clients.
     pub clients: u32,
-    /// Number of background clients that migrate accounts.
+    /// Number of background clients (`movers`) that move accounts from one shard to another.
     pub migration_clients: u32,
     /// Number of shards that a transfer touches, with one account on each. As a special case, 1
     /// means two accounts on the same shard.
     pub shards_per_txn: u32,
     /// Each transfer is coordinated by the first of its shards instead of a dedicated node.
     pub first_shard_coordinates: bool,
+    /// Each transfer is coordinated by the client that issues it.
     pub client_coordinates: bool,
     /// The background workload stops at this time.
     pub workload_end: Time,
@@ -195,8 +198,9 @@ impl Spec {
             TimestampSource::CommitWait(_) if !supports_timestamps => {
                 "`commit-wait` requires `two-phase` or `percolator`"
             }
-            // A commit waits out twice the clock error, plus the lead of another node's clock,
-            // which can be twice the error again.
+            // `max_offset` is the maximum error of any clock. A commit waits until its timestamp is
+            // certainly in the past, which takes twice that error. The timestamp may come from a
+            // clock that is ahead by twice the error again, so the wait can reach four times it.
             TimestampSource::CommitWait(max_offset) if max_offset.0 >= attempt_timeout.0 / 4 => {
                 "the timeout must exceed four times the `commit-wait` clock error"
             }
@@ -306,6 +310,7 @@ impl Spec {
             }
             return Ok(());
         }
+        // The remaining options are a count followed by a noun, as in `3 shards`.
         let noun = reader.peek_second().map_or("", |token| token.raw);
         match noun {
             "shard" | "shards" => {

@@ -28,6 +28,7 @@ pub struct TransferView {
     pub summary: String,
     /// Time until the last participant finished, or until now.
     pub duration: Duration,
+    /// When the decision to commit or abort was made.
     pub decided_at: Option<Duration>,
     pub lanes: Vec<ParticipantLane>,
 }
@@ -71,7 +72,8 @@ fn lane(
     // Under Calvin, a sequencer orders transfers, and shards execute them without voting.
     let is_sequenced =
         timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
-    // A lane contains a failover only if the new leader no longer held this transfer's locks.
+    // A participant may be a Raft group. Its failover is recorded among this transfer's steps only
+    // if the new leader no longer holds the transfer's locks, so the failover ends the interval.
     let until = applied_at.or(aborted_at).or(failover_at).unwrap_or_else(|| now.since(start));
     let lock_interval = prepared_at.map(|from| (from, until));
     let locked_for = lock_interval.map(|(from, until)| Duration(until.0.saturating_sub(from.0)));
@@ -152,6 +154,7 @@ impl TransferView {
         };
         Self {
             name: display::txn_name(timeline.transfer.txn),
+            // A leg is the debit or credit of one account.
             description: display::format_legs(&timeline.transfer.legs),
             state,
             summary,
@@ -180,8 +183,9 @@ impl BankView {
             (count, 0) => format!("Locked accounts: {count}."),
             (count, in_doubt) => format!("Locked accounts: {count}, of which {in_doubt} in doubt."),
         };
-        // In the escrow and counter protocols, all shards withdraw from a shared account 1.
-        // `unseen_withdrawals` is the amount that the least up-to-date shard has not heard of.
+        // The escrow and counter protocols have one account, shown as number 1, that all shards
+        // share. `unseen_withdrawals` is the amount that the least up-to-date shard has not heard
+        // of.
         match (&self.deadlock, self.shared_account) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
             (_, Some((balance, 0))) => {

@@ -20,7 +20,8 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let txn = transfer.txn;
-        // Two-phase commit takes no start timestamp.
+        // In-doubt participants ask the decider for the outcome. Two-phase commit takes no start
+        // timestamp.
         let (decider, start_ts) = (Some(ctx.id), 0);
         let participants = self.split_by_shard(&transfer, decider, start_ts);
         self.active_transfers.insert(
@@ -45,13 +46,17 @@ impl BankNode {
         if reply_before_logging {
             self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
         }
+        // The record adds the transfer to `unacked_commits`, and an `Ended` record removes it.
+        // Messages sent after this point are held back until the record is durable.
         self.log_forced(WalRecord::CommitDecision(txn, Rc::new((shards.clone(), timestamp))), ctx);
         if !reply_before_logging {
             self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
         }
         self.emit(txn, BankEventKind::Decided { commit: true }, ctx);
+        // From now on, this timer retransmits the decision.
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
         if self.has_bug(Bug::ForgetCommit) {
+            // Planted bug: drops the commit record before the participants acknowledge it.
             self.append_to_wal(WalRecord::Ended(txn), ctx);
         }
     }

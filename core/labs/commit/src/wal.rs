@@ -23,7 +23,7 @@ use shardlab_base::{NodeId, Time};
 pub(super) const HEADER_BYTES: u64 = 32;
 /// Modeled size of an account ID with an amount.
 pub(super) const ACCOUNT_BYTES: u64 = 12;
-/// Commits retained per shard, so that a snapshot read can reconstruct `sum` at an earlier time.
+/// Commits retained per shard, so that a snapshot read can reconstruct an earlier `total_balance`.
 const MAX_RECENT_COMMITS: usize = 512;
 // Values for the `sign` argument of `apply_legs`.
 const APPLY: i64 = 1;
@@ -77,7 +77,7 @@ pub struct DurableState {
     pub last_seen_attempt: BTreeMap<u32, u32>,
     /// Outcomes that other nodes may query: the commit timestamp, or `None` if aborted.
     pub outcomes: BTreeMap<AttemptId, Option<u64>>,
-    /// One entry for each account that a step touches.
+    /// Keyed by attempt and account, with an entry for each account that a step touches.
     pub saga_steps: BTreeMap<SagaStepId, SagaStepStatus>,
     /// Coordinator: the participants yet to acknowledge, and the commit timestamp.
     pub unacked_commits: BTreeMap<AttemptId, (Rc<[NodeId]>, u64)>,
@@ -85,12 +85,12 @@ pub struct DurableState {
     pub sagas: BTreeMap<AttemptId, SagaState>,
     /// Coordinator: highest attempt number begun for each client, to deduplicate requests.
     pub last_begun_attempt: BTreeMap<u32, u32>,
-    /// Upper bound on all timestamps issued, read at or committed here. Under Calvin, the last
-    /// known sequence number.
+    /// Upper bound on the timestamps that this node has issued, served a read at, or committed.
+    /// Calvin has no timestamps and stores the last known sequence number here instead.
     pub max_timestamp: u64,
     /// Number of times that a set of legs was applied or undone on this shard.
     pub write_count: u64,
-    /// Timestamp and change to `sum` of each recent commit.
+    /// Timestamp and change to `total_balance` of each recent commit.
     pub recent_commits: VecDeque<(u64, i64)>,
     /// Highest timestamp evicted from `recent_commits`.
     pub gc_horizon: u64,
@@ -114,8 +114,8 @@ pub struct WalEntry {
     pub record: WalRecord,
 }
 
-/// Hashes only the LSN. A node, or the Raft leader of a replicated one, writes each LSN once, so
-/// within a term the LSN identifies the record.
+/// Hashes only the LSN, which identifies the record: a node writes each LSN once or, if it is
+/// replicated by Raft, once per term.
 impl Hash for WalEntry {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.lsn);
@@ -155,6 +155,7 @@ pub enum WalRecord {
     Ended(AttemptId),
     /// The limit up to which the timestamp oracle may issue, or a shard's highest read timestamp.
     MaxTimestamp(u64),
+    /// The Calvin sequencer assigned a transfer its sequence number.
     Sequenced(Rc<SequencedTransfer>),
     /// A Calvin shard received its next transfer.
     Queued(Rc<SequencedTransfer>),
@@ -172,6 +173,7 @@ pub enum WalRecord {
 impl WalRecord {
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        // A participant ID is charged the same size as a leg.
         let entries = match self {
             Self::Prepared(prepared) => prepared.branch.legs.len(),
             Self::StepApplied(branch) | Self::StepCompensated(branch) => branch.legs.len(),
@@ -231,6 +233,8 @@ impl DurableState {
                 self.set_step_status(branch, SagaStepStatus::Applied);
             }
             WalRecord::StepCompensated(branch) => {
+                // A step without an entry never ran. The participant filters out duplicate
+                // compensations before logging, so an existing entry means `Applied`.
                 if self.saga_steps.contains_key(&branch.step_id()) {
                     self.apply_legs(&branch.legs, UNDO, NO_TIMESTAMP);
                 }

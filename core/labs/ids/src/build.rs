@@ -69,6 +69,7 @@ impl ClusterSyntax for Spec {
         Ok((spec, common))
     }
 
+    /// Checks the limit that this cluster shares with the scenario's other ID clusters.
     fn check_shared_limits<'s>(
         &'s self,
         reader: &mut Reader<'_, '_>,
@@ -84,6 +85,7 @@ impl ClusterSyntax for Spec {
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         match preceding {
             [] => spec::schemes().to_vec(),
+            // The scheme also follows a cluster name, as in `ids a: snowflake`.
             [name] if name.ends_with(':') => spec::schemes().to_vec(),
             // The `backwards` option sets what a generator does when its clock moves backwards.
             [.., "backwards"] => spec::regression_policies().to_vec(),

@@ -41,8 +41,9 @@ pub struct GeneratorNode {
     config: Rc<GeneratorConfig>,
     generator: IdGenerator,
     interval: Duration,
-    /// Requests so far. `fractional_request` carries the remainder, in units of 10^-12 requests.
+    /// Requests that have arrived so far.
     requested: u32,
+    /// The part of a request carried over to the next tick, out of `UNITS_PER_REQUEST`.
     fractional_request: u64,
     /// Requests waiting for the clock to advance; retried on the next tick.
     deferred: u32,
@@ -211,6 +212,7 @@ impl Machine for GeneratorNode {
         false
     }
 
+    /// The count is modeled as taking no space, so it never fills a size-limited disk.
     fn disk_bytes(_: &u32) -> u64 {
         0
     }
@@ -219,6 +221,7 @@ impl Machine for GeneratorNode {
         match *message {}
     }
 
+    /// The size that the simulated disk charges for writing the count.
     fn write_bytes(_: &IssuedCount) -> u64 {
         8
     }

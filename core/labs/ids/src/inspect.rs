@@ -52,13 +52,13 @@ pub struct GeneratorsView {
     pub last_ids: Vec<(String, String)>,
     /// IDs per leaf page.
     pub page_capacity: u32,
-    /// Fill factor in thousandths of at most `MAX_SAMPLED_LEAVES` evenly sampled leaves, in key
-    /// order.
+    /// The fill factor of each sampled leaf, in thousandths. At most `MAX_SAMPLED_LEAVES` leaves
+    /// are sampled, evenly and in key order.
     pub leaf_fill: Vec<u32>,
     pub leaf_count: u64,
     /// Number of leaf page splits.
     pub splits: u64,
-    /// Leaves touched per window of a thousand inserts, multiplied by one million.
+    /// Insert locality: distinct leaves written per 1,000 inserts, as fixed point in millionths.
     pub leaves_touched: u64,
 }
 

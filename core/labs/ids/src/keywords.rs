@@ -8,7 +8,7 @@ pub const STATEMENTS: &[KeywordDoc] = &[("ids", "a cluster of unique ID generato
 pub const EXAMPLES: &[KeywordDoc] =
     &[("ids", "ids      a: snowflake, 3 nodes, 1000/s each, 10000 ids")];
 
-/// Triggers for `when`.
+/// Events that a scenario can react to with a `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[
     ("exhausted", "a node exhausts its sequence numbers for the current millisecond"),
     (

@@ -110,6 +110,7 @@ impl MetricsCollector for IdMetrics {
             "out-of-order" => Number::count(sum(|metrics| metrics.out_of_order)),
             "refused" => Number::count(sum(|metrics| metrics.rejected)),
             "waits" => Number::count(sum(|metrics| metrics.deferred)),
+            // The fraction of IDs from which the generating node can be identified.
             "traceable" => Number::fraction(fraction_millionths(
                 sum(|metrics| metrics.ids_with_worker_id),
                 sum(|metrics| metrics.generated),

@@ -1,4 +1,5 @@
-//! Attributes network messages to the client reads that caused them. This lab sends no messages.
+//! Every lab must classify its messages, so that the runtime can attribute costs to client reads.
+//! The ID generator lab sends none: its `Message` is an empty enum.
 
 use super::{GeneratorEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

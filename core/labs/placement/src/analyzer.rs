@@ -24,6 +24,9 @@ use shardlab_placement::ring::HashSpace;
 use shardlab_placement::{HashedKey, NO_OWNER, NodeSpec, Placement, PlacementMap, Strategy};
 use shardlab_runtime::client::{NodeEvent, Reply};
 
+/// Weights are in hundredths, so this is a weight of 1.
+const DEFAULT_WEIGHT: u32 = 100;
+
 #[derive(Clone, Debug)]
 pub struct AnalyzerConfig {
     pub strategy: Rc<Strategy>,
@@ -43,7 +46,9 @@ pub struct PlacementAnalyzer {
     /// Current members and their weights.
     nodes: Vec<(NodeId, u32)>,
     placement: Rc<PlacementMap>,
+    /// The owner of each key, in key set order.
     owners: Rc<Vec<NodeId>>,
+    /// The same before the last change.
     previous_owners: Rc<Vec<NodeId>>,
     report: Option<Rc<PlacementReport>>,
     /// The next change while its keys are being placed; moves to `precomputed` when complete.
@@ -123,7 +128,7 @@ impl PlacementAnalyzer {
             precomputed: None,
         };
         let before = analyzer.owners.clone();
-        analyzer.publish_report(PlacementChange::Initial, &before, 0, ctx);
+        analyzer.publish_report(PlacementChange::Initial, &before, /* expected_moved_ppm */ 0, ctx);
         analyzer
     }
 
@@ -185,7 +190,7 @@ impl PlacementAnalyzer {
         let new_node = NodeId(self.names.len() as u32);
         let mut after_join = (*self.placement).clone();
         // The name is arbitrary; it only seeds the hypothetical node's hashes.
-        after_join.join(&NodeSpec { node: new_node, name: "one more", weight: 100 });
+        after_join.join(&NodeSpec { node: new_node, name: "one more", weight: DEFAULT_WEIGHT });
         let mut after_leave = (*self.placement).clone();
         if let Some((first, _)) = self.nodes.first().filter(|_| self.nodes.len() > 1) {
             after_leave.leave(*first);
@@ -206,7 +211,8 @@ impl PlacementAnalyzer {
         PlacementJob::after_change(placement, &self.config.keys, &self.owners).finish()
     }
 
-    /// `None` if the change reweights an unknown node, which is silently ignored.
+    /// Prepares a change on a copy of the state, without placing any keys yet. `None` if the change
+    /// reweights an unknown node, which is silently ignored.
     #[must_use]
     pub fn begin_change(&self, change: &PlacementChange) -> Option<PendingChange> {
         let mut next = PendingChange {
@@ -222,6 +228,7 @@ impl PlacementAnalyzer {
             (PlacementChange::Leave(name), PlacementMap::Jump(jump)) => {
                 jump.last_node().is_some_and(|node| self.name(node) == &**name)
             }
+            // `expected_movement` reads the flag only when a node leaves under jump hashing.
             _ => true,
         };
         next.expected_moved_ppm =
@@ -290,7 +297,7 @@ impl PlacementAnalyzer {
             .zip(shares)
             .map(|((node, weight), key_space_ppm)| NodeKeyLoad {
                 name: self.names[node.index()].clone(),
-                weight: if self.config.strategy.supports_weights() { *weight } else { 100 },
+                weight: if self.config.strategy.supports_weights() { *weight } else { DEFAULT_WEIGHT },
                 keys: counts[node.index()],
                 key_space_ppm,
             })
@@ -328,7 +335,7 @@ impl PlacementAnalyzer {
             distinct_keys: self.config.keys.distinct(),
             hottest_key_count: self.config.keys.max_frequency(),
             receiver_count: receivers.len() as u32,
-            // `UnhashedMetric` keeps the value out of the run's trace hash.
+            // Runs are compared by a hash of their trace events, which omits an `UnhashedMetric`.
             salted_fan_out: UnhashedMetric(self.salted_fan_out()),
         });
         self.report = Some(report.clone());
@@ -346,6 +353,7 @@ impl PlacementAnalyzer {
         let width = (ordered.len() as u64 * u64::from(self.config.scan_fraction) / 1_000_000).max(1)
             as usize;
         let width = width.min(ordered.len() - 1);
+        // Each query runs from one sampled key to the one `width` places later in key order.
         let (mut nodes_queried, mut queries) = (0, 0);
         for (from, to) in ordered.iter().zip(&ordered[width..]) {
             let (from, to) = (keys.key(*from as usize), keys.key(*to as usize));
@@ -416,6 +424,7 @@ pub struct PendingChange {
     names: Vec<Rc<str>>,
     nodes: Vec<(NodeId, u32)>,
     expected_moved_ppm: u32,
+    /// Places the keys on the changed map. Always set once `begin_change` has returned.
     job: Option<PlacementJob>,
 }
 

@@ -40,6 +40,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: false,
+    // Storage nodes are not simulated.
     has_machines: false,
     precomputes_placement: true,
     ..LabInfo::DEFAULT
@@ -117,8 +118,8 @@ impl ClusterSyntax for Spec {
         };
         reader.accept(",");
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
-        let is_simulated = false;
-        strategy::parse_options(reader, &mut common, is_simulated, |reader, _| {
+        let simulates_storage_nodes = false;
+        strategy::parse_options(reader, &mut common, simulates_storage_nodes, |reader, _| {
             spec.parse_option(reader)
         })?;
         Ok((spec, common))
@@ -128,6 +129,7 @@ impl ClusterSyntax for Spec {
 impl CommandHooks for Spec {}
 
 impl RequestHooks for Spec {
+    /// Returns true once the change is fully computed.
     fn precompute_request(
         analyzer: &mut Process,
         Request::ApplyChange(placement_change): &Request,
@@ -136,6 +138,7 @@ impl RequestHooks for Spec {
         analyzer.precompute_change(placement_change, budget)
     }
 
+    /// Keys placed so far, and keys in total.
     fn precompute_progress(analyzer: &Process) -> Option<(usize, usize)> {
         analyzer.pending_progress()
     }

@@ -38,6 +38,8 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
+    // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_fields,
         disk: inspect::describe_disk,

@@ -1,5 +1,6 @@
-//! Requests and trace events of the placement analyzer. It has no messages, timers or disk writes,
-//! so the types that the simulator requires for them are empty.
+//! Requests and trace events of the placement analyzer, which computes the node of every key and
+//! reports how many keys move after a change such as a join. It has no messages, timers or disk
+//! writes, so the types that the simulator requires for them are empty.
 //!
 //! `tagged!` implements `Hash` with fixed variant numbers, which keep trace hashes stable.
 

@@ -55,7 +55,8 @@ impl MetricsCollector for PlacementMetrics {
         (needs_keys && is_empty).then_some("no key was placed")
     }
 
-    // Analyzed nodes are not simulated, so they are looked up by name.
+    // A metric of the single node called `name`. The lab only computes where keys would go, so its
+    // nodes exist in the report and not in the simulator.
     fn object_metric(&self, metric: &str, name: &str) -> Option<Number> {
         let report = self.report.as_deref()?;
         let load = report.nodes.iter().find(|load| *load.name == *name)?;
@@ -86,7 +87,9 @@ impl MetricsCollector for PlacementMetrics {
                 DisplayUnit::Percent,
             ),
             "moved-keys" => (&|report| to_millionths(report.total_moved), DisplayUnit::Count),
-            // There is no theoretical value for explicitly directed moves.
+            // `expected-moved` is the fraction of keys that theory predicts to move. A prediction
+            // of zero although keys moved means that there is none, as for moves that the scenario
+            // orders explicitly. The metric is undefined if no cluster has a prediction.
             "expected-moved"
                 if max_of(&|report| {
                     i64::from(report.expected_total_moved_ppm > 0 || report.total_moved == 0)

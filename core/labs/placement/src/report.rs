@@ -75,7 +75,8 @@ pub struct PlacementReport {
     pub hottest_key_count: u64,
     /// Number of nodes that received keys in this change.
     pub receiver_count: u32,
-    /// If keys have a random prefix, the fan-out of a range query over their suffix.
+    /// For *salted* keys (a random prefix, then an ascending suffix like a timestamp) under range
+    /// partitioning: like `fan_out`, for queries that select a range of suffixes.
     pub salted_fan_out: UnhashedMetric,
 }
 

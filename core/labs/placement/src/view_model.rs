@@ -19,7 +19,7 @@ pub struct KeyMovement {
     pub label: String,
     /// Node names in display order.
     pub nodes: Vec<String>,
-    /// Source node, destination node and key count.
+    /// For each pair of nodes: the source, the destination and the number of keys moved.
     pub pairs: Vec<(String, String, u32)>,
 }
 

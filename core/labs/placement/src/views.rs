@@ -45,7 +45,7 @@ pub struct KeyRangeView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SampledKey {
     pub key: String,
-    /// Position on the 64-bit ring under the strategy's hash function.
+    /// The key's 64-bit hash: its position on the ring, or its XXH3 hash if there is no ring.
     pub position: u64,
     pub node: NodeId,
     /// The owner before the last change.
@@ -62,6 +62,7 @@ pub struct AnalysisView {
     pub bound: Option<u32>,
     /// Keys moved by the last change.
     pub moved: u32,
+    /// Keys moved by all changes so far.
     pub total_moved: u64,
     /// Theoretical fraction of keys moved by all changes so far, in millionths.
     pub total_expected: u64,
@@ -75,6 +76,7 @@ pub struct AnalysisView {
     pub spread: Number,
     /// Mean number of nodes per range query, in thousandths.
     pub fan_out: u32,
+    /// Size of the state needed to route a key, such as a ring or a lookup table.
     pub routing_bytes: u64,
     /// Ring tokens in position order; empty for other strategies.
     pub points: Vec<(u64, NodeId)>,
@@ -82,7 +84,7 @@ pub struct AnalysisView {
     pub slot_owners: Vec<NodeId>,
     /// In key order; empty unless range-partitioned.
     pub ranges: Vec<KeyRangeView>,
-    /// Key counts in 360 equal arcs of the ring.
+    /// Key counts in `DENSITY_BUCKETS` equal ranges of the hash space.
     pub density: Vec<u32>,
 }
 
@@ -104,7 +106,9 @@ pub const COLUMNS: [(&str, &str); 6] = [
     ("memory", "size of the routing state in bytes"),
 ];
 
-/// Scenario syntax of every strategy that accepts arbitrary keys.
+/// Scenario syntax of every strategy that accepts arbitrary keys. `skeleton` is hierarchical
+/// rendezvous hashing, `bounded` is consistent hashing with bounded loads, `slots` is Redis
+/// Cluster's scheme, and `logical` maps a fixed number of logical shards to nodes.
 pub const STRATEGIES: [&str; 13] = [
     "modulo",
     "ring, 150 vnodes",
@@ -121,7 +125,8 @@ pub const STRATEGIES: [&str; 13] = [
     "directory",
 ];
 
-/// The arguments of a `place` statement for each strategy.
+/// The arguments of a `place` statement for each strategy, such as `jump: jump, 4 nodes`. The part
+/// before the colon names the analysis after its strategy.
 #[must_use]
 pub fn place_arguments_per_strategy(nodes: usize) -> Vec<String> {
     let statement = |strategy: &str| {
@@ -141,7 +146,7 @@ fn analyzer(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<&PlacementAna
 pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
     let name = |index: u32| {
         // The index just past `report.nodes` denotes the removed node.
-        let node_name = report.nodes.get(index as usize).map(|node_name| &node_name.name);
+        let node_name = report.nodes.get(index as usize).map(|node| &node.name);
         node_name.or(report.removed_node.as_ref()).map_or_else(String::new, ToString::to_string)
     };
     report.moves.iter().map(|(from, to, count)| (name(*from), name(*to), *count)).collect()
@@ -244,7 +249,7 @@ pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) ->
         .collect()
 }
 
-/// Simulates a join and a leave on copies of the placement.
+/// Measures the `COLUMNS` of one analysis, trying a join and a leave on copies of its placement.
 #[must_use]
 pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<ComparisonRow> {
     let analyzer = analyzer(cluster)?;
@@ -260,7 +265,7 @@ pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Com
             number(load_cv, DisplayUnit::Ratio),
             number(i64::from(moved_on_join), DisplayUnit::Percent),
             number(i64::from(moved_on_leave), DisplayUnit::Percent),
-            // The fan-out is in thousandths.
+            // `Number` holds millionths; the fan-out is in thousandths and the size in whole bytes.
             number(i64::from(report.range_query_fan_out()) * 1_000, DisplayUnit::Ratio),
             number(report.routing_bytes as i64 * 1_000_000, DisplayUnit::Bytes),
         ],

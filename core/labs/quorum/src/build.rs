@@ -5,7 +5,7 @@
 //!
 //! `Layout` is the hash ring that assigns keys to replicas. `CommonConfig` holds the options that
 //! all labs (simulated systems) share. A node's `short_name` lacks the cluster prefix: `n1`, not
-//! `a.n1`.
+//! `a.n1`. An operation's *mode* is its `by` clause, which in this lab names a consistency level.
 
 use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::record::Record;
@@ -74,9 +74,13 @@ impl Capabilities for Spec {
         "quorum"
     }
 
+    /// Copies stored of each key that is loaded before the run starts.
+
     fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
         common.replicas
     }
+
+    /// CPU work of placing keys, which the runtime uses to reject oversized scenarios.
 
     fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
         Some(common.strategy.estimate_cost(common.nodes.into()))
@@ -114,6 +118,7 @@ impl Setup for Spec {
     fn coordinator(state: &QuorumCluster) -> NodeId {
         // The runtime wants one node to represent the cluster, normally its controller. There is
         // none here, so use the first node. This is unrelated to a request's coordinator.
+        // `NodeId::WORLD` is a placeholder that stands for no node.
         state.layout.nodes().next().unwrap_or(NodeId::WORLD)
     }
 
@@ -228,13 +233,14 @@ impl RequestHooks for Spec {
     }
 
     fn client_request(operation: &ClientOperation) -> Option<Request> {
+        let default_level = None;
         let request = match operation {
-            ClientOperation::Get(key) => Request::Get(key.clone(), None),
+            ClientOperation::Get(key) => Request::Get(key.clone(), default_level),
             ClientOperation::Put(key, value) => {
-                Request::Put(key.clone(), Box::new(value.clone()), None)
+                Request::Put(key.clone(), Box::new(value.clone()), default_level)
             }
             // Scans and operations with a `mode` (here, a consistency level) arrive as batches of
-            // one. Larger batches are unsupported.
+            // one. Any other batch is unsupported, which is reported by returning `None`.
             ClientOperation::Batch(ops, mode) => {
                 let [Op { kind, key, value, .. }] = &**ops else { return None };
                 if let (OpKind::Scan(count), None) = (kind, mode) {
@@ -279,6 +285,9 @@ impl InspectionHooks for Spec {
     fn badges(process: &Process) -> Vec<String> {
         inspect::badges(process)
     }
+
+    /// The ring as the page draws it: its tokens (`points`), and the fraction of it for which each
+    /// node is the first replica (`share`, in parts per million).
 
     fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
         let mut members = BTreeMap::new();

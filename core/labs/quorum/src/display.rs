@@ -234,6 +234,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             "tombstone-purged",
             format!("purges the tombstone of {}", record.key.text()),
         ),
+        // Deleted without a tombstone, which happens only under a deliberately planted bug.
         QuorumEvent::Removed(key) => {
             (TimelineLane::Network, "removed", format!("removes {}", key.text()))
         }

@@ -4,6 +4,7 @@
 //! `ClusterView::machine` returns a node's in-memory state, or `None` while the node is down.
 //! The `layout` is the hash ring, which gives each key its replicas; all other nodes are the key's
 //! `fallbacks`. A node is *rebuilding* while it fetches lost data from its peers.
+//! A *hint* is a write that one node holds for an unreachable replica, the hint's `target`.
 
 use super::display::{format_record, format_values, node_names};
 use super::node::{MERKLE_DEPTH, NodeConfig};
@@ -286,7 +287,7 @@ pub fn hints(cluster: ClusterView<'_, Process>) -> Vec<HintView> {
 #[must_use]
 pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffView>> {
     let node_config = node_config(cluster)?;
-    let (layout, grace) = (&node_config.layout, node_config.spec.gc_grace);
+    let (layout, tombstone_grace_period) = (&node_config.layout, node_config.spec.gc_grace);
     let nodes: Vec<NodeId> = layout.nodes().collect();
     let record_count: u64 =
         nodes.iter().filter_map(|node| records(cluster, *node)).map(CowMap::len).sum();
@@ -298,7 +299,7 @@ pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffV
         for record in records(cluster, node).into_iter().flat_map(CowMap::iter) {
             let replicas = layout.preference_list(&record.key).replicas;
             // Skip expired tombstones, as anti-entropy does.
-            let is_expired = record.is_expired_tombstone(grace, cluster.wall_clock(node));
+            let is_expired = record.is_expired_tombstone(tombstone_grace_period, cluster.wall_clock(node));
             if replicas.contains(&node) && replicas.contains(&peer) && !is_expired {
                 tree.add(record.key.position(), digest(&record.cells));
             }

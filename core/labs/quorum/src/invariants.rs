@@ -5,8 +5,9 @@
 //! than as holding.
 //!
 //! A *hint* is a write that a stand-in node keeps for an unreachable replica (hinted handoff). A
-//! key's `holders` are the nodes that store it. `required` is the quorum size R or W, and `copies`
-//! is the number of replicas that responded.
+//! key's `holders` are the nodes that store it, and a *copy* of a write is one node's stored
+//! instance of it. In events, `required` is the quorum size R or W, and the `copies` field counts
+//! the replicas that responded.
 
 mod disks;
 mod operations;
@@ -82,6 +83,7 @@ impl Invariant<Process> for QuorumInvariant {
         reported.map_or_else(String::new, |input| input.metrics.checker.summary(self))
     }
 
+    /// The trace sequence number of the event that exposed the first violation, if any.
     fn evidence(self, inputs: &[CheckInput<'_, NoMonitor, QuorumMetrics>]) -> Vec<u32> {
         let violations = inputs.iter().flat_map(|input| input.metrics.checker.violations());
         violations.filter(|it| it.invariant == self).map(|it| it.seq).take(1).collect()
@@ -125,6 +127,7 @@ pub struct QuorumChecker {
     coverage: InvariantCoverage,
     divergent_count: u64,
     violations: Vec<Violation>,
+    /// Includes the violations that `MAX_VIOLATIONS` kept out of `violations`.
     violation_count: u64,
 }
 
@@ -277,6 +280,7 @@ impl QuorumChecker {
                     pending.write_version = Some(*version);
                 }
             }
+            // The coordinator has applied a client's write.
             QuorumEvent::Coordinated(write) => self.on_coordinated(write, at, seq),
             QuorumEvent::WriteAcked { op, dot, copies, hints } => {
                 self.on_write_acked((node, *op), *dot, *copies, *hints, seq);
@@ -307,8 +311,8 @@ impl QuorumChecker {
                 });
             }
             QuorumEvent::HintsExpired { hint_ids } => {
-                // Only disk faults may destroy a write's last copy, so expiry can violate
-                // durability.
+                // An expired hint may have been the last copy of an acknowledged write. That is a
+                // violation, because only losses to disk faults are excused.
                 let is_expired = |hint_holder: NodeId, hint_id: u64| {
                     hint_holder == node && hint_ids.contains(&hint_id)
                 };
@@ -334,6 +338,7 @@ impl QuorumChecker {
                 self.update_divergence(key, at);
             }
             QuorumEvent::Booted(disk) => {
+                // Records that no client wrote were loaded by the scenario before the run.
                 self.register_preloaded(&disk.records, &disk.replicas);
                 self.on_boot(node, (&disk.records, &disk.hints), disk.wiped, at, seq);
             }

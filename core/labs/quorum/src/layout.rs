@@ -70,7 +70,8 @@ impl Layout {
         self.locations.get(&node).map_or(0, |location| location.region)
     }
 
-    /// The replicas and fallback nodes of `key`, clockwise from its position.
+    /// The replicas of `key`, clockwise from its position, and the fallback nodes that stand in
+    /// for unreachable replicas in a sloppy quorum.
     #[must_use]
     pub fn preference_list(&self, key: &Key) -> PreferenceList {
         let points = self.ring.points();

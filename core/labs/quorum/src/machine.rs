@@ -86,6 +86,7 @@ impl Machine for Process {
         }
     }
 
+    /// The part of `write` that reaches the disk if the node crashes in the middle of it.
     fn tear_write(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
             // A torn batch keeps a prefix. Single records are checksummed and therefore atomic.
@@ -101,12 +102,12 @@ impl Machine for Process {
         }
     }
 
-    /// A wiped disk lacks the initialization marker until its rebuild completes, whatever else is
-    /// written to it.
+    /// The state after a disk wipe. Only `Write::RebuildComplete` clears the `wiped` flag.
     fn wiped_disk(_: &Self::Config) -> Durable {
         Durable { wiped: true, ..Durable::default() }
     }
 
+    /// Corrupts a random record. Returns false if the disk has none.
     fn corrupt(durable: &mut Durable, rng: &mut Rng) -> bool {
         let records: Vec<&Record> = durable.records.iter().collect();
         if records.is_empty() {
@@ -127,6 +128,7 @@ impl Machine for Process {
         message.bytes()
     }
 
+    /// The number of items in the message, each of which costs simulated CPU time.
     fn message_entries(message: &Message) -> u64 {
         message.entry_count()
     }

@@ -5,6 +5,7 @@
 //! A `Cell` is one version of a key, `Cells` are its concurrent versions (siblings), and a `Record`
 //! is a key with its cells. A *hint* is a write that another node holds for an unreachable replica.
 //! A *ring position* is a key's hash. A node whose disk was wiped *rebuilds* it from its peers.
+//! A `Version` is a write's timestamp. R and W are the read and write quorum sizes.
 //!
 //! `tagged!` implements `Hash` with fixed variant tags, so that reordering variants does not change
 //! the hash of a run's trace, which tests pin.
@@ -286,7 +287,7 @@ impl Message {
             }
     }
 
-    /// Number of records that the receiver must process individually.
+    /// Number of records that the receiver must process individually; for a scan, its limit.
     #[must_use]
     pub fn entry_count(&self) -> u64 {
         match self {
@@ -385,10 +386,11 @@ pub enum Timer {
     LocalHintDurable {
         token: u32,
     },
+    /// Time to try delivering stored hints to their intended replicas.
     Handoff,
     AntiEntropy,
     TombstoneGc,
-    /// Retries a rebuild, or checks whether it is durable.
+    /// Repeats a wiped node's page requests, or checks whether the rebuilt data is durable.
     Rebuild,
     /// A client's next workload operation is due.
     NextOp,
@@ -466,7 +468,7 @@ pub enum QuorumEvent {
         copies: u32,
         hints: u32,
     },
-    /// Only these replicas, in the coordinator's region, counted toward the quorum.
+    /// The operation used a region-local consistency level, so only these replicas counted.
     LocalQuorumUsed {
         op: u32,
         replicas: Rc<[NodeId]>,

@@ -1,7 +1,10 @@
 //! Per-cluster metrics derived from trace events.
 //!
 //! Events also update `common.ledger`, the runtime's record of which nodes hold each key as a
-//! replica or a hint. The `missed-reads` metric counts stale reads.
+//! replica or a hint (a write kept for an unreachable replica, as in hinted handoff).
+//!
+//! The `checked-reads` metric counts the reads that were required to see the latest write, and
+//! `missed-reads` those of them that did not.
 
 use super::invariants::QuorumChecker;
 use super::message::{BootState, QuorumEvent, ReplicationReason};
@@ -20,9 +23,9 @@ pub struct QuorumMetrics {
     /// Most siblings returned by one read.
     pub max_siblings: u64,
     pub read_repairs: u64,
-    /// Keyed by holder and hint ID.
+    /// The data key of each undelivered hint, by the node that holds the hint and the hint's ID.
     pending_hints: BTreeMap<(NodeId, u64), Key>,
-    /// Process exits per node already reported to the checker.
+    /// The value of `common.process_exits`, each node's exit count, at the previous event.
     seen_exits: BTreeMap<NodeId, u32>,
     pub hints_stored: u64,
     pub hints_delivered: u64,
@@ -151,7 +154,8 @@ impl MetricsCollector for QuorumMetrics {
         }
     }
 
-    /// Explains why the run never exercised the metric `name`, if it did not.
+    /// Explains why the metric `name` is trivially zero, if the run did nothing that could have
+    /// raised it. An expectation on the metric would then hold vacuously.
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "missed-reads" => {

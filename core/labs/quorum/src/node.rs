@@ -1,8 +1,9 @@
 //! A storage node of the leaderless quorum store, which acts as both replica and coordinator.
 //!
 //! A `Record` is a key with its `Cells`: the sibling values and their causal context. A key's *ring
-//! position* is its hash. A *rebuild* refills a wiped disk from peers, page by page. An
-//! *incarnation* lasts from one boot of the node to its next crash.
+//! position* is its hash. A *rebuild* refills a wiped disk from peers, page by page; each page
+//! covers the keys between its `after` and `until` bounds. An *incarnation* lasts from one boot of
+//! the node to its next crash.
 //!
 //! Invariant: a node reports only durable state. A reply about a record with a pending disk write
 //! waits behind a fence: a barrier that delays a step's later effects until the disk has synced.
@@ -61,7 +62,7 @@ pub struct Node {
     writes_issued: u32,
     /// Sequence number of the latest write to each ring position; cleared once all are durable.
     unsynced: BTreeMap<u64, u32>,
-    /// The last token issued. Tokens match replies to the pending requests in the maps below.
+    /// The last token issued. A token is a request ID, not a ring token; it keys the maps below.
     last_token: u32,
     gets: BTreeMap<u32, PendingGet>,
     puts: BTreeMap<u32, PendingPut>,
@@ -123,6 +124,7 @@ impl Node {
             value_forwarded_at: BTreeMap::new(),
             gc_cursor: None,
         };
+        // Report the recovered state, with each record's replicas, in a trace event.
         let records: Vec<Record> = node.records.iter().cloned().collect();
         let hints: Vec<(u64, Record)> =
             node.hints.iter().map(|hint| (hint.id, hint.payload.clone())).collect();
@@ -231,6 +233,8 @@ impl Node {
                 ctx.send(from, Message::ReadReply { token, cells });
             }
             Message::ReadReply { token, cells } => self.on_read_reply(from, token, &cells, ctx),
+            // `Hint` asks this node to keep the record for `hint_target`; `Handoff` delivers such a
+            // hint to its target. `ConfirmTombstone` asks whether the sender may purge a tombstone.
             Message::Replicate { token, record, reason, hint_target } => match reason {
                 ReplicationReason::Hint => {
                     self.on_hint_request(from, token, hint_target, *record, ctx);

@@ -9,7 +9,7 @@ use shardlab_storage::{Item, Key, Keyed, Value, Version};
 /// One version of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Cell {
-    /// The writer's wall-clock timestamp; unchanged by retries.
+    /// The writer's wall-clock time and node ID (see `VERSION_NODE_BITS`); unchanged by retries.
     pub version: Version,
     /// A value or a tombstone.
     pub value: Value,

@@ -201,12 +201,14 @@ impl Router for QuorumRouter {
     type Process = Process;
     type Event = QuorumEvent;
     type Config = QuorumRouterConfig;
+    // Each request is a single operation; this store has no atomic batches.
     type Ops = [Op; 1];
     type Outcomes = [Outcome; 1];
     type Mode = ConsistencyLevel;
     type RouteState = QuorumRouteState;
 
     const MAX_IN_FLIGHT: usize = 256;
+    /// Operations beyond `MAX_IN_FLIGHT` are rejected rather than queued.
     const MAX_QUEUED: usize = 0;
 
     /// Returns the router and its first operation ID. IDs start at random, so that replies to an
@@ -240,6 +242,7 @@ impl Router for QuorumRouter {
                 ClientCommand::Execute([Op::put(key, *value)], level)
             }
             Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
+            // Meant for storage nodes, not for clients.
             Request::Repair => ClientCommand::Other,
         }
     }
@@ -395,6 +398,8 @@ impl Router for QuorumRouter {
             }
             Message::ScanReply { op, rows } => {
                 let scan = in_flight.get_mut(&op)?.route_state.scan.as_mut()?;
+                // A scan fetches rows in rounds. Ignore a reply to an earlier round; otherwise
+                // start the next round or complete the scan.
                 scan.add_response(&rows)?;
                 Some((op, scan.finish_round(&rows)))
             }

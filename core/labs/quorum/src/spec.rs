@@ -1,4 +1,7 @@
 //! Parses cluster options: `quorum 5 nodes, 3 replicas, read 2, write 2, sloppy`.
+//!
+//! The cluster is Dynamo-style. A *hint* is a write kept for an unreachable replica, and *siblings*
+//! are concurrent values of one key. A `Layout` maps keys to their replicas.
 
 use super::bugs::Bug;
 use super::layout::Layout;
@@ -36,11 +39,11 @@ pub struct Spec {
     pub anti_entropy_interval: Option<Duration>,
     /// Minimum tombstone lifetime.
     pub gc_grace: Duration,
-    /// Lifetime of hints that do not count toward a quorum.
+    /// Lifetime of hints. Ignored if `sloppy` is set; see `effective_hint_ttl`.
     pub hint_ttl: Duration,
-    /// Per node.
+    /// The most hints that one node stores.
     pub max_hints: u32,
-    /// How long a coordinator waits before suspecting a replica.
+    /// How long a coordinator waits for a replica before suspecting it is down (option `wait`).
     pub quorum_timeout: Duration,
 }
 
@@ -284,7 +287,7 @@ mod tests {
         );
         assert!(spec.hint_ttl < spec.gc_grace);
         assert_eq!(spec.quorum_timeout, Duration::millis(20));
-        let config = spec.node_config(Rc::new(Layout::new(&[], 3)), &[Bug::DropHints]);
+        let config = spec.node_config(Rc::new(Layout::new(&[], /* replicas */ 3)), &[Bug::DropHints]);
         assert_eq!((config.spec, &config.bugs[..]), (spec, &[Bug::DropHints][..]));
         assert_eq!(parse("5 nodes, no read-repair").map(|(spec, _)| spec.read_repair), Ok(false));
         let (defaults, _) = parse("4 copies, 5 nodes").expect("the options should parse");

@@ -4,8 +4,9 @@
 //! and `lww` replaces sibling values with last-write-wins.
 //!
 //! `TestCluster::new` takes a seed and a node count first; `put`, `get` and `delete` take a client
-//! index. A level of `None` uses the configured quorum. `Outcome::Unknown` is a timeout.
-//! `QuorumEvent::Coordinated` is traced when a node coordinates a write.
+//! index. A level of `None` uses the configured quorum, `Spec::read` or `Spec::write`, which is by
+//! default a majority of three replicas. `Outcome::Unknown` is a timeout.
+//! `QuorumEvent::Coordinated` is traced when a node takes a client's write and replicates it.
 
 mod deletes;
 mod hints;
@@ -54,7 +55,8 @@ impl TestCluster {
         let config = Rc::new(spec.node_config(layout.clone(), bugs));
         for node in 0..node_count {
             let config = Config::Node(config.clone());
-            world.add_node(u64::from(node), config, DiskProfile::default());
+            let rng_stream = u64::from(node);
+            world.add_node(rng_stream, config, DiskProfile::default());
         }
         for client in 0..2 {
             let router_config = QuorumRouterConfig {
@@ -325,6 +327,7 @@ fn client_versions_increase_when_clock_stalls_or_jumps_back() {
         cluster.run(Duration::seconds(1));
         let found = cluster.get_with_level(1, "x", Some(ConsistencyLevel::All));
         assert_eq!(found.as_deref(), Some("second"), "lww {lww}, skew {skew_micros}");
+        // Each of the three puts was coordinated exactly once.
         assert_eq!(cluster.count_events(|event| matches!(event, QuorumEvent::Coordinated(_))), 3);
     }
 }

@@ -1,4 +1,4 @@
-//! Owned, serializable data for this lab's UI.
+//! Owned, serializable data for the UI of the leaderless (quorum) replication lab.
 
 use crate::inspect;
 use alloc::vec::Vec;

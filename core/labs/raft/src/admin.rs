@@ -1,5 +1,8 @@
 //! Raft-specific scenario commands: `members n1 n2 n3, learners n4`, `transfer leader to n2`,
 //! `campaign n3` and `snapshot n1`.
+//!
+//! One name can denote several nodes: it may name a node group, rack or region, and a node name
+//! without a cluster prefix (`n1` rather than `a.n1`) matches in every cluster of the scenario.
 
 use super::replica::LeaderCommand;
 use super::{Config, Process, Request};
@@ -113,7 +116,8 @@ pub(super) fn resolve(
     }
 }
 
-/// Node names in the command's arguments, and whether each must denote a single node.
+/// The names in the command's arguments, and whether each must denote a single node. A transfer
+/// has one target, whereas a member list may name a whole group of nodes.
 pub(super) fn referenced_nodes(command: &RaftCommand) -> (Vec<&str>, bool) {
     match command {
         RaftCommand::Members { voters, learners } => {
@@ -125,6 +129,7 @@ pub(super) fn referenced_nodes(command: &RaftCommand) -> (Vec<&str>, bool) {
 }
 
 /// Whether a membership change restores the initial voters. `None` for other commands.
+/// `expand_name` returns the names of the nodes that a name denotes.
 pub(super) fn restores_initial_members(
     command: &RaftCommand,
     common: &CommonConfig,

@@ -122,14 +122,15 @@ impl Setup for Spec {
         members.learners = nodes.iter().copied().filter(|node| !members.is_voter(*node)).collect();
         let preloaded = builder.items(MAX_PRELOADED_KEYS).into();
         let state = RaftCluster { initial_voters: initial_voters.into(), preloaded };
-        let config = replica_config(self, &state, members, None, builder);
+        let config = replica_config(self, &state, members, /* join_as_voter */ None, builder);
         for node in nodes {
             builder.install(node, Config::Replica(config.clone()));
         }
         state
     }
 
-    /// Raft has no coordinator, so the first voter represents the cluster. `WORLD` means no node.
+    /// Raft has no coordinator, so the first voter represents the cluster. `NodeId::WORLD` is a
+    /// placeholder that is not the ID of any node.
     fn coordinator(state: &RaftCluster) -> NodeId {
         state.initial_voters.first().copied().unwrap_or(NodeId::WORLD)
     }
@@ -149,7 +150,8 @@ impl Setup for Spec {
     ) {
         match change {
             TopologyChange::Join(joining) => join(self, state, joining, builder),
-            // There is no placement map to change. Leave requests go to the replica itself.
+            // Raft has no weights or key ranges. For `Leave`, the runtime also sends the replica a
+            // request, which `admin_request` builds.
             TopologyChange::Leave(_)
             | TopologyChange::Weight { .. }
             | TopologyChange::Split(_)
@@ -174,7 +176,7 @@ impl Setup for Spec {
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         // Every replica holds every key, so the placement strategy is only a placeholder.
-        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(128)));
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(/* vnodes */ 128)));
         common
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
         spec.validate(reader)?;
@@ -197,6 +199,7 @@ impl ClusterSyntax for Spec {
 
     fn reference_sections() -> Vec<ReferenceSection> {
         let read_example = |(keyword, _)| {
+            // `within` is the bounded-staleness mode, which takes the bound as an argument.
             let bound = if keyword == "within" { " 500ms" } else { "" };
             format!("at 1s    c1: get x by {keyword}{bound}")
         };
@@ -233,12 +236,14 @@ impl CommandHooks for Spec {
         admin::command_request(command, cluster, node)
     }
 
-    /// The command's node arguments, and whether each must name exactly one node.
+    /// The names in the command's arguments, and true if each must be a single node rather than a
+    /// named set of nodes, such as a rack.
     fn referenced_nodes(command: &admin::RaftCommand) -> (Vec<&str>, bool) {
         admin::referenced_nodes(command)
     }
 
     /// For a membership change, whether it returns to the initial members; otherwise `None`.
+    /// `expand_name` lists the nodes of a named set.
     fn restores_initial_state(
         command: &admin::RaftCommand,
         common: &CommonConfig,

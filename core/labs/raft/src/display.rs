@@ -1,4 +1,7 @@
-//! Descriptions of messages, timers, requests and trace events.
+//! Descriptions of the Raft lab's messages, timers, requests and trace events.
+//!
+//! A `Request` is a command that the scenario gives directly to a node, whereas a `ClientRequest`
+//! travels from a client to a replica. A *lane* is a category of events on the page's timeline.
 
 use super::message::{ClientRequest, Message, OpKind, ReplicaEvent, Request, Timer};
 use super::replica::LeaderCommand;
@@ -79,7 +82,7 @@ pub fn request(request: &Request) -> String {
         Request::SetWorkload(Some(_)) => String::from("start workload"),
         Request::SetWorkload(None) => String::from("stop workload"),
         Request::Leave => String::from("leave"),
-        Request::Batch(ops, _) => {
+        Request::Batch(ops, _read_mode) => {
             let ops: Vec<String> = ops.iter().map(format_op).collect();
             ops.join(" and ")
         }
@@ -112,6 +115,8 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
             ),
         ),
         ReplicaEvent::CommandRejected(reason) => {
+            // The leader retries a command after `Transferring` or `Busy`, and reports those errors
+            // only once the command has timed out.
             let reason = match reason {
                 RaftError::Members(reason) => reason.message(),
                 RaftError::NotVoter => "the node is not a voter and cannot become leader",
@@ -159,6 +164,7 @@ pub fn timeline_marker(event: &ReplicaEvent) -> TimelineMarker {
         ReplicaEvent::Raft(raft::RaftEvent::Transferring { .. }) => {
             TimelineMarker::LabelledWithNode
         }
+        // Every event that a `when` statement can react to is notable enough for a marker.
         ReplicaEvent::Raft(event) if raft::display::event_keyword(event).is_some() => {
             TimelineMarker::LabelledWithNode
         }

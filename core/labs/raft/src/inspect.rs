@@ -55,12 +55,15 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
         | CommandGoal::Split(_)
         | CommandGoal::Merge(_)
         | CommandGoal::Move { .. } => return None,
+        // A Raft-specific command, such as a leadership transfer. `resolve` maps its node names to
+        // IDs, and returns `None` if it gives this cluster's leader nothing to execute.
         CommandGoal::Lab(lab_command) => {
             super::admin::resolve(lab_command.get::<Process>()?, cluster)?
         }
     };
-    // A Raft-specific command is pending while a member still holds it. Ignore removed replicas:
-    // the leader no longer contacts them, so they never learn that it was executed.
+    // A replica keeps such a command as its `pending_command` until it considers the command
+    // finished. Ignore removed replicas: the leader no longer contacts them, so they never learn
+    // that it was executed.
     let mut members = cluster.nodes().filter(|node| is_member(*node)).filter_map(replica);
     members.any(|member| member.pending_command() == Some(&command)).then(reason)
 }
@@ -102,8 +105,8 @@ pub struct ReplicaView {
     pub transferee: Option<NodeId>,
     pub snapshot_bytes_received: Option<u64>,
     pub key_count: u64,
-    /// The disk lost acknowledged writes. Until the leader readmits it under a new replica ID, the
-    /// replica neither votes nor counts towards a quorum.
+    /// The disk lost acknowledged writes. Until the leader readmits the replica as if it were a new
+    /// member, it neither votes nor counts towards a quorum.
     pub awaits_readmission: bool,
 }
 
@@ -192,7 +195,7 @@ pub struct ClientView {
     pub id: NodeId,
     /// The replica that receives the next request, if already chosen.
     pub target: Option<NodeId>,
-    /// Operations in flight or queued.
+    /// Requests in flight or queued. A batch of operations counts as one.
     pub pending_ops: u32,
 }
 

@@ -116,6 +116,7 @@ impl RaftMonitor {
         // `Some` only if the disk has acknowledged writes that it has not synced.
         let acknowledged = cluster.acked_unsynced_state(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
+        // An intact disk has the default `Corruption`. On any other, count what recovery keeps.
         let durable_index = match disk.corruption == Corruption::default() {
             true => self.checker.committed_prefix_end(disk),
             false => self.checker.committed_prefix_end(&disk.recover().durable),
@@ -141,7 +142,8 @@ impl RaftMonitor {
         // entries.
         let Some(term) = replica.raft().log().term(commit_index) else { return };
         let entry_id = raft::EntryId::new(commit_index, term);
-        // A node that lost data gets a new replica ID, and counts only if the membership has it.
+        // A node that loses its data gets a new replica ID. Its disk counts toward the quorum only
+        // if `members` lists the node under its current replica ID.
         let has_entry = |voter: NodeId| {
             cluster.durable(voter).is_some_and(|disk: &raft::Durable<Kv>| {
                 disk.replica == Some(members.replica_of(voter)) && disk.covers(entry_id)

@@ -1,9 +1,12 @@
 //! Scenario keywords of the Raft lab, with their help texts.
+//!
+//! In `OPTIONS` and `COMMANDS`, the text after the colon is a usage example.
 
 use shardlab_base::text::KeywordDoc;
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[("raft", "a key-value store replicated with Raft")];
+/// A sample declaration for each statement. `reads index` selects a mode from `READ_MODES`.
 
 pub const EXAMPLES: &[KeywordDoc] = &[("raft", "raft     5 nodes, reads index")];
 
@@ -77,6 +80,7 @@ pub const METRICS: &[KeywordDoc] = &[
     ("log", "peak log length on any node, in entries"),
     ("deduplicated", "duplicate commands skipped by deduplication, summed over all nodes"),
 ];
+/// Metrics whose values are durations rather than counts.
 
 pub const DURATION_METRICS: &[&str] = &["idle"];
 

@@ -32,7 +32,9 @@ pub struct Command {
     /// Sequence number within the session.
     pub seq: u32,
     pub ops: Rc<[Op]>,
+    /// Simulated size on the wire and in the log.
     bytes: u64,
+    /// Cached hash of the session, sequence number and operations.
     digest: u64,
 }
 
@@ -133,7 +135,8 @@ impl KvStore {
     pub fn scan(&mut self, from: &Key, count: u16) -> Outcome {
         // The store is not sharded: it owns every key, and no scan continues elsewhere.
         let (end_key, next_key, partitions) = (None, None, Vec::new());
-        let items = scan::scan_local(&mut self.items, (from, count), end_key, &|_| true);
+        let is_owned = |_: &Key| true;
+        let items = scan::scan_local(&mut self.items, (from, count), end_key, &is_owned);
         Outcome::Rows(ScanRows::new(from, items, next_key, partitions))
     }
 
@@ -262,7 +265,8 @@ mod tests {
     }
 
     fn apply_one(store: &mut KvStore, seq: u32, op: Op) -> ApplyResult {
-        store.apply(Index(u64::from(seq)), &Command::new(1, seq, Rc::new([op])), true)
+        let (session, deduplicate) = (1, true);
+        store.apply(Index(u64::from(seq)), &Command::new(session, seq, Rc::new([op])), deduplicate)
     }
 
     #[test]
@@ -308,7 +312,9 @@ mod tests {
             make_op(OpKind::Put, "x", text("1"), None),
             make_op(OpKind::Cas, "y", text("2"), text("0")),
         ]);
-        let ApplyResult::Executed(result) = store.apply(Index(1), &Command::new(1, 1, ops), true)
+        let (session, seq, deduplicate) = (1, 1, true);
+        let command = Command::new(session, seq, ops);
+        let ApplyResult::Executed(result) = store.apply(Index(1), &command, deduplicate)
         else {
             panic!("the command should execute")
         };

@@ -1,4 +1,5 @@
-//! The lab's `Machine`, which dispatches to a replica or a client.
+//! A simulated node of the Raft lab: either a replica or a client. The simulator drives it, and
+//! injects disk faults such as torn writes, through the `Machine` trait.
 
 use super::kv::Kv;
 use super::message::{Message, ReplicaEvent, Reply, Request, Timer};

@@ -19,7 +19,7 @@ pub enum Message {
     Raft(Rc<raft::Message<Kv>>),
     ClientRequest(Rc<ClientRequest>),
     ClientReply {
-        /// The client's operation number.
+        /// The `ClientRequest::op` of the request that this answers.
         op: u32,
         outcomes: CommandResult,
         /// The replica's applied index when it replied.
@@ -59,7 +59,7 @@ pub struct ClientRequest {
     pub ops: Rc<[Op]>,
     /// How a read is served, such as by ReadIndex or a lease. `None` if any operation writes.
     pub read_mode: Option<ReadMode>,
-    /// The replica must apply this index before serving the read.
+    /// The replica must have applied its log up to this index before it serves the read.
     pub min_index: Index,
 }
 
@@ -129,7 +129,8 @@ impl Message {
 pub enum Timer {
     /// A replica repeats its join or leave request.
     MembershipRetry,
-    /// A client's backoff has ended, so it sends its request again. Not counted as a retry.
+    /// A client's backoff has ended, so it sends its request again. Unlike a resend after
+    /// `Timeout`, this is not traced as a retry.
     Resend,
     /// The next operation of a client's workload is due.
     NextOperation,
@@ -201,7 +202,7 @@ pub enum ReplicaEvent {
     TooStale {
         op: u32,
     },
-    /// The leader could not execute a `Request::Admin` or another membership change.
+    /// The replica could not carry out a membership change, leader transfer or `Campaign`.
     CommandRejected(RaftError),
 }
 

@@ -8,7 +8,8 @@ use shardlab_runtime::client::Op;
 use shardlab_runtime::lab::MessageMutation;
 use shardlab_storage::{Item, Value};
 
-/// Returns the mutated message, or `None` if the mutation does not apply to it.
+/// Overwrites the message's Raft term, or the stored values that it carries, and copies all other
+/// fields. Returns `None` if the mutation does not apply to the message.
 #[must_use]
 pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> {
     match (mutation, message) {

@@ -19,7 +19,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
             Message::ClientRequest(request) => MessageRole::Request {
                 op: request.op,
                 is_read: request.read_mode.is_some(),
-                // A read through the log is committed as a write is.
+                // A read through the log is replicated like a write, so it is charged for that.
                 propagates: request.read_mode == Some(ReadMode::Log),
             },
             Message::ClientReply { op, .. } | Message::NotLeader { op, .. } => {
@@ -28,7 +28,8 @@ impl ReadAttribution<ReplicaEvent> for Process {
             Message::JoinRequest { .. } | Message::LeaveRequest => MessageRole::Other,
             Message::Raft(message) => match &message.body {
                 Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => MessageRole::Read,
-                // Numbered heartbeat rounds confirm leadership for ReadIndex reads.
+                // Heartbeat rounds confirm leadership for ReadIndex reads. Round 0 asks for no
+                // reply.
                 Body::Heartbeat { round: 1.., .. } => MessageRole::HeartbeatRound,
                 // An append is charged by the fraction of its entries that are reads.
                 Body::Append { entries, .. } => MessageRole::Weighted(read_share(entries)),
@@ -49,6 +50,8 @@ impl ReadAttribution<ReplicaEvent> for Process {
 
     fn timer_role(timer: Timer) -> TimerRole {
         match timer {
+            // Not a timeout: it signals a durable disk write. The messages sent then inherit the
+            // share of the event that caused the write.
             Timer::Raft(raft::Timer::Stored(_)) => TimerRole::WriteCompleted,
             Timer::Raft(raft::Timer::Heartbeat) => TimerRole::HeartbeatRound,
             Timer::Raft(_)

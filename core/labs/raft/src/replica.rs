@@ -2,11 +2,14 @@
 //!
 //! Writes go through the log. Reads follow the request's `ReadMode`:
 //!
-//! - `Log`, `Index` and `Follower` are linearizable without clock assumptions.
+//! - `Log` (through the log), `Index` (ReadIndex on the leader) and `Follower` (ReadIndex on any
+//!   replica) are linearizable without clock assumptions.
 //! - `Lease` is linearizable if clock drift is bounded.
 //! - `Within` bounds staleness if clocks are synchronized.
 //! - `Session` and `Monotonic` give per-client guarantees only.
 //! - `Local` can be arbitrarily stale.
+//!
+//! `ctx.run_embedded` calls into the Raft node and forwards its messages, timers and disk writes.
 
 mod membership;
 
@@ -70,6 +73,7 @@ pub enum LeaderCommand {
     Transfer(NodeId),
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(LeaderCommand {
     0 Members { voters, learners },
     1 Transfer(payload),
@@ -83,8 +87,8 @@ pub struct Replica {
     proposals: Vec<PendingProposal>,
     reads: Vec<PendingRead>,
     last_read_id: u64,
-    /// The command and its arrival time. A command that this node derived from a member's leave
-    /// request has `Time::NEVER` instead.
+    /// The command and its arrival time, from which it expires. A command derived from a member's
+    /// leave request has `Time::NEVER` instead, and does not expire.
     pending_command: Option<(LeaderCommand, Time)>,
     /// Nodes waiting to join, and whether as voters.
     join_requests: Vec<(NodeId, bool)>,
@@ -115,8 +119,8 @@ impl Embeds<raft::Node<Kv>> for crate::Process {
         NodeEvent::Lab(ReplicaEvent::Raft(event))
     }
 
-    /// `Embeds` wraps the Raft node's outputs in this process's types. The node receives no
-    /// requests of its own, so any reply will do.
+    /// Converts the Raft node's reply to this process's type. The replica calls the node's methods
+    /// instead of sending it requests, so the value is a placeholder.
     fn lift_reply(_: raft::machine::Reply) -> Self::Reply {
         Self::Reply::Accepted
     }
@@ -172,6 +176,7 @@ impl Replica {
     }
 
     pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+        // Everything up to `end_batch` in `process_ready` shares one disk write.
         self.raft_mut().begin_batch();
         match input {
             Input::Message { from, message } => self.handle_message(from, message, ctx),
@@ -389,6 +394,7 @@ impl Replica {
     ) {
         let is_duplicate = !matches!(applied, ApplyResult::Executed(_));
         let (ApplyResult::Executed(outcomes) | ApplyResult::Duplicate(outcomes)) = applied else {
+            // The command is stale: its session has already applied a later one.
             return;
         };
         let written = outcomes.iter().filter_map(|outcome| match outcome {
@@ -467,7 +473,7 @@ impl Replica {
     }
 }
 
-/// Packs the node ID and the low 32 bits of the incarnation number into a session ID.
+/// Packs a client's node ID and the low 32 bits of its incarnation number into a session ID.
 #[must_use]
 pub fn session_id(node: NodeId, incarnation: u64) -> ClientId {
     u64::from(node.0) << 32 | incarnation & 0xffff_ffff

@@ -33,6 +33,7 @@ pub struct RouterConfig {
 pub struct LeaderRouter {
     config: Rc<ClientConfig>,
     session: ClientId,
+    /// The replica that receives the next request; `None` picks one at random.
     target: Option<NodeId>,
     /// Log index of this client's last write: the lower bound for read-your-writes.
     last_write_index: Index,
@@ -52,7 +53,8 @@ pub struct PendingRequest {
 const REDIRECTS_PER_BACKOFF: u32 = 3;
 const REDIRECT_BACKOFF: Duration = Duration::millis(20);
 impl LeaderRouter {
-    /// The presumed leader.
+    /// The replica that receives the next request. After a read that needs no leader, it is merely
+    /// the random replica that was asked.
     #[must_use]
     pub fn presumed_leader(&self) -> Option<NodeId> {
         self.target
@@ -86,7 +88,8 @@ impl Router for LeaderRouter {
     const MAX_IN_FLIGHT: usize = 1;
     const MAX_QUEUED: usize = 256;
     const RESEND_TIMER: Option<Timer> = Some(Timer::Resend);
-    // Trace an operation's completion before reporting its result. Affects only the trace hash.
+    // Emit an operation's completion event before its reply. The order matters only because tests
+    // pin the hash of each run's event trace.
     const TRACE_BEFORE_REPLY: bool = true;
 
     fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
@@ -115,6 +118,7 @@ impl Router for LeaderRouter {
         }
     }
 
+    /// The second field of `Execute` is the read mode; `None` selects the configured default.
     fn client_command(request: Request) -> ClientCommand<Self> {
         match request {
             Request::Get(key) => ClientCommand::Execute([Op::get(key)].into(), None),
@@ -151,6 +155,7 @@ impl Router for LeaderRouter {
         let is_read_only = ops.iter().all(|op| op.kind.is_read());
         let read_mode = is_read_only.then(|| mode.unwrap_or(self.config.router.read_mode));
         let min_index = match read_mode {
+            // `Session` is read-your-writes.
             Some(ReadMode::Session) => self.last_write_index,
             Some(ReadMode::Monotonic) => self.last_seen_index.max(self.last_write_index),
             _ => Index(0),
@@ -196,6 +201,7 @@ impl Router for LeaderRouter {
                 self.target = hint.or_else(|| self.next_replica());
                 let retry_now =
                     hint.is_some() && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
+                // `Redirect` carries the delay, if any, before the request is resent.
                 Some((op, ResponseAction::Redirect((!retry_now).then_some(REDIRECT_BACKOFF))))
             }
             Message::Raft(_)

@@ -184,8 +184,8 @@ impl Spec {
     /// Rejects inconsistent combinations after all options are parsed.
     pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         match self.raft_config().validate() {
-            // Checked later by `is_lease_too_long`, since a later `bug long-lease` line may allow
-            // it.
+            // A later `bug long-lease` line may allow this lease, so it is checked separately, with
+            // `is_lease_too_long`.
             Ok(()) | Err(RaftConfigError::LeaseTooLong) => Ok(()),
             Err(error) => reader.fail(format!("invalid Raft configuration: {}", error.message())),
         }
@@ -253,6 +253,7 @@ impl Spec {
             preloaded,
             options: KvOptions {
                 deduplicate: !bugs.contains(&Bug::NoDedup),
+                // Client sessions form the deduplication table.
                 snapshot_sessions: !bugs.contains(&Bug::SnapshotOmitsSessions),
             },
             // Serve reads without confirming leadership with a quorum.

@@ -4,7 +4,8 @@
 pub enum Bug {
     /// A write is acknowledged before it is durable.
     EarlyAck,
-    /// Writes during a migration are not forwarded to the next owner, and cleanup ignores versions.
+    /// Writes during a migration are not forwarded to the next owner. The version comparison that
+    /// would later repair the missed writes is skipped too.
     NoForward,
     /// An owner drops a key on sending it, before the migration completes.
     DropEarly,

@@ -2,6 +2,9 @@
 //!
 //! The controller publishes the *cluster map*, which says which nodes own which keys, and works
 //! through a queue of topology *tasks*. A node's `short_name`, such as `n1`, omits its cluster.
+//!
+//! `Spec` holds the cluster's options from the scenario. `builder.install` adds a node without
+//! starting it, and `builder.preload` edits a node's disk directly, at any point in a run.
 
 use super::bugs::Bug;
 use super::controller::ControllerState;
@@ -59,6 +62,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     events: keywords::EVENTS,
     uses_placement: true,
     metrics: keywords::METRICS,
+    // Writes do not wait for replicas that are down, which must catch up later.
     acks_without_down_replicas: true,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
@@ -119,6 +123,7 @@ impl Setup for Spec {
             next_ownership: None,
             task: None,
             phase: MigrationPhase::Idle,
+            // The lowest timestamp that a write under this map may have.
             version_floor: 0,
         });
         let state = RingCluster { controller, cluster_map, bugs: Rc::new(bugs) };
@@ -135,6 +140,7 @@ impl Setup for Spec {
         state
     }
 
+    /// The node that holds the cluster map. It does not coordinate client requests.
     fn coordinator(state: &RingCluster) -> NodeId {
         state.controller
     }
@@ -159,8 +165,8 @@ impl Setup for Spec {
             }
             // This lab has no learners.
             TopologyChange::Join(_) => return,
-            // A running node is sent an `admin_request` and asks the controller itself. A node that
-            // is down cannot, so queue the task for it.
+            // For `Leave` and `Weight`, the runtime sends the node an `admin_request`, and the node
+            // asks the controller itself. A node that is down cannot, so queue the task for it.
             TopologyChange::Leave(short_name) => {
                 return submit_if_down(state, short_name, TopologyTask::Leave, builder);
             }
@@ -208,7 +214,8 @@ impl ClusterSyntax for Spec {
             return reader.fail(format!("unknown cluster type `{keyword}`"));
         };
         if strategy.is_load_dependent() {
-            // A placement analysis computes where keys go without simulating a cluster.
+            // Only consistent hashing with bounded loads (`bounded`) depends on load. A placement
+            // analysis computes where keys go without simulating a cluster.
             return reader.fail(String::from(
                 "`bounded` needs the load of every node, so it is only available as a placement \
                  analysis; use `place a: bounded, 10 nodes`",
@@ -238,6 +245,7 @@ impl RequestHooks for Spec {
         let request = match operation {
             ClientOperation::Get(key) => Request::Get(key.clone()),
             ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
+            // A scan arrives as a batch of one, with no `mode`. Other batches are unsupported.
             ClientOperation::Batch(ops, mode) => match (&**ops, mode) {
                 ([Op { kind: OpKind::Scan(count), key, .. }], None) => {
                     Request::Scan { from: key.clone(), count: *count }
@@ -301,6 +309,7 @@ fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Pr
     }
     let node = builder.register_node(short_name, Role::Storage);
     let initial_map = &state.cluster_map.ownership;
+    // The new node knows no members until it hears from the controller.
     let cluster_map = SharedClusterMap::new(ClusterMap::empty(
         initial_map.strategy(),
         initial_map.replication_factor(),

@@ -359,6 +359,8 @@ impl Controller {
             .get(&node)
             .is_none_or(|liveness| now.since(liveness.last_seen) > self.config.suspect_after)
     }
+    /// Marks `node` as alive. A member that was suspected, has restarted or has a new disk starts
+    /// catching up. `first_boot` is set only while an initial member has never restarted.
 
     fn record_heartbeat(
         &mut self,
@@ -369,8 +371,9 @@ impl Controller {
         ctx: &mut ProcessContext<'_>,
     ) {
         let liveness = self.liveness_mut(node, ctx.now);
-        // The map records incarnation 0 for an initial member, which matches any heartbeat with
-        // `first_boot` set. Comparing with the previous heartbeat detects a restart regardless.
+        // Incarnations are random, so the initial map cannot know them. It records 0, which
+        // `is_incarnation` matches to any heartbeat with `first_boot` set. The previous heartbeat
+        // has the real incarnation, so compare with that too.
         let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
         (liveness.last_seen, liveness.incarnation, liveness.disk_id) =
             (ctx.now, incarnation, disk_id);
@@ -405,9 +408,9 @@ impl Controller {
     fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
         let (node, before) = (member.node, cluster_map.ownership.member(member.node));
-        // Versions are wall-clock timestamps, raised to at least the current map's `version_floor`.
-        // A member that is not serving holds every write with a version below its `synced_until`,
-        // so its repair needs only the later ones.
+        // Each write's version is a wall-clock timestamp, raised to at least the current map's
+        // `version_floor`. A member that is not serving holds every write with a version below its
+        // `synced_until`, so its repair needs only the later ones.
         let mut version_floor = cluster_map.version_floor;
         if before.is_some_and(|before| before.disk_id != member.disk_id) {
             // A replaced or wiped disk lacks everything.
@@ -564,6 +567,7 @@ impl Controller {
             return;
         }
         // Returning members are either `ready` for repair or `waiting` for the `blockers`.
+        // Blockers are the nodes without which a repair cannot proceed.
         let recovery = readiness::plan_recovery(&cluster_map.ownership, &self.lost_nodes());
         self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
         if !recovery.waiting.is_empty() {

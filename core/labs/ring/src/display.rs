@@ -5,6 +5,9 @@
 //! nodes have adopted it. Once it has *settled*, former owners *offer* their keys to the new owners
 //! to confirm that they can drop them. Node weights are in hundredths.
 //!
+//! `Replace` removes a failed node and rebuilds its replicas on the others; it adds no new node.
+//! `Repair` brings recovered nodes up to date.
+//!
 //! The map assigns keys to nodes and is versioned by *epoch*. `Hello` registers a node with the
 //! controller. A `TimelineLane` is the row of the playback timeline to which an event belongs.
 
@@ -225,7 +228,7 @@ pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<(&'static str, Node
     })
 }
 
-/// Whether the event is marked on the playback timeline.
+/// Whether the playback timeline shows a labelled marker for the event (`Plain`) or none.
 #[must_use]
 pub fn marker(event: &RingEvent) -> TimelineMarker {
     match event {

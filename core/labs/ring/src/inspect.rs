@@ -1,10 +1,12 @@
 //! Builds view models from the state of a ring cluster.
 //!
 //! The controller publishes a `ClusterMap`, versioned by *epoch*, and runs one topology change (a
-//! *task*) at a time. While `Streaming`, keys are copied to their `next_ownership`. The new
-//! ownership then takes effect, and is `Draining` until all nodes have adopted it. A `TableEdit`
-//! splits, merges or reassigns a partition. A `CommandGoal` is a scenario command's intended
-//! result.
+//! *task*) at a time. The map's `ownership` holds the members and assigns keys to them. In the
+//! `Streaming` phase, keys are copied to their owners under `next_ownership`. That ownership then
+//! takes effect, and the phase is `Draining` until all nodes have adopted it.
+//!
+//! A `TableEdit` splits, merges or reassigns an entry of the partition table. A `CommandGoal` is a
+//! scenario command's intended result. A member is *suspected* if it appears to have failed.
 
 use super::build::RingCluster;
 use super::display::task_text;
@@ -63,6 +65,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
                 let names: Vec<String> = ids.map(|node| nodes.name(node)).collect();
                 if names.is_empty() { String::from("none") } else { names.join(", ") }
             };
+            // Pending nodes have not yet completed the current phase.
             lines.push(line("Waiting for", names(&mut controller.pending_nodes().iter().copied())));
             let suspects = cluster_map.ownership.members().iter();
             let suspects = suspects.filter(|m| m.status == RingMemberStatus::Suspected);
@@ -96,7 +99,8 @@ pub fn disk_summary(_: &Config, durable: &Durable) -> Option<String> {
     Some(pluralize(durable.disk.items.len(), "key"))
 }
 
-/// The controller's map, read from its disk if it is down.
+/// The controller's map. If the controller is down, this is the map on its disk, or the initial one
+/// from `state` if it has stored none.
 #[must_use]
 pub fn current_cluster_map<'w>(
     cluster: ClusterView<'w, Process>,
@@ -152,6 +156,7 @@ pub fn pending_reason(
             table_edit_for_goal(goal)
                 .is_some_and(|edit| cluster_map.ownership.edited(&edit).is_some())
         }
+        // `Lab` wraps the commands that are specific to other kinds of cluster.
         CommandGoal::Lab(_) => false,
     };
     if !is_pending {
@@ -208,7 +213,7 @@ fn table_edit_for_goal(goal: &CommandGoal) -> Option<TableEdit> {
 fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
     let nodes: Vec<NodeId> =
         cluster_map.ownership.members().iter().map(|member| member.node).collect();
-    // Computes all shares in one pass over the ring.
+    // Each member's share of the key space, in parts per million.
     let shares = cluster_map.ownership.placement().shares_ppm(&nodes);
     let mut members = BTreeMap::new();
     for (member, share) in cluster_map.ownership.members().iter().zip(shares) {
@@ -286,7 +291,7 @@ fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
             });
         }
     }
-    // Hide finished streams that only await the end of the phase.
+    // Hide finished streams: those with no unsent keys and no batch of keys in flight.
     streams.retain(|stream| {
         stream.remaining > 0
             || cluster

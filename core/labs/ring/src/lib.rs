@@ -3,9 +3,9 @@
 //! A controller owns the epoch-numbered cluster map. Storage nodes replicate writes and migrate
 //! keys; clients route by their cached map. A topology change takes three epochs:
 //!
-//! 1. Streaming: owners copy keys, and forward new writes, to the next owners.
-//! 2. Draining: the new map is active, and the controller waits for nodes to adopt it.
-//! 3. Settled: former owners verify and drop the keys that moved.
+//! 1. Streaming: current owners copy keys, and forward new writes, to the future owners.
+//! 2. Draining: the new map is active, and the controller waits until no node uses the old one.
+//! 3. Settled: former owners drop the keys that moved, once the new owners confirm their copies.
 //!
 //! A write is acknowledged once it is durable on every serving owner. Nodes adopt newer maps
 //! immediately and reject replication from older epochs, so no write is acknowledged under a map
@@ -14,7 +14,8 @@
 //! Limitations: the controller is a single machine rather than a consensus group, and reads query
 //! one owner, so they may be stale during a partition.
 //!
-//! Invariant: machines see only their inputs, never another machine, the simulator or the trace.
+//! Invariant: each node is a state machine (`Process`) that sees only its own inputs, never another
+//! node's state, the simulator or the trace.
 #![no_std]
 
 extern crate alloc;

@@ -1,7 +1,7 @@
 //! The `Machine` implementation, which dispatches to a storage node, the controller or a client.
 //!
-//! A failed disk write halts the process: the disk's state is unknown until the next start reads
-//! it.
+//! The storage node and the controller halt if a disk write fails: the disk's state is unknown
+//! until the next start reads it.
 
 use super::controller::{Controller, ControllerConfig, ControllerState};
 use super::message::{Batch, Message, Reply, Request, RingEvent, Timer, Write};
@@ -68,7 +68,8 @@ impl Disk {
     /// Fills the disk before the first start.
     pub fn preload(&mut self, batch: &Batch) {
         self.mark_initial_member();
-        self.items.bulk_insert(batch.items.iter().cloned(), |old, new| old.version < new.version);
+        let should_replace = |old: &Item, new: &Item| old.version < new.version;
+        self.items.bulk_insert(batch.items.iter().cloned(), should_replace);
     }
 }
 
@@ -94,6 +95,7 @@ impl Machine for Process {
 
     fn apply_write(durable: &mut Durable, write: Write) {
         match write {
+            // Written on the first boot or after damage. It sets the disk's ID and erases no items.
             Write::Format(id) => {
                 durable.disk.id = id;
                 (durable.disk.has_booted, durable.disk.corrupted) = (true, false);
@@ -161,6 +163,7 @@ impl Machine for Process {
         message.bytes()
     }
 
+    /// The number of items in the message, each of which costs simulated CPU time.
     fn message_entries(message: &Message) -> u64 {
         message.entry_count()
     }

@@ -29,7 +29,7 @@ pub struct Member {
     pub node: NodeId,
     /// Determines the node's ring tokens.
     pub name: Rc<str>,
-    /// In hundredths.
+    /// Relative share of the keys, in percent of a default node's.
     pub weight: u32,
     pub failure_domain: FailureDomain,
     pub status: RingMemberStatus,
@@ -79,7 +79,8 @@ pub struct OwnershipMap {
     replicas: usize,
     members: Vec<Member>,
     placement: Rc<PlacementMap>,
-    /// Stands in for `placement` in `Hash`. The members alone cannot, since join order matters.
+    /// A running hash of all joins, leaves and edits, which stands in for `placement` in `Hash`.
+    /// The members alone cannot, since placement may depend on the order of joins.
     history_hash: u64,
     /// Whether any member has an explicit rack or region.
     rack_aware: bool,
@@ -234,7 +235,8 @@ impl OwnershipMap {
         self.member(node).is_some_and(Member::serves)
     }
 
-    /// Owners per key, estimated from sample keys. Below `replicas` if too few nodes can own keys.
+    /// The effective replication factor, which is below `replicas` if too few nodes can own keys.
+    /// Estimated as the fewest owners that any of four arbitrary keys has.
     #[must_use]
     pub fn owners_per_key(&self) -> usize {
         let owners = |text| self.owners(&Key::new(text)).len();
@@ -354,7 +356,7 @@ pub enum TopologyTask {
         node: NodeId,
         weight: u32,
     },
-    /// Removes a failed node and re-replicates its data.
+    /// Removes a failed node and re-replicates its data among the others; no new node is added.
     Replace(NodeId),
     /// Brings returning members up to date.
     Repair,
@@ -389,7 +391,7 @@ pub enum MigrationPhase {
     Idle = 0,
     /// Current owners copy keys to the next owners.
     Streaming = 1,
-    /// The new map is active; nodes are confirming that they adopted it.
+    /// The new map is active, but former owners keep their keys until nodes confirm adopting it.
     Draining = 2,
     /// The change is complete; former owners may clean up.
     Settled = 3,

@@ -6,8 +6,9 @@
 //! receives a client's write *coordinates* it.
 //!
 //! A *task* is a topology change, such as a join, that the controller carries out in phases. First,
-//! the current owners *stream* keys to the next ones. Then, while *draining*, the new map is active
-//! and every node confirms that it has adopted it. Finally, former owners drop their copies.
+//! the current owners *stream* keys to the future owners. Then the new map takes effect, and the
+//! controller waits until no node uses the old one, which is called *draining*. Finally, former
+//! owners drop their copies.
 //!
 //! `tagged!` implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
@@ -34,8 +35,8 @@ pub struct Hello {
     pub failure_domain: FailureDomain,
     /// Random ID chosen at startup.
     pub incarnation: u64,
-    /// True only on an initial member's first boot, whose `incarnation` the initial map cannot
-    /// know. Without this flag, the controller would take that boot for a restart.
+    /// True only on the first boot of a node in the initial cluster map. The controller detects a
+    /// restart by a changed `incarnation`, but that map was made before the node chose one.
     pub first_boot: bool,
     /// Changes when the disk is wiped.
     pub disk_id: u64,
@@ -86,7 +87,7 @@ pub enum Message {
     },
     /// Storage node to controller. Boxed to keep `Message` small.
     Hello(Box<Hello>),
-    /// Storage node to controller.
+    /// Storage node to controller: asks for a topology change, such as the node's own departure.
     RequestTask(TopologyTask),
     /// Controller to storage node.
     Heartbeat {
@@ -165,7 +166,7 @@ const HEADER_BYTES: u64 = 40;
 pub(crate) const BATCH_KIND: &str = "batch";
 
 impl Message {
-    /// Simulated wire size.
+    /// Simulated wire size. A version or a message's fixed fields count as 8 bytes, an index as 4.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         HEADER_BYTES
@@ -277,6 +278,7 @@ pub enum Timer {
     Heartbeat,
     /// A storage node may need to repeat its registration.
     Hello,
+    /// A storage node resends its unacknowledged requests.
     Retransmit,
     /// A client's next workload operation is due.
     NextOp,
@@ -367,7 +369,7 @@ tagged!(RingEvent {
 
 #[derive(Clone, Debug)]
 pub enum Write {
-    /// Sets the disk ID.
+    /// Initializes an empty disk with this `disk_id`.
     Format(u64),
     Item(Rc<Item>),
     Batch(Rc<Batch>),
@@ -376,6 +378,7 @@ pub enum Write {
 }
 
 impl Write {
+    /// Simulated size on disk. A disk ID or a key deletion counts as 8 bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {

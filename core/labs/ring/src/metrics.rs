@@ -39,6 +39,7 @@ impl MetricsCollector for RingMetrics {
                 common.ledger.record_replica(node, item, at);
             }
             RingEvent::BatchStored(batch) => {
+                // A repair only brings returning members up to date; its keys are not "moved".
                 let is_migration = self.latest_task != Some(TopologyTask::Repair);
                 for item in &batch.items {
                     common.ledger.record_transfer(batch.from, node, item, is_migration, at);
@@ -54,6 +55,7 @@ impl MetricsCollector for RingMetrics {
             }
             RingEvent::TaskStarted(task) => {
                 if let TopologyTask::Join { node, .. } = task {
+                    // A joining node becomes a member only when the task completes.
                     common.membership.insert(*node, false);
                 }
                 if *task != TopologyTask::Repair {
@@ -72,6 +74,7 @@ impl MetricsCollector for RingMetrics {
                         self.leaves += 1;
                         common.membership.insert(*node, false);
                     }
+                    // `node` is a failed member that was removed and its data re-replicated.
                     TopologyTask::Replace(node) => {
                         common.membership.insert(*node, false);
                     }
@@ -91,6 +94,7 @@ impl MetricsCollector for RingMetrics {
         match name {
             "lost" => common.first_lost_seq,
             "unavailable" | "unavailable-time" => common.first_unavailable_seq,
+            // `load-cv` is the coefficient of variation of the nodes' load.
             "moved" | "moved-keys" | "moved-bytes" | "copied" | "joins" | "leaves" | "edits"
             | "balance" | "load-cv" => common.last_rebalance_seq,
             _ => None,

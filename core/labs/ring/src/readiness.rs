@@ -35,7 +35,8 @@ pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan
         || map.members().iter().filter(|member| member.status != RingMemberStatus::Serving);
     // A suspected member holds the only copy of a write if the key's other owners all stopped
     // serving first. That is possible only if at least `replicas` members, itself included, stopped
-    // no later. With one replica, members share no keys, so none needs another's writes.
+    // serving no later than it did. With one replica, members share no keys, so none needs
+    // another's writes.
     let may_have_served_last = |down: &&Member| {
         let stopped_no_later_count =
             not_serving().filter(|other| other.synced_until <= down.synced_until).count();
@@ -82,9 +83,9 @@ pub(super) fn blocking_nodes(
     let down: Vec<NodeId> =
         not_serving_before.iter().copied().filter(|node| !lost.contains(node)).collect();
     let down_count_after = not_serving(next).iter().filter(|node| !lost.contains(node)).count();
-    // With fewer non-serving members than replicas, every replica set has a serving one. Lost
-    // members count as non-serving in the old map: a key that one shared with a node that is down
-    // may survive only on that node.
+    // With fewer non-serving members than replicas, every key has a serving owner. The count for
+    // the old map includes lost members, because a key owned by a lost member and a `down` one may
+    // survive only on the latter.
     let every_key_has_serving_owner =
         not_serving_before.len() < map.owners_per_key() && down_count_after < next.owners_per_key();
     if down.is_empty() || every_key_has_serving_owner { Vec::new() } else { down }
@@ -109,7 +110,7 @@ mod tests {
             Member { status: *status, synced_until: *synced_until, ..member }
         };
         let members = (1..).zip(members).map(member).collect();
-        OwnershipMap::new(&Rc::new(Strategy::ring(16)), replicas, members)
+        OwnershipMap::new(&Rc::new(Strategy::ring(/* vnodes */ 16)), replicas, members)
     }
 
     fn nodes(numbers: &[u32]) -> Vec<NodeId> {
@@ -119,21 +120,21 @@ mod tests {
     #[test]
     fn any_outage_blocks_change_with_one_replica() {
         let all_serving = map(1, &[(Serving, 0), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&all_serving, &all_serving.without_member(NodeId(3)), &[]), []);
+        assert_eq!(blocking_nodes(&all_serving, &all_serving.without_member(NodeId(3)), /* lost */ &[]), []);
         let down = map(1, &[(Suspected, 5), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(3)), &[]), nodes(&[1]));
+        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(3)), /* lost */ &[]), nodes(&[1]));
         // A suspected node cannot leave, but it can be declared lost.
-        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(1)), &[]), nodes(&[1]));
+        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(1)), /* lost */ &[]), nodes(&[1]));
         assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(1)), &nodes(&[1])), []);
     }
 
     #[test]
     fn two_replicas_tolerate_one_outage() {
         let one_down = map(2, &[(Suspected, 5), (Serving, 0), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&one_down, &one_down.without_member(NodeId(4)), &[]), []);
+        assert_eq!(blocking_nodes(&one_down, &one_down.without_member(NodeId(4)), /* lost */ &[]), []);
         let two_down = map(2, &[(Suspected, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
         assert_eq!(
-            blocking_nodes(&two_down, &two_down.without_member(NodeId(4)), &[]),
+            blocking_nodes(&two_down, &two_down.without_member(NodeId(4)), /* lost */ &[]),
             nodes(&[1, 2])
         );
         // Keys of the lost n1 may survive on n2, which blocks unless it is also lost.
@@ -149,7 +150,7 @@ mod tests {
     fn target_map_needs_serving_owner() {
         let two_nodes = map(2, &[(Suspected, 5), (Serving, 0)]);
         assert_eq!(
-            blocking_nodes(&two_nodes, &two_nodes.without_member(NodeId(2)), &[]),
+            blocking_nodes(&two_nodes, &two_nodes.without_member(NodeId(2)), /* lost */ &[]),
             nodes(&[1])
         );
     }
@@ -159,18 +160,18 @@ mod tests {
         // n1 was suspected first, so it lacks the writes that n2 accepted alone.
         let stale_returned = map(2, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
         let expected = RecoveryPlan { ready: vec![], waiting: nodes(&[1]), blockers: nodes(&[2]) };
-        assert_eq!(plan_recovery(&stale_returned, &[]), expected);
+        assert_eq!(plan_recovery(&stale_returned, /* lost */ &[]), expected);
         let freshest_returned = map(2, &[(Suspected, 5), (CatchingUp, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&freshest_returned, &[]).ready, nodes(&[2]));
+        assert_eq!(plan_recovery(&freshest_returned, /* lost */ &[]).ready, nodes(&[2]));
         let both_returned = map(2, &[(CatchingUp, 5), (CatchingUp, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&both_returned, &[]).ready, nodes(&[1, 2]));
+        assert_eq!(plan_recovery(&both_returned, /* lost */ &[]).ready, nodes(&[1, 2]));
         // A node declared lost blocks nothing.
         assert_eq!(plan_recovery(&stale_returned, &nodes(&[2])).ready, nodes(&[1]));
         // With one replica, n2 has none of n1's keys.
         let one_replica = map(1, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&one_replica, &[]).ready, nodes(&[1]));
+        assert_eq!(plan_recovery(&one_replica, /* lost */ &[]).ready, nodes(&[1]));
         // With three, every key still has a serving owner to catch up from.
         let three_replicas = map(3, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
-        assert_eq!(plan_recovery(&three_replicas, &[]).ready, nodes(&[1]));
+        assert_eq!(plan_recovery(&three_replicas, /* lost */ &[]).ready, nodes(&[1]));
     }
 }

@@ -109,6 +109,7 @@ impl Router for RingRouter {
     type Config = RingRouterConfig;
     type Ops = [Op; 1];
     type Outcomes = [Outcome; 1];
+    /// Ring operations take no per-operation option, such as a consistency level.
     type Mode = ();
     type RouteState = RingRouteState;
 
@@ -131,10 +132,11 @@ impl Router for RingRouter {
     }
 
     fn client_command(request: Request) -> ClientCommand<Self> {
+        let mode = None;
         match request {
-            Request::Get(key) => ClientCommand::Execute([Op::get(key)], None),
-            Request::Scan { from, count } => ClientCommand::Execute([Op::scan(from, count)], None),
-            Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)], None),
+            Request::Get(key) => ClientCommand::Execute([Op::get(key)], mode),
+            Request::Scan { from, count } => ClientCommand::Execute([Op::scan(from, count)], mode),
+            Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)], mode),
             Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
             // Topology changes are not addressed to clients.
             Request::Leave | Request::Weight(_) | Request::Edit(_) | Request::Change(_) => {
@@ -145,9 +147,9 @@ impl Router for RingRouter {
 
     fn begin(
         &mut self,
-        _: u32,
+        _op_id: u32,
         [op]: &[Op; 1],
-        _: Option<()>,
+        _mode: Option<()>,
         _: &mut ProcessContext<'_>,
     ) -> RingRouteState {
         let item = |value: &Value| {
@@ -220,7 +222,7 @@ impl Router for RingRouter {
                 let scan = route.scan.as_mut().filter(|_| epoch == route.last_epoch)?;
                 if epoch != self.cluster_map.epoch {
                     // The map changed during this round, so repeat the round without delay.
-                    return Some((op, ResponseAction::Redirect(None)));
+                    return Some((op, ResponseAction::Redirect(/* backoff */ None)));
                 }
                 scan.add_response(&rows)?;
                 let complete = scan_targets(&self.cluster_map.ownership, &scan.from)

@@ -13,8 +13,9 @@ use shardlab_placement::range::Range;
 use shardlab_runtime::client::{ScanRows, scan};
 use shardlab_storage::{CowMap, Item, Key};
 
-/// The owner of the range containing `from`, or else all serving members. Empty if some key may
-/// have no serving owner, since the result would be incomplete.
+/// The nodes to ask for a scan that starts at key `from`: the owner of its range, or else all
+/// serving members. Empty if so many members are not serving that they could be all the owners of
+/// some key, since the result would be incomplete.
 pub(super) fn scan_targets(map: &OwnershipMap, from: &Key) -> Vec<NodeId> {
     if range_table(map, from).is_some() {
         return map.serving_owners(from).as_slice().iter().take(1).copied().collect();
@@ -24,8 +25,8 @@ pub(super) fn scan_targets(map: &OwnershipMap, from: &Key) -> Vec<NodeId> {
     if map.members().len() - serving.len() < map.owners_per_key() { serving } else { Vec::new() }
 }
 
-/// Scans the keys for which `me` is the first serving owner, up to the end of the range if there is
-/// one.
+/// Scans up to `count` keys, starting at `from`, for which the local node `me` is the first serving
+/// owner. Under range placement, the scan stops at the end of the range that contains `from`.
 pub(super) fn scan_local(
     map: &OwnershipMap,
     me: NodeId,

@@ -82,7 +82,7 @@ mod tests {
         assert!(matches!(spec.parse_option(&mut reader), Ok(false)));
         let config = spec.controller_config(SharedClusterMap::new(ClusterMap::empty(
             &Rc::new(Strategy::Modulo),
-            1,
+            /* replicas */ 1,
         )));
         assert_eq!(
             (config.heartbeat_interval, config.suspect_after),

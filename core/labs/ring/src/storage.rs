@@ -1,7 +1,8 @@
 //! A storage node: serves keys, replicates writes to the other owners and migrates data.
 //!
-//! `ctx.fence()` holds back later messages until all pending disk writes are durable. Before it
-//! drops keys that moved away, a node sends their owners an `Offer` of its versions; see `cleanup`.
+//! `ctx.fence()` holds back later messages until all pending disk writes are durable; `persist`
+//! does the same for its own write. Before it drops keys that moved away, a node sends their owners
+//! an `Offer` listing its versions, and the owners request those that they lack; see `cleanup`.
 //!
 //! The *controller* publishes the cluster map, whose version is its *epoch*. A node announces
 //! itself to the controller with `Hello`. A topology change has three phases: in `Streaming`, the
@@ -91,16 +92,18 @@ pub struct Storage {
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
     /// match.
     last_request_id: u32,
+    /// Outgoing migration streams, by destination. `fill_window` sends a stream's next batches.
     streams: BTreeMap<NodeId, Stream>,
     /// The last epoch whose phase this node reported as complete to the controller.
     reported_epoch: u32,
     /// Cached key counts by range start; cleared on each new epoch.
     range_sizes: BTreeMap<Rc<[u8]>, u32>,
+    /// Tracks which keys, by ring position, have a write that is not yet durable.
     unsynced: UnsyncedWrites,
     cleanup: CleanupState,
-    /// The node may have missed writes since this wall-clock time, in microseconds, so later
-    /// versions must be compared with the other owners. After a restart the start of the outage is
-    /// unknown, and zero selects all versions.
+    /// The node may have missed writes since this wall-clock time, in microseconds. Versions begin
+    /// with such a timestamp, and the later ones must be compared with the other owners' copies.
+    /// After a restart the start of the outage is unknown, and zero selects all versions.
     reconcile_from: Option<u64>,
 }
 
@@ -113,7 +116,7 @@ const HELLO_INTERVAL: Duration = Duration::millis(500);
 impl Storage {
     pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, ctx: &mut ProcessContext<'_>) -> Self {
         let first_boot = disk.id == INITIAL_DISK_ID && !disk.has_booted;
-        // An unformatted disk has ID 0.
+        // An unformatted disk has ID 0, and a founding member's disk has `INITIAL_DISK_ID`.
         let intact = disk.id != 0 && !disk.corrupted;
         let mut random_id = || ctx.rng.next_u64().max(INITIAL_DISK_ID + 1);
         let incarnation = random_id();
@@ -297,6 +300,7 @@ impl Storage {
                     self.fill_window(me, from, ctx);
                     self.report_phase_done(me, ctx);
                 } else {
+                    // Not part of a stream: the batch may hold keys requested after an `Offer`.
                     self.on_offer_batch_ack(from, request_id, ctx);
                 }
             }
@@ -311,6 +315,7 @@ impl Storage {
                 self.last_heartbeat = ctx.now;
                 let (incarnation, first_boot, disk_id) =
                     (self.incarnation, self.first_boot, self.disk_id);
+                // The controller resends its map if the acknowledged epoch is behind its own.
                 let local_epoch = self.cluster_map.epoch.min(epoch);
                 ctx.send(
                     from,
@@ -353,8 +358,8 @@ impl Storage {
         }
     }
 
-    /// Assigns a version above the stored one. Its timestamp is at least the map's `version_floor`,
-    /// so that a slow clock cannot make the write appear older than the map.
+    /// Assigns a version (timestamp and node ID) above the stored one. The map's `version_floor` is
+    /// the minimum timestamp, so a slow clock cannot date the write before the map was published.
     fn assign_version(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
         let existing = self.items.get(&item.key);
         let existing = existing.map_or(Version(0), |existing| existing.version);
@@ -542,7 +547,7 @@ impl Storage {
             TopologyTask::Weight { weight, .. } => {
                 map.member(me).is_some_and(|m| m.weight != *weight)
             }
-            // `edited` is `None` once the edit is invalid or would change nothing.
+            // An edit, here a range split, is finished once applying it fails or changes nothing.
             TopologyTask::Edit(edit) => map.edited(edit).is_some(),
             TopologyTask::Join { .. } | TopologyTask::Replace(_) | TopologyTask::Repair => false,
         });

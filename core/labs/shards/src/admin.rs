@@ -16,7 +16,7 @@ pub enum ShardAdminCommand {
     Cancel(Rc<str>),
     /// Bytes per second; `None` removes the limit.
     Throttle(Option<u64>),
-    /// Drains the named node, or undrains it if `drained` is false.
+    /// Marks the node to have its leaders and replicas moved away; `drained: false` unmarks it.
     Drain {
         node: Rc<str>,
         drained: bool,
@@ -28,7 +28,8 @@ pub fn parse_shard(target: &str) -> Option<ShardId> {
     target.strip_prefix('s')?.parse().ok().map(ShardId)
 }
 
-/// Resolves a shard name, index or key. Nonexistent shards are left for the controller to reject.
+/// Resolves a shard name (`s3`), index (`3`) or key. A number that is no valid index is taken as a
+/// key, whereas the name of a nonexistent shard is left for the controller to reject.
 pub fn resolve_shard(target: &str, initial_config: &Configuration) -> ShardId {
     let by_index = || {
         target.parse().ok().map(ShardId).filter(|shard| shard.index() < initial_config.owners.len())
@@ -81,7 +82,8 @@ impl ShardAdminCommand {
         };
         let is_range_sharded = initial_config.regions.is_some();
         Some(match is_range_sharded && parse_shard(target).is_none() {
-            // The shard ID is a placeholder: the controller resolves the key at apply time.
+            // Splits and merges change a key's shard, so the controller looks it up when it applies
+            // the command, replacing the placeholder `ShardId(0)`.
             true => ControllerCommand::ForKey(target.clone(), Rc::new(constructor(ShardId(0)))),
             false => constructor(resolve_shard(target, initial_config)),
         })

@@ -101,10 +101,12 @@ pub enum ApplyResult {
     OutgoingAborted {
         shard: ShardId,
         epoch: u32,
+        /// False if the source had not yet stopped serving the shard.
         resumes_serving: bool,
     },
     /// Verification failed on this final chunk; the copy restarts.
     ChecksumMismatch(Rc<MigrationChunk>),
+    /// The result of a read at a given MVCC timestamp.
     Read(Rc<SnapshotRead>),
     /// MVCC garbage collection ran.
     Collected {
@@ -169,6 +171,7 @@ impl Payload for ShardsApp {
     }
 
     fn state_bytes(state: &Rc<ReplicaState>) -> u64 {
+        // Epochs start at 1, so these are all the configurations.
         let configurations = state.controller.configs_after(0).iter().map(|it| it.bytes());
         state.store.bytes() + configurations.sum::<u64>()
     }
@@ -195,8 +198,8 @@ impl App for ShardsApp {
         let ReplicaState { controller, store } = Rc::make_mut(state);
         let to_controller_result = |command: &Rc<ControllerCommand>, result| match result {
             Ok(next) => ApplyResult::Configured(next),
-            // These are not reported as rejections: the command stays pending until the group has a
-            // leader, has already run, or was planned for an outdated configuration.
+            // These are not reported as rejections. In order: the command must wait until a joining
+            // group has a leader; it has already run; it was planned for an outdated configuration.
             Err(
                 ControllerError::GroupNotReady
                 | ControllerError::Duplicate
@@ -219,6 +222,7 @@ impl App for ShardsApp {
                 false => ApplyResult::NoOp,
             },
             ShardCommand::Client(request) => {
+                // `step` is set if the request is part of a cross-shard transaction.
                 let result = match (
                     &request.step,
                     request.timestamp.filter(|_| request.operation.kind.is_read()),
@@ -284,6 +288,7 @@ fn to_apply_result(result: Result<(ShardId, ExecResult), ShardId>) -> ApplyResul
         Ok((shard, ExecResult::Duplicate(outcome))) => {
             ApplyResult::Executed { shard, is_duplicate: true, outcome }
         }
+        // The client has since issued a later request.
         Ok((_, ExecResult::Stale)) => ApplyResult::NoOp,
         Ok((_, ExecResult::Locked(lock))) => ApplyResult::Locked(lock),
         Err(shard) => ApplyResult::NotServed(shard),

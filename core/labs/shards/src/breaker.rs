@@ -29,8 +29,9 @@ impl CircuitBreaker {
         *latest = now;
     }
 
-    /// Whether the router should fall back to the previous owners of the group's shards. True after
-    /// one timeout per replica or `threshold` timeouts, whichever is fewer, regardless of cooldown.
+    /// Whether the group seems to be down: true after one timeout per replica or `threshold`
+    /// timeouts, whichever is fewer, regardless of cooldown. The client then tries the previous
+    /// owners of the group's shards, which still serve them if a migration has not finished.
     pub(super) fn is_group_suspected(&self, group: &ReplicaGroup) -> bool {
         let limit = self.threshold.unwrap_or(u32::MAX).min(group.machines.len() as u32);
         self.timeouts.get(&group.id).is_some_and(|(count, _)| *count >= limit)

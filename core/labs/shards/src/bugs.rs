@@ -2,6 +2,9 @@
 //!
 //! The source and the target are the Raft groups between which a shard migrates. A region is a
 //! shard that holds a key range; a split moves its right half to a new region.
+//!
+//! The deduplication table keeps retried client requests from being applied twice. A region's
+//! maximum read timestamp keeps later writes from landing below a snapshot that was already read.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +23,7 @@ pub enum Bug {
     DeleteEarly = 4,
     /// A dual write is acknowledged before the target commits it.
     EarlyDualWriteAck = 5,
-    /// Cutover happens before the write stream is drained.
+    /// Cutover happens before the target has all writes made during the copy (the write stream).
     EarlyCutover = 6,
     /// A split drops the right half's deduplication table.
     SplitLosesDedup = 7,

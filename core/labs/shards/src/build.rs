@@ -47,7 +47,8 @@ use shardlab_storage::{Item, Key};
 
 const MAX_PRELOADED_KEYS: usize = 100_000;
 
-/// Upper bound on the time until the replicas of a wiped node may vote again.
+/// A replica that lost its disk may not vote until its Raft group *readmits* it. This bounds how
+/// long that takes.
 const MAX_READMISSION_TIME: Duration = Duration::seconds(8);
 
 #[derive(Clone, Debug)]
@@ -147,7 +148,7 @@ impl Setup for Spec {
         layout
     }
 
-    /// The node that represents the cluster to the runtime; unrelated to transactions.
+    /// The node that the runtime credits with cluster-wide events; not a transaction coordinator.
     fn coordinator(layout: &ClusterLayout) -> NodeId {
         layout.controllers.first().copied().unwrap_or(NodeId::WORLD)
     }
@@ -220,6 +221,7 @@ impl Setup for Spec {
             initial_config,
             breaker_threshold: self.breaker_threshold,
             read_staleness: self.read_staleness,
+            // The share of workload puts, per million, that become two-key transactions.
             txn_ppm: self.txn_ppm,
         };
         let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
@@ -296,7 +298,8 @@ impl CommandHooks for Spec {
             .then(|| Request::Controller { id: command_id, command: Rc::new(controller_command) })
     }
 
-    /// The command's node arguments, and whether each name must resolve to exactly one node.
+    /// The node names in the command's arguments. A name may match several nodes, as that of a rack
+    /// does; the flag is true if the command forbids that.
     fn referenced_nodes(command: &ShardAdminCommand) -> (Vec<&str>, bool) {
         match command {
             ShardAdminCommand::Drain { node: name, .. } => (Vec::from([&**name]), true),
@@ -354,7 +357,8 @@ impl RequestHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
-    /// The name `leader` resolves to the node that leads the most groups.
+    /// The number of data groups that the node leads. In a scenario, the name `leader` means the
+    /// node with the highest rank.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Server(server) = process else { return None };
         Some(server.data_groups_led()).filter(|count| *count > 0)
@@ -450,6 +454,7 @@ fn failure_domains(builder: &Builder<'_, Process>) -> FailureDomains {
 }
 
 impl Spec {
+    /// Computes the initial configuration. `items` are the preloaded keys and values.
     #[must_use]
     pub fn layout(
         &self,
@@ -477,9 +482,10 @@ impl Spec {
         for number in 1..=self.groups {
             let slots = (number - 1) * self.replicas..number * self.replicas;
             let load = |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
+            let preferred_node = None;
             let machines = match failure_domains.0.is_empty() {
                 true => slots.map(|slot| machines[slot as usize % machines.len()]).collect(),
-                false => failure_domains.place_replicas(slots.len(), machines, None, &load).into(),
+                false => failure_domains.place_replicas(slots.len(), machines, preferred_node, &load).into(),
             };
             // Capacity is a relative weight in percent.
             groups.push(ReplicaGroup {

@@ -29,7 +29,7 @@ use shardlab_storage::{Item, Key};
 pub struct CopyCursor {
     /// Number of completed rounds.
     pub round: u32,
-    /// Lowest version that this round copies.
+    /// Lowest shard version whose write this round copies; between rounds, that of the next one.
     pub from_version: u64,
     /// Shard version at the start of the round.
     pub to_version: u64,
@@ -42,7 +42,9 @@ pub struct CopyCursor {
 impl Hash for CopyCursor {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.round, self.from_version, self.to_version, &self.last_key).hash(state);
-        // Here and in `MigrationChunk`, unused optional fields do not affect trace hashes.
+        // Tests pin the hashes of whole traces. Skipping optional fields at their defaults, here
+        // and in `MigrationChunk`, keeps those hashes unchanged for runs that do not use the
+        // fields.
         if self.next_client > 0 {
             self.next_client.hash(state);
         }
@@ -56,8 +58,9 @@ impl CopyCursor {
         self.last_key.is_none() && self.from_version > data.version()
     }
 
-    /// Whether the chunk continues the copy without a gap, although dual writes may have advanced
-    /// this cursor past the chunk's `start`. They do so only between rounds.
+    /// Whether the chunk continues the copy without a gap even if its `start` differs from this
+    /// cursor. Between rounds, dual writes may advance `from_version` while the chunk is in flight.
+    /// The chunk still fits if that version lies within the range that it covers.
     #[must_use]
     pub fn can_continue_with(&self, chunk: &MigrationChunk) -> bool {
         let between_rounds =
@@ -88,13 +91,14 @@ pub struct MigrationChunk {
     pub epoch: u32,
     pub from: GroupId,
     pub to: GroupId,
-    /// Cursor that the target must have for this chunk to apply.
+    /// Cursor that the target must have for this chunk to apply, but see `can_continue_with`.
     pub start: CopyCursor,
     /// Cursor after applying this chunk.
     pub end: CopyCursor,
     /// Versions of one key are adjacent.
     pub items: Rc<[Item]>,
-    /// Commit timestamps of those `items` that transactions wrote.
+    /// Commit timestamps of those `items` that transactions wrote. Such a version is *backdated*:
+    /// it is visible from its commit timestamp, which precedes the timestamp in its version number.
     pub txn_commit_timestamps: Vec<BackdatedVersion>,
     /// Client state sent ahead, in a chunk of its own, because it is too large for `handoff`.
     pub clients: Option<Rc<ClientStates>>,
@@ -112,6 +116,7 @@ pub struct MigrationChunk {
 }
 
 impl MigrationChunk {
+    /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         const HEADER_BYTES: u64 = 16;
@@ -125,8 +130,9 @@ impl MigrationChunk {
             + self.handoff.as_ref().map_or(0, |handoff| handoff.bytes())
     }
 
-    /// Drops client state already sent. If the rest exceeds `max_bytes`, returns a chunk with only
-    /// the next batch of clients.
+    /// Removes from `handoff` the client state that was already sent. If the rest exceeds
+    /// `max_bytes`, returns instead a chunk with only the next batch of clients. That chunk
+    /// advances only `next_client`, so the items and the handoff follow in a later one.
     #[must_use]
     pub fn limit_client_state_bytes(mut self, max_bytes: u64) -> Self {
         let Some(handoff) = &mut self.handoff else { return self };
@@ -186,7 +192,8 @@ impl PartialEq for MigrationChunk {
 pub struct InstalledShard {
     pub chunk: Rc<MigrationChunk>,
     pub data: Rc<ShardData>,
-    /// False only if the planted bug `ServeEarly` let the target serve before the data arrived.
+    /// False if the target was already serving the shard, which only the deliberately planted bug
+    /// `ServeEarly` allows before the data arrives.
     pub starts_serving: bool,
 }
 

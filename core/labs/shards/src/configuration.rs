@@ -60,13 +60,13 @@ pub struct ReplicaGroup {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigChange {
     Initial,
-    /// A group joined with zero capacity.
+    /// A group joined. Its capacity is zero, so that it gets no shards until it is `Ready`.
     Join(GroupId),
     /// A joined group has elected a leader and is now assigned its share of the shards.
     Ready(GroupId),
     Leave(GroupId),
     Move(ShardId, GroupId),
-    /// A node restarted with an empty disk of this ID. No shard moves.
+    /// A node lost its data and restarted with an empty disk, `disk_id`. No shard moves.
     NewDisk {
         node: NodeId,
         disk_id: u64,
@@ -77,7 +77,7 @@ pub enum ConfigChange {
     Pause(ShardId),
     /// The shard's migration is resumed.
     Resume(ShardId),
-    /// Migration rate limit in bytes per second.
+    /// Sets the migration rate limit in bytes per second, or removes it.
     Throttle(Option<u64>),
     /// `left` keeps the original region's ID; `right` is new.
     Split {
@@ -146,7 +146,8 @@ pub struct Configuration {
     pub topology: Topology,
 }
 
-/// `regions` is hashed only if present, to preserve the pinned trace hashes of hash-sharded runs.
+/// Tests compare the hash of each run's trace with a recorded value. An absent `regions` is skipped
+/// so that the values recorded for hash-sharded runs stay valid.
 impl Hash for Configuration {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.epoch, self.reason, &self.owners, &self.groups).hash(state);
@@ -223,7 +224,7 @@ impl Configuration {
         groups.iter().map(|it| Member { group: it.id, capacity: it.capacity }).collect()
     }
 
-    /// Simulated size in a message.
+    /// Simulated size in a message: 8 bytes for the header and for each group, and 4 per listed ID.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let groups: u64 = self.groups.iter().map(|it| 8 + 4 * it.machines.len() as u64).sum();

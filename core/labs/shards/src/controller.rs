@@ -41,7 +41,7 @@ const MAX_CONFIGURATIONS: usize = 10_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupSelector {
     Group(GroupId),
-    /// The group created when this node joined.
+    /// The group that was created because this node joined the cluster.
     FoundedBy(NodeId),
 }
 
@@ -101,7 +101,8 @@ pub enum ControllerCommand {
     MoveKey(Rc<str>, GroupId),
     /// Runs the inner command only if the epoch is still current.
     IfEpoch(u32, Rc<Self>),
-    /// Runs the inner command on the region that contains the key at apply time.
+    /// Runs the inner `Cancel`, `Pause` or `Resume` on the region that contains the key at apply
+    /// time. The inner command's shard ID is a placeholder.
     ForKey(Rc<str>, Rc<Self>),
 }
 
@@ -223,7 +224,8 @@ impl Controller {
         self.processed.contains(&id)
     }
 
-    /// The subject of an operator command. IDs of such commands increase with time.
+    /// The subject of an operator command. Operator command IDs increase in order of issue, so
+    /// comparing them tells which of two commands on a subject is the later.
     fn subject(&self, command: &ControllerCommand) -> Option<CommandSubject> {
         match command {
             ControllerCommand::Join { selector, .. } | ControllerCommand::Leave(selector) => {
@@ -275,6 +277,7 @@ impl Controller {
             }
             command => command,
         };
+        // Rewrite `MoveKey` and `ForKey` as commands on the shard that now contains the key.
         let command = &latest_config.resolve_key(command);
         if self.must_wait_for_joining_group(&latest_config, command) {
             return Err(ControllerError::GroupNotReady);

@@ -22,7 +22,7 @@ use shardlab_base::layered_map::LayeredMap;
 use shardlab_runtime::client::{Op, Outcome, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
-/// Identifies one incarnation of a client.
+/// Identifies a client until it restarts.
 pub type ClientId = u64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,8 +31,8 @@ pub struct ClientRequest {
     /// Per-client sequence number, reused by retries.
     pub op: u32,
     pub operation: Op,
-    /// The shard that the client routed to. Set for key-range shards (*regions*); under hash
-    /// sharding only scans set it.
+    /// The shard that the client routed to. Always set under range sharding, where shards are also
+    /// called regions. Under hash sharding the key determines the shard, so only scans set this.
     pub region: Option<ShardId>,
     /// With MVCC: the read timestamp, or the leader's clock for a write.
     pub timestamp: Option<MvccTimestamp>,
@@ -45,7 +45,7 @@ impl ClientRequest {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.operation.bytes()
-            + self.timestamp.map_or(0, |_| 8)
+            + self.timestamp.map_or(0, |_| size_of::<u64>() as u64)
             + self.step.as_deref().map_or(0, TxnStep::bytes)
     }
 }
@@ -154,8 +154,8 @@ impl ShardData {
     /// cursor is ahead of this replica.
     ///
     /// A migration copies in rounds; each covers the versions written since the previous one began.
-    /// The cursor's `to_version` is the shard's version at the start of the round, and its
-    /// `last_key` is `None` between rounds.
+    /// The cursor's `from_version` is the lowest version to copy, its `to_version` is the shard's
+    /// version at the start of the round, and its `last_key` is `None` between rounds.
     #[must_use]
     pub fn next_batch(
         &self,
@@ -196,8 +196,9 @@ impl ShardData {
     /// Adds migrated items without overwriting newer local writes. With `keep_versions` (MVCC),
     /// superseded versions are retained.
     ///
-    /// Under MVCC, a version number encodes the time of the write. A transaction's write is instead
-    /// visible from its commit timestamp, which can be earlier; `backdated` lists such versions.
+    /// Under MVCC, a version is normally visible from the time of its write, which its number
+    /// encodes. A transaction's write is visible from its commit timestamp instead, which can be
+    /// earlier; `backdated` gives the commit timestamps of such versions.
     pub fn ingest(&mut self, items: &[Item], backdated: &[BackdatedVersion], keep_versions: bool) {
         backdated.iter().for_each(|it| self.record_commit_timestamp(it));
         for item in items {
@@ -217,7 +218,8 @@ impl ShardData {
     }
 
     pub fn scan(&mut self, from: &Key, count: u16) -> Vec<Item> {
-        scan::scan_local(&mut self.items, (from, count), None, &|_| true)
+        let (end_key, is_owned) = (None, |_: &Key| true);
+        scan::scan_local(&mut self.items, (from, count), end_key, &is_owned)
     }
 
     /// Executes a request at most once.
@@ -247,6 +249,7 @@ impl ShardData {
             return outcome;
         }
         let Some(value) = op.new_value(current) else {
+            // The operation is a read.
             return item.map_or(Outcome::Absent, |item| Outcome::Found(item.clone()));
         };
         Outcome::Written(self.write(&op.key, value, timestamp))
@@ -309,6 +312,7 @@ mod tests {
     fn cas_handles_absent_key() {
         let mut data = ShardData::default();
         let mismatch = data.apply(&request(1, OpKind::Cas, Some("b"), Some("a")));
+        // A mismatch reports the current value, with a tombstone standing for an absent key.
         assert_eq!(mismatch, ExecResult::Executed(Outcome::CasMismatch(Value::Tombstone)));
         assert!(matches!(
             data.apply(&request(2, OpKind::Cas, Some("b"), None)),

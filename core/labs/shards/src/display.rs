@@ -5,6 +5,10 @@
 //! epoch. Its *planner* decides on automatic splits, merges and moves. To *drain* a node is to move
 //! its replicas elsewhere.
 //!
+//! A group *adopts* a configuration by applying it from its log. A migrating shard is copied in
+//! *chunks*, *installed* by the target group once complete, and then *released* (deleted) by the
+//! source. A *dual write* is a client write that the source also sends to the target meanwhile.
+//!
 //! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even
 //! if they involve no message.
 
@@ -108,8 +112,8 @@ fn split_cause(cause: SplitCause) -> String {
 
 /// Explains why the planner takes no action.
 #[must_use]
-pub fn describe_hold_reason(describe_hold_reason: &HoldReason) -> String {
-    match describe_hold_reason {
+pub fn describe_hold_reason(reason: &HoldReason) -> String {
+    match reason {
         HoldReason::Unsplittable(shard, cause) => {
             format!("s{} is hot but cannot be split: {}", shard.0, cause.message())
         }
@@ -174,6 +178,8 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
     match message {
         Message::Raft(envelope) => {
+            // An envelope batches the Raft messages of several groups. Format it like its summary,
+            // the compact form that the trace stores.
             self::message(
                 &Message::RaftSummary(EnvelopeSummary::of(envelope, /* unused digest */ 0)),
                 nodes,
@@ -254,6 +260,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 chunk.bytes()
             )
         }
+        // A shard is copied in rounds, each up to a version. `last_key` is `None` between rounds.
         Message::ChunkAck { shard, cursor, .. } => match &cursor.last_key {
             Some(key) => format!("s{} copied up to key {}", shard.0, key.text()),
             None => format!("s{} copied up to version {}", shard.0, cursor.to_version),
@@ -301,6 +308,7 @@ pub fn timer(timer: Timer) -> &'static str {
 pub fn request(request: &Request) -> String {
     match request {
         Request::Execute(operation) => format_operation(operation),
+        // A transaction always has exactly two operations.
         Request::Transaction(operations) => {
             format!("{} and {}", format_operation(&operations[0]), format_operation(&operations[1]))
         }
@@ -473,6 +481,7 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The event kind and text, if the transition splits or merges one of the group's regions.
 fn split_or_merge(transition: &ConfigTransition) -> Option<(&'static str, String)> {
+    // `started` and `stopped` list the shards that this group starts and stops serving.
     match transition.configuration.reason {
         ConfigChange::Split { left: old, right: new, .. } if transition.started.contains(&new) => {
             Some(("region-split", format!("s{} splits into s{} and s{}", old.0, old.0, new.0)))

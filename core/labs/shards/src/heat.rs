@@ -30,6 +30,7 @@ pub struct HeatCell {
     pub reads: u32,
     pub writes: u32,
     pub bytes: u64,
+    /// Operations that were answered.
     pub completed: u32,
     /// Operations abandoned or never started.
     pub failed: u32,
@@ -155,13 +156,14 @@ pub struct HeatMap {
     /// Duration of one column.
     pub bucket_width: Duration,
     pub rows: Vec<HeatRow>,
+    /// Boundaries between regions; empty under hash sharding.
     pub boundaries: Vec<RegionBoundary>,
     /// CPU time not attributable to a key, such as heartbeats.
     pub overhead: Duration,
 }
 
 impl HeatMap {
-    /// Builds the map, merging cells to fit the given size. `area` limits it in keys and time.
+    /// Builds the map, merging cells to fit the given size. `area` selects a key and time range.
     #[must_use]
     pub fn build(
         view: LabView<'_, Process>,
@@ -271,7 +273,8 @@ mod tests {
     #[test]
     fn wait_is_spread_over_buckets() {
         let mut heat = HeatSeries::default();
-        heat.record_completion(Time(BUCKET.0 * 2 + 5), ShardId(0), Duration(BUCKET.0 + 12), false);
+        let is_answered = false;
+        heat.record_completion(Time(BUCKET.0 * 2 + 5), ShardId(0), Duration(BUCKET.0 + 12), is_answered);
         assert!(heat.within(&(0..9)).map(|(.., cell)| cell.wait_time).eq([
             Duration(7),
             BUCKET,
@@ -282,11 +285,11 @@ mod tests {
     #[test]
     fn buckets_and_clones_are_independent() {
         let mut heat = HeatSeries::default();
-        heat.record_access(Time(10), ShardId(3), false, 30);
-        heat.record_access(Time(20), ShardId(3), true, 12);
+        heat.record_access(Time(10), ShardId(3), /* is_write */ false, /* bytes */ 30);
+        heat.record_access(Time(20), ShardId(3), /* is_write */ true, /* bytes */ 12);
         heat.record_latency(Time(30), ShardId(3), Duration(700));
         let before = heat.clone();
-        heat.record_access(Time(BUCKET.0 * 2), ShardId(1), true, 5);
+        heat.record_access(Time(BUCKET.0 * 2), ShardId(1), /* is_write */ true, /* bytes */ 5);
         let all: Vec<(usize, &ShardId, HeatCell)> = heat.within(&(0..9)).collect();
         let first = HeatCell {
             reads: 1,

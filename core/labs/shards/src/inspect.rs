@@ -115,6 +115,8 @@ impl MigrationPhase {
             match (migration.source_stopped_at, migration.target_started_at) {
                 (_, Some(_)) if is_complete => Self::CleaningUp,
                 (_, Some(_)) => Self::Fetching,
+                // If the source stopped before the first round was done, the phase becomes
+                // `Copying` once data arrives.
                 (Some(_), None) if first_round_done || migration.bytes == 0 => Self::Switching,
                 _ if migration.bytes == 0 => Self::Waiting,
                 _ if first_round_done => Self::CatchingUp,
@@ -130,7 +132,7 @@ fn percent_copied(migration: &MigrationRecord) -> u64 {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RegionView {
-    /// Start and exclusive end key; empty if unbounded.
+    /// Start key and exclusive end key; an empty string means unbounded on that side.
     pub keys: (String, String),
     pub bytes: u64,
     /// Recent operations per second.
@@ -145,7 +147,7 @@ pub struct ShardGroupView {
     /// Epoch of the configuration that the group has adopted.
     pub epoch: u32,
     pub leader: Option<String>,
-    /// Member of the latest configuration.
+    /// Whether the group is part of the latest configuration. A removed group is still shown.
     pub is_member: bool,
     pub tiles: Vec<ShardTile>,
 }
@@ -172,7 +174,7 @@ pub struct MigrationView {
     pub shard: String,
     pub from: String,
     pub to: String,
-    /// Total keys and bytes copied.
+    /// The number of keys in the shard, and the bytes copied so far.
     pub size: (u64, u64),
     /// Neither the source nor the target currently serves the shard.
     pub is_unavailable: bool,
@@ -192,7 +194,8 @@ pub struct MigrationView {
     /// Estimated remaining time.
     pub time_remaining: Option<Duration>,
     pub phase: Option<MigrationPhase>,
-    /// The migration has finished and can be reversed.
+    /// The shard can be moved back: this is its latest migration, the target serves it, and the
+    /// source group still exists.
     pub can_revert: bool,
 }
 
@@ -263,6 +266,7 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     })
 }
 
+/// Each group's key-value state, as held by its Raft leader.
 fn leading_stores<'v>(
     view: &'v LabView<'_, Process>,
 ) -> impl Iterator<Item = (GroupId, &'v GroupStore)> {
@@ -336,6 +340,7 @@ fn machine_view(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachin
         name: String::from(&*entry.name),
         is_up: server.is_some(),
         is_controller: entry.role == NodeRole::Controller,
+        // Replicas can move between machines only if each shard has its own Raft group.
         is_marked_for_drain: view
             .lab_metrics()
             .filter(|it| it.features.group_per_shard && entry.role == NodeRole::Storage)

@@ -1,7 +1,8 @@
 //! Invariants: single ownership, convergence, snapshot consistency and transaction atomicity.
 //!
 //! A *group* is a Raft group that serves shards. A *configuration*, numbered by its epoch, assigns
-//! shards to groups. A node is *drained* once it has been told to give up its replicas.
+//! shards to groups. A node is *drained* once it has been told to give up its replicas. A group's
+//! `machines` are its nodes, whereas `cluster.machine(node)` is a node's process, if it is up.
 //!
 //! The monitor also updates `common.ledger`, which tracks the holders of each key to count lost and
 //! unavailable keys. The ledger treats a whole group as one node, identified by `ledger_id`.
@@ -87,6 +88,7 @@ impl ShardCheckers {
     fn on_applied(&mut self, group: GroupId, result: &ApplyResult, seq: u32) {
         self.atomicity.on_applied(result, seq);
         match result {
+            // The controller issued a new configuration, which groups adopt later.
             ApplyResult::Configured(next) => {
                 for group in next.groups.iter() {
                     self.group_nodes.insert(group.id, group.machines.clone());
@@ -96,6 +98,7 @@ impl ShardCheckers {
                 for (shard, _) in &bootstrap.shards {
                     self.start_serving(*shard, group, seq);
                 }
+                // A retention period for old versions is set only with MVCC.
                 if bootstrap.features.version_retention.is_some() {
                     let snapshots = self.snapshots.get_or_insert_default();
                     for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
@@ -209,7 +212,8 @@ pub enum ShardInvariant {
     /// A snapshot read sees exactly the writes up to its timestamp, and no write later commits
     /// below that timestamp.
     SnapshotConsistency,
-    /// A transaction, which in this lab writes two keys, writes both at one timestamp or neither.
+    /// A transaction, which in this lab writes a primary and a secondary key as in Percolator,
+    /// writes both at one timestamp or neither.
     TxnAtomicity,
     /// At the end every lock was committed or rolled back.
     LocksReleased,
@@ -277,6 +281,7 @@ impl Invariant<Process> for ShardInvariant {
         }
     }
 
+    /// Explains why the run did not exercise the invariant; `None` if it did.
     fn vacuous_reason(self, input: CheckerInput<'_>) -> Option<&'static str> {
         if self == Self::SnapshotConsistency {
             return (input.monitor.snapshot_read_count() == 0)
@@ -373,6 +378,7 @@ impl Invariant<Process> for ShardInvariant {
         }
     }
 
+    /// The sequence numbers of the trace events that show the violations.
     fn evidence(self, clusters: &[CheckerInput<'_>]) -> Vec<u32> {
         match self {
             Self::OneOwner => clusters

@@ -75,7 +75,8 @@ pub const OPTIONS: &[KeywordDoc] = &[
 pub const READ_MODES: &[KeywordDoc] = &[("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
 
 pub const COMMANDS: &[KeywordDoc] = &[
-    // Later shards wait too, because a group adopts no new configuration while it awaits a shard.
+    // Shards sent to the same group later wait too: the group adopts configurations in order, and
+    // cannot move on to the next one while it awaits the paused shard.
     (
         "pause-move",
         "pause a migration; under stop-copy the shard stays unavailable, as do shards sent to \
@@ -150,7 +151,7 @@ pub const METRICS: &[KeywordDoc] = &[
         "fraction of operations that failed or took over a second because they fanned out to a \
          leaderless group or were queued behind a request to one",
     ),
-    // The gauges are the six metrics after `alerts`.
+    // A gauge is a health metric with an alert threshold: `size-variance` through `hot-shard`.
     ("alerts", "number of times a gauge exceeded its alert threshold"),
     (
         "size-variance",
@@ -223,4 +224,5 @@ pub const INVARIANTS: &[KeywordDoc] = &[
     ("unlocked", "at the end, every lock has been committed or rolled back"),
 ];
 
+/// The `expect` line to suggest when a scenario has none.
 pub const SUGGESTED_EXPECTATION: &str = "expect linearizable";

@@ -97,7 +97,7 @@ pub enum Message {
         shard: ShardId,
         epoch: u32,
         cursor: Box<CopyCursor>,
-        /// The target has adopted `epoch`.
+        /// The target has applied the configuration numbered `epoch`.
         target_ready: bool,
     },
     /// Target to source: requests a key that a client needs before the copy has reached it.
@@ -118,6 +118,7 @@ pub enum Message {
         group: GroupId,
         shard: ShardId,
         epoch: u32,
+        /// The version of the mirrored write.
         version: u64,
         cursor: Box<CopyCursor>,
     },
@@ -145,6 +146,7 @@ pub enum Message {
     LoadReport(Rc<GroupReport>),
     /// Reply to `GetLoad` from a server that leads no group.
     NoLoadReport,
+    /// Asks the group's leader to hand leadership to this node.
     TransferLeader(GroupId, NodeId),
     /// Asks whether the sender's replica is still a member.
     CheckMembership(GroupId),
@@ -245,7 +247,7 @@ impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Raft(envelope) => EnvelopeSummary::of(envelope, 0).kind(),
+            Self::Raft(envelope) => EnvelopeSummary::of(envelope, /* digest */ 0).kind(),
             Self::RaftSummary(summary) => summary.kind(),
             Self::Request(_, request) if request.operation.kind.is_read() => "read",
             Self::Request(..) => "write",
@@ -330,6 +332,7 @@ tagged!(Timer {
     6 Throttle,
 });
 
+/// A command from the scenario to a node. Unlike `Message::Request`, it does not cross the network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     Execute(Op),
@@ -365,11 +368,13 @@ pub enum ShardEvent {
         index: Index,
         result: ApplyResult,
     },
+    /// A client request was refused because `group` does not serve the shard.
     Rejected {
         group: GroupId,
         shard: ShardId,
         key: Key,
     },
+    /// The source sent the first chunk of a migration.
     MigrationStarted(Rc<MigrationChunk>),
     /// A write is deferred because a migration has paused writes to its shard.
     WritePaused {
@@ -387,7 +392,7 @@ pub enum ShardEvent {
     PlannerIdle(Rc<[HoldReason]>),
     LeaderTransfer(Box<(BalanceStep<GroupId, NodeId>, MoveCause)>),
     ReplicaRemoved(GroupId),
-    /// A read was rejected for being this far ahead of the leader's clock.
+    /// A snapshot read was rejected because its timestamp was this far ahead of the leader's clock.
     FutureRead(Duration),
     Forwarded {
         shard: ShardId,

@@ -51,7 +51,10 @@ pub struct MigrationRecord {
     pub source_stopped_at: Option<Time>,
     /// When the target started serving.
     pub target_started_at: Option<Time>,
+    /// Also set by a cancellation, which deletes nothing at the source, to mark the record as
+    /// ended.
     pub source_deleted_at: Option<Time>,
+    /// Total keys in the shard, as reported by the latest chunk.
     pub keys: u64,
     /// Bytes committed to the target's log.
     pub bytes: u64,
@@ -106,6 +109,7 @@ pub struct ShardMetrics {
     /// Targets of requested leadership transfers.
     pending_transfers: BTreeMap<GroupId, NodeId>,
     leader_moves: u64,
+    /// Nodes suspended by a `pause` fault.
     paused_nodes: Vec<NodeId>,
     /// Groups whose leader is unreachable.
     partitioned: Vec<GroupId>,
@@ -121,6 +125,7 @@ pub struct ShardMetrics {
     pub heat: HeatSeries,
     /// Load over time, per key. Used only under range sharding.
     pub key_heat: HeatSeries<Rc<str>>,
+    /// The operator's pauses, cancellations and rate limit.
     pub migration_control: MigrationControl,
     /// Why the planner, which balances load automatically, is currently taking no action.
     pub hold_reasons: Rc<[HoldReason]>,
@@ -170,13 +175,15 @@ impl ShardMetrics {
         self.migrations.iter().filter(|it| it.target_started_at.is_some())
     }
 
+    /// The per-second samples of the health gauges up to `now`. Samples that are due but not yet
+    /// taken are computed on a copy of the monitor.
     #[must_use]
     pub fn gauge_samples(&self, now: Time) -> Rc<Vec<GaugeSample>> {
         let Some(latest) = self.latest_config().filter(|_| self.monitor.is_due(now)) else {
             return self.monitor.samples.clone();
         };
         let mut monitor = self.monitor.clone();
-        monitor.sample_until(&latest.groups, self.migration_control.rate_limit.is_some(), now);
+        monitor.sample_until(&latest.groups, /* is_throttled */ self.migration_control.rate_limit.is_some(), now);
         monitor.samples
     }
 
@@ -185,7 +192,7 @@ impl ShardMetrics {
         if let Some((_, latest)) = self.configurations.last() {
             self.monitor.sample_until(
                 &latest.groups,
-                self.migration_control.rate_limit.is_some(),
+                /* is_throttled */ self.migration_control.rate_limit.is_some(),
                 now,
             );
         }
@@ -206,6 +213,7 @@ impl ShardMetrics {
         seq: u32,
         common: &mut CommonMetrics,
     ) {
+        // If `next` cancels a shard's migration, this epoch identifies which one.
         let move_epoch =
             |shard| Some(self.migrations.iter().rev().find(|it| it.shard == shard)?.epoch);
         self.migration_control.apply(next, move_epoch);
@@ -237,7 +245,7 @@ impl ShardMetrics {
                 });
             }
         }
-        if let ConfigChange::MoveReplica(group, [from, _], MoveCause::Drained) = next.reason {
+        if let ConfigChange::MoveReplica(group, [from, _to], MoveCause::Drained) = next.reason {
             self.replicas_awaiting_deletion.push((group, from));
         }
         // Forget replicas whose group no longer exists or has been placed on that node again.
@@ -257,6 +265,7 @@ impl ShardMetrics {
     ) {
         self.features = bootstrap.features;
         let group = ledger_id(bootstrap.group);
+        // The ledger treats the group as a node; mark that node as up.
         common.ledger.set_running(group, true, at);
         let status = self.group_mut(bootstrap.group);
         status.epoch = bootstrap.initial_config.epoch;
@@ -314,6 +323,7 @@ impl ShardMetrics {
         });
     }
 
+    /// The copy starts over, but the bytes already sent still count.
     fn on_checksum_mismatch(&mut self, chunk: &MigrationChunk) {
         self.monitor.record_copy(chunk.bytes());
         let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
@@ -338,6 +348,7 @@ impl ShardMetrics {
         }
     }
 
+    /// Starts timing a write that the source defers because the migration has paused writes.
     fn on_write_paused(&mut self, shard: ShardId, key: &Key, at: Time) {
         let latest = self.migrations.iter().rev().find(|it| it.shard == shard);
         if let Some(record) = latest.filter(|record| record.target_started_at.is_none()) {
@@ -346,6 +357,7 @@ impl ShardMetrics {
         }
     }
 
+    /// The longest wait still in progress, among migrations whose final chunk has not arrived.
     fn longest_open_wait(&self, now: Time) -> Duration {
         let mut longest = Duration::ZERO;
         for record in self
@@ -434,6 +446,7 @@ impl ShardMetrics {
         for record in affected.take(2) {
             (record.cancelled_at, record.source_deleted_at) = (Some(at), Some(at));
         }
+        // End the waits of all keys.
         self.end_waits((shard, epoch), at, |_| true);
     }
 
@@ -538,6 +551,8 @@ impl MetricsCollector for ShardMetrics {
                 self.collected_versions += count;
             }
             ApplyResult::NotServed(_) => {
+                // With forwarding, such a request may still be passed on. If it is rejected
+                // instead, a `ShardEvent::Rejected` counts it.
                 self.wrong_group_requests += u64::from(!self.features.forward_requests);
             }
             ApplyResult::Adopted(transition) => self.on_adopted(group, transition, at),
@@ -560,15 +575,11 @@ impl MetricsCollector for ShardMetrics {
         }
         if group != CONTROLLER {
             let bytes = common.ledger.usage(ledger_id(group)).bytes;
-            self.monitor.record_commit(
-                (group, index),
-                matches!(
-                    result,
-                    ApplyResult::Executed { .. } | ApplyResult::Read(_) | ApplyResult::TxnStep(_)
-                ),
-                bytes,
-                at,
+            let is_client_operation = matches!(
+                result,
+                ApplyResult::Executed { .. } | ApplyResult::Read(_) | ApplyResult::TxnStep(_)
             );
+            self.monitor.record_commit((group, index), is_client_operation, bytes, at);
         }
         debug_assert!(group != CONTROLLER || !matches!(result, ApplyResult::Adopted(_)));
     }
@@ -581,6 +592,7 @@ impl MetricsCollector for ShardMetrics {
         self.sample_gauges(at);
         let Some(latest) = self.latest_config() else { return };
         let (shard, by_range) = (latest.shard(key), latest.regions.is_some());
+        // A scatter-gather scan goes to every group, so it is attributed to none.
         let scatters = latest.needs_scatter(*kind);
         let group = latest.owner(shard).filter(|_| !scatters);
         self.outages.record_operation(group, is_answered.then_some(*elapsed));
@@ -615,6 +627,7 @@ impl MetricsCollector for ShardMetrics {
             .then_some("no shard was migrated")
     }
 
+    /// The value of the metric `name` over all `clusters`.
     fn aggregate<'m>(
         name: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
@@ -670,6 +683,7 @@ impl MetricsCollector for ShardMetrics {
             "checksum-mismatches" => Number::count(sum(&|metrics| {
                 metrics.migrations.iter().map(|it| it.checksum_failures).sum()
             })),
+            // Bytes transferred by completed migrations.
             "shard-bytes" => Number::bytes(sum(&|metrics| {
                 metrics.completed_migrations().map(|it| it.bytes).sum()
             })),

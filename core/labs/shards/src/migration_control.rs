@@ -11,7 +11,7 @@ use alloc::rc::Rc;
 #[derive(Clone, Debug, Default)]
 pub struct MigrationControl {
     paused: BTreeMap<ShardId, ()>,
-    /// Keyed by shard and the epoch of the cancelled migration.
+    /// Cancellation requests, keyed by shard and the epoch at which its migration began.
     cancelled: BTreeMap<(ShardId, u32), ()>,
     /// Bytes per second.
     pub rate_limit: Option<u64>,
@@ -25,7 +25,8 @@ pub fn last_move(history: &[Rc<Configuration>], shard: ShardId) -> Option<&Rc<Co
 }
 
 impl MigrationControl {
-    /// `move_epoch` gives the epoch of a shard's previous ownership change.
+    /// Applies the command, if any, that `next` publishes. `move_epoch` is the epoch of a shard's
+    /// last ownership change before `next`, which identifies the migration to cancel.
     pub fn apply(&mut self, next: &Configuration, move_epoch: impl FnOnce(ShardId) -> Option<u32>) {
         match next.reason {
             ConfigChange::Pause(shard) => drop(self.paused.insert(shard, ())),
@@ -75,9 +76,9 @@ mod tests {
         };
         let (left, absorbed) = (ShardId(0), ShardId(1));
         for shard in [left, absorbed] {
-            control.apply(&next(ConfigChange::Pause(shard)), |_| None);
+            control.apply(&next(ConfigChange::Pause(shard)), /* move_epoch */ |_| None);
         }
-        control.apply(&next(ConfigChange::Merge { left, absorbed }), |_| None);
+        control.apply(&next(ConfigChange::Merge { left, absorbed }), /* move_epoch */ |_| None);
         assert!(control.is_paused(left) && !control.is_paused(absorbed));
     }
 }

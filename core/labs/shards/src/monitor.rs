@@ -43,7 +43,8 @@ fn bytes(count: i64) -> Number {
 
 /// The gauges and their alert thresholds.
 ///
-/// - Size variance is the coefficient of variation of the groups' sizes, relative to capacity.
+/// - Size variance is the coefficient of variation of the groups' sizes, each divided by the
+///   group's `capacity`, a relative weight in percent.
 /// - Scatter ratio is the fraction of operations sent to all groups.
 /// - Migration rate is bytes copied per second. It alerts only if migrations are unthrottled while
 ///   client throughput exceeds 1.5 times its mean so far.
@@ -116,8 +117,8 @@ struct GroupStats {
 }
 
 impl GroupStats {
-    /// Time from the oldest entry missing on any replica to the newest. Prunes fully applied
-    /// entries.
+    /// Time from the commit of the oldest entry that some replica has not applied to the latest
+    /// commit. Forgets the commit times of entries that all replicas have applied.
     fn lag(&mut self, replicas: &[NodeId]) -> Duration {
         let min_applied = replicas.iter().map(|it| self.applied.get(it).copied()).min().flatten();
         self.commit_times.retain(|(index, _)| Some(*index) > min_applied);
@@ -169,6 +170,7 @@ impl HealthMonitor {
         (self.samples.len() as u64) < now.0 / SAMPLE_INTERVAL.0
     }
 
+    /// Takes every sample due by `now`. `is_throttled` says whether migrations are rate-limited.
     pub fn sample_until(&mut self, groups: &[ReplicaGroup], is_throttled: bool, now: Time) {
         while self.is_due(now) {
             let reading = self.take_sample(groups, is_throttled);
@@ -267,7 +269,7 @@ mod tests {
         for second in 0..45 {
             let (index, at) = (Index(second + 1), Time(second * SAMPLE_INTERVAL.0));
             monitor.sample_until(&groups(), is_throttled, at);
-            monitor.record_commit((group, index), is_client_op, 0, at);
+            monitor.record_commit((group, index), is_client_op, /* bytes */ 0, at);
             monitor.record_apply((group, NodeId(0)), index);
             if !(5..40).contains(&second) {
                 monitor.record_apply((group, NodeId(1)), index);
@@ -285,7 +287,7 @@ mod tests {
         let (is_throttled, is_client_op, scatters) = (false, true, false);
         for second in 1..=10 {
             for _ in 0..10 {
-                monitor.record_commit((GroupId(1), Index(1)), is_client_op, 0, Time::ZERO);
+                monitor.record_commit((GroupId(1), Index(1)), is_client_op, /* bytes */ 0, Time::ZERO);
                 monitor.record_operation(Duration::millis(1), scatters);
             }
             monitor.sample_until(&groups(), is_throttled, Time(second * SAMPLE_INTERVAL.0));

@@ -13,12 +13,15 @@ const IMPACT_THRESHOLD: Duration = Duration::seconds(1);
 
 #[derive(Clone, Debug, Default)]
 pub struct OutageTracker {
-    /// Preloaded keys, flagged once affected. Tracked by key because shards split and merge.
+    /// Preloaded keys, each flagged once an outage of its group has ended after lasting longer than
+    /// `IMPACT_THRESHOLD`. Tracked by key because shards split and merge.
     keys: Rc<Vec<(Key, bool)>>,
     affected_key_count: u64,
     ongoing: BTreeMap<GroupId, Outage>,
     longest: Duration,
+    /// Groups that have had an outage, however short.
     affected_groups: BTreeMap<GroupId, ()>,
+    /// Number of recorded operations, degraded or not.
     pub operations: u64,
     /// Failed or slow operations since the first outage: on affected groups, and on others.
     pub degraded_ops: [u64; 2],

@@ -1,7 +1,8 @@
 //! Migration progress, throughput and estimated completion time.
 //!
 //! A shard is copied in rounds. The first round copies every key, starting from version 0; each
-//! later round copies the writes made since the previous one began.
+//! later round copies the writes made since the previous one began. A chunk's `start` and `end` are
+//! the copy's cursors before and after it, and `from_version` is where the cursor's round starts.
 
 use super::chunk::MigrationChunk;
 use alloc::collections::VecDeque;
@@ -50,7 +51,7 @@ impl MigrationProgress {
         (keys * 1_000_000 / elapsed_micros, bytes * 1_000_000 / elapsed_micros)
     }
 
-    /// Remaining time at the current rate; `None` if stalled.
+    /// Time left in the first round at the current rate; `None` if it copied no keys recently.
     #[must_use]
     pub fn eta(&self, now: Time) -> Option<Duration> {
         let (rate, _) = self.key_and_byte_rates(now);

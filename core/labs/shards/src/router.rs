@@ -73,10 +73,13 @@ pub struct PendingRequest {
     redirects: u32,
     /// When the request started or last timed out.
     timeout_started_at: Time,
+    /// The progress of a scan; `None` for other operations.
     scan: Option<Box<ScanCursor>>,
     /// Groups with an outstanding scan request.
     unanswered: BTreeMap<GroupId, ()>,
+    /// The `NotServed` replies to this request, from which the next group to try is chosen.
     rejections: BTreeMap<ShardId, Rejections>,
+    /// In a transaction, the minimum commit timestamp that locking the primary key returned.
     primary_lock_ts: MvccTimestamp,
 }
 
@@ -109,13 +112,15 @@ impl ShardRouter {
         self.serving_group(self.configuration.shard(key))
     }
 
-    /// Also finds removed groups that still serve a shard.
+    /// The nodes that host the group's replicas. Also finds removed groups that still serve a
+    /// shard.
     fn machines(&self, group: GroupId) -> Option<Rc<[NodeId]>> {
         let overridden = || self.route_overrides.values().find(|it| it.id == group);
         self.configuration.group(group).or_else(overridden).map(|it| it.machines.clone())
     }
 
-    /// Records a rejection. Returns true if there is a previous owner to try.
+    /// Records a rejection by a group that has reached configuration number `epoch`, and reroutes
+    /// the shard. Returns true if there is a previous owner to try.
     fn follow_hint(
         &mut self,
         pending: &mut PendingRequest,
@@ -129,6 +134,7 @@ impl ShardRouter {
             hint,
             self.configuration.epoch,
         );
+        // Skip a group whose circuit breaker is open. The current owner needs no override.
         let holder = hinted_owner
             .filter(|it| self.breaker.open_groups(now).all(|open_group| open_group != it.id));
         let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
@@ -189,6 +195,8 @@ impl ShardRouter {
         self.confirm_owner(shard, responder);
     }
 
+    /// Remembers the old owner of each reassigned shard, unless an even earlier one is remembered,
+    /// which may still hold the data.
     fn adopt_configuration(&mut self, next: Rc<Configuration>) {
         let previous = core::mem::replace(&mut self.configuration, next);
         for shard in previous.shards() {
@@ -314,6 +322,7 @@ impl Router for ShardRouter {
         self.value_cache.generate_op((kind, key), workload, generated_count, rng)
     }
 
+    /// Turns a share of the workload's puts into transactions by adding a put to a second key.
     fn generate_batch(
         &mut self,
         op: Op,
@@ -329,6 +338,7 @@ impl Router for ShardRouter {
                 OpKind::Put,
                 rng,
                 *generated_count,
+                // This client's index and the number of clients.
                 workload.client_slot,
             ));
             if key != op.key {
@@ -373,6 +383,7 @@ impl Router for ShardRouter {
         }
     }
 
+    /// Whether a read targets a snapshot in the past.
     fn is_historical(&self, staleness: Option<&Duration>) -> bool {
         staleness
             .copied()
@@ -458,6 +469,8 @@ impl Router for ShardRouter {
                 let op = result.request.op;
                 Some((op, self.on_txn_response(from, &result, in_flight.get_mut(&op)?, ctx)?))
             }
+            // A transaction holds a lock on `key`. Removing the sender's groups from `unanswered`
+            // makes a scan's retry ask them again.
             Message::Locked { op, key } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
                 pending.unanswered.retain(|group, ()| self.leaders.get(group) != Some(&from));

@@ -2,7 +2,8 @@
 //!
 //! An epoch is the number of a configuration, which assigns shards to Raft groups. A previous owner
 //! may keep serving a shard while copying it (pre-copy) or while an earlier migration finishes. A
-//! rejection therefore names the likely holder, which the client uses until rejected there too.
+//! group that rejects a request therefore names the likely *holder*, the group that has the shard's
+//! data now. The client sends its requests there until that group rejects one too.
 
 use super::configuration::{ReplicaGroup, ShardId};
 use alloc::collections::BTreeMap;
@@ -30,8 +31,9 @@ impl Hash for RoutingHint {
 pub(super) struct Rejections(BTreeMap<GroupId, (u32, Rc<RoutingHint>)>);
 
 impl Rejections {
-    /// Records a rejection and returns the group to try, or `None` for the configured owner. A
-    /// holder known to be past its handoff epoch is skipped in favour of its own hint.
+    /// Records a rejection by a group that has reached `epoch`. Returns the group to try next, or
+    /// `None` for the owner in the client's configuration, whose number is `client_epoch`. A holder
+    /// that has itself rejected at or after its handoff epoch is skipped in favour of its own hint.
     pub(super) fn next_target(
         &mut self,
         epoch: u32,
@@ -43,6 +45,8 @@ impl Rejections {
         for _ in 0..self.0.len() {
             let (_, hint) = self.0.get(&group)?;
             let (holder, handoff_epoch) = hint.holder.as_ref()?;
+            // A holder that keeps the shard beyond the client's epoch is no previous owner, so the
+            // client's configuration is followed.
             if *handoff_epoch > client_epoch {
                 return None;
             }
@@ -59,7 +63,8 @@ impl Rejections {
 mod tests {
     use super::*;
 
-    /// Next target at epoch 4. Each rejection is (group, epoch, holder, handoff epoch).
+    /// The group that a client at epoch 4 tries next. Each rejection is `(rejecting group, its
+    /// epoch, hinted holder, the holder's handoff epoch)`.
     fn next(rejections: &[(u32, u32, u32, u32)]) -> Option<u32> {
         let (mut history, mut next) = (Rejections::default(), None);
         for &(group, epoch, id, handoff_epoch) in rejections {
@@ -78,14 +83,15 @@ mod tests {
 
     #[test]
     fn follows_hints_without_looping() {
-        // The source is still pre-copying.
+        // Epoch 4 moves the shard from group 1 to group 2. Group 1 is still pre-copying.
         assert_eq!(next(&[(2, 4, 1, 4)]), Some(1));
-        // The source has stopped, so wait at the target.
+        // Group 1 has stopped serving, so the client retries at group 2, the configured owner.
         assert_eq!(next(&[(2, 4, 1, 4), (1, 4, 2, 5)]), None);
         assert_eq!(next(&[(1, 4, 2, 5), (2, 4, 1, 4)]), None);
-        // The shard moves from 1 via 2 to 3, which lags; the hint from 1 leads to 2.
+        // The shard moves from group 1 to 2 in epoch 2, and later to 3. Group 3 lags and names
+        // group 1, which has already handed the shard off and names group 2.
         assert_eq!(next(&[(1, 2, 2, 3), (3, 1, 1, 2)]), Some(2));
-        // Wait at 2 while the shard is in transit to it.
+        // Groups 1 and 2 name each other while the shard is in transit; retry at group 2.
         assert_eq!(next(&[(1, 2, 2, 3), (2, 2, 1, 2)]), Some(2));
     }
 }

@@ -10,6 +10,9 @@
 //! takes over at the *cutover*. A *dual write* is a client write that the source also sends to the
 //! target during the copy.
 //!
+//! A request's `op` is the client's sequence number for it, which the response echoes. Requests to
+//! the host all use `RequestId(0)`, because this server never matches replies by ID.
+//!
 //! **One write per step.** A step handles one input and may issue one disk write. Any input to the
 //! host may use up that write, so a leader's own proposals are queued as tasks for later steps.
 
@@ -53,7 +56,6 @@ use shardlab_storage::Item;
 pub struct ServerConfig {
     pub host: Rc<host::Config>,
     pub controllers: Rc<[NodeId]>,
-    /// The initial storage nodes.
     pub machines: Rc<[NodeId]>,
     pub initial_config: Rc<Configuration>,
     /// The initial state of the groups.
@@ -81,8 +83,10 @@ struct InFlightRequest {
 
 #[derive(Clone, Debug)]
 enum Task {
+    /// `digest` is the command's key in `Server::proposed`.
     Propose { group: GroupId, digest: u64, command: ShardCommand },
     Host(host::Request<ShardsApp>),
+    /// A client's request to handle again, with its sender and target group.
     Client(NodeId, GroupId, Rc<ClientRequest>),
 }
 
@@ -112,6 +116,7 @@ pub struct Server {
     disk_announced_at: Option<Time>,
     /// Local replicas have been created up to this epoch.
     replicas_created_epoch: usize,
+    /// Client requests that are in a Raft log but not yet applied.
     in_flight: Vec<InFlightRequest>,
     tasks: VecDeque<Task>,
     /// Keyed by a hash of the group and command, to suppress duplicate proposals.
@@ -128,6 +133,7 @@ pub struct Server {
     blocked: Vec<target::BlockedRequest>,
     /// Requests to pause or cancel migrations, and their rate limit.
     migration_control: MigrationControl,
+    /// When each migration's target was last asked to abort it.
     abort_sent_at: BTreeMap<(ShardId, u32), Time>,
     /// The migration rate limit forbids sending until this time.
     throttled_until: Time,
@@ -242,6 +248,7 @@ impl Server {
             Input::Message { from, message } => self.receive(from, message, ctx),
             Input::Timer(Timer::Poll) => self.poll(ctx),
             Input::Timer(Timer::Throttle) => self.reconcile_all(ctx),
+            // Servers do not set these timers.
             Input::Timer(Timer::Retry | Timer::NextOperation | Timer::Timeout(_)) => {}
             Input::Request { id, request } => {
                 ctx.reply(id, Reply::Accepted);
@@ -413,6 +420,7 @@ impl Server {
         match shard {
             Some(shard) if store.serves(shard) => {
                 let is_scan = matches!(client_request.operation.kind, OpKind::Scan(_));
+                // A migration's target may serve a shard before all its keys have arrived.
                 if !is_scan
                     && store.pending_fetch_source(shard, &client_request.operation.key).is_some()
                 {
@@ -440,9 +448,9 @@ impl Server {
         if self.config.features.version_retention.is_some()
             && !client_request.operation.kind.is_read()
         {
-            // Stamp the write with the current wall time.
+            // Under MVCC, stamp the write with the current wall time.
             Rc::make_mut(&mut entry).timestamp =
-                Some(MvccTimestamp::before(ctx.wall, Duration::ZERO));
+                Some(MvccTimestamp::before(ctx.wall, /* offset */ Duration::ZERO));
         }
         let propose = RaftRequest::Propose(Vec::from([ShardCommand::Client(entry)]));
         let request = host::Request::Group(group, propose);
@@ -458,6 +466,7 @@ impl Server {
         op: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
+        // If the group has moved off this node, any of its new nodes serves as the leader hint.
         let leader =
             self.remote_leader(group, ctx.id).or_else(|| self.redirect_target(group, op, ctx.id));
         ctx.send(client, Message::NotLeader { op, group, leader });
@@ -483,7 +492,7 @@ impl Server {
         if let ApplyResult::TxnStep(_) | ApplyResult::Locked(_) = result {
             return self.respond_txn(group, waiter, result, ctx);
         }
-        // The response to a dual write waits for the migration's target.
+        // `mirror_write` returns true if the response must wait for a migration's target.
         if self.mirror_write(group, waiter, result, ctx) {
             return;
         }

@@ -35,7 +35,8 @@ pub struct Spec {
     pub by_range: bool,
     /// A `shards` or `regions` count has been parsed, which fixes `by_range`.
     has_explicit_count: bool,
-    /// Thresholds for splitting and merging regions, and the cooldown between changes to one.
+    /// Thresholds for splitting and merging regions, and the minimum time between a region's
+    /// changes.
     pub limits: RegionLimits,
     /// `None` selects the default: by load for regions, and off for hash shards.
     pub balance: Option<BalanceMode>,
@@ -53,7 +54,7 @@ pub struct Spec {
     pub breaker_threshold: Option<u32>,
     /// `None` disables MVCC.
     pub version_retention: Option<Duration>,
-    /// If set, reads use an MVCC snapshot of this age.
+    /// If set, workload reads use an MVCC snapshot from this long ago.
     pub read_staleness: Option<Duration>,
     /// Hold or forward requests for migrating shards instead of rejecting them.
     pub forward_requests: bool,
@@ -141,7 +142,7 @@ impl Spec {
             "snapshot" | "snapshots" => {
                 reader.next_token();
                 reader.accept("every");
-                self.max_log_bytes = reader.bytes("a maximum log size", 1_000_000_000)?;
+                self.max_log_bytes = reader.bytes("a maximum log size", /* high */ 1_000_000_000)?;
                 if self.max_log_bytes < 100 {
                     return reader.expected("a maximum log size of at least 100B");
                 }
@@ -170,11 +171,11 @@ impl Spec {
             "breaker" => {
                 reader.next_token();
                 let expected = "a number of consecutive timeouts";
-                self.breaker_threshold = Some(reader.count(expected, 1, 1_000)? as u32);
+                self.breaker_threshold = Some(reader.count(expected, /* low */ 1, /* high */ 1_000)? as u32);
             }
             "split-size" => {
                 reader.next_token();
-                self.limits.split_bytes = reader.bytes("a maximum region size", 1_000_000_000)?;
+                self.limits.split_bytes = reader.bytes("a maximum region size", /* high */ 1_000_000_000)?;
                 self.limits.merge_bytes = self.limits.split_bytes / 4;
             }
             "split-load" => {
@@ -186,7 +187,7 @@ impl Spec {
                     ));
                 }
                 let expected = "a request rate such as `100/s`";
-                // `quantity_millionths` returns millionths.
+                // `split_load` is in whole requests per second.
                 self.limits.split_load =
                     (reader.quantity_millionths(expected, Unit::Rate)? / 1_000_000).max(1);
             }
@@ -214,7 +215,7 @@ impl Spec {
         let lacks_count = reader.peek_text().starts_with(char::is_alphabetic);
         // A missing count becomes 0, which is rejected below once the option is known.
         let count =
-            if lacks_count { 0 } else { reader.count("a count or an option", 0, 1_000_000)? };
+            if lacks_count { 0 } else { reader.count("a count or an option", /* low */ 0, /* high */ 1_000_000)? };
         let option = reader.peek_text();
         if let "shards" | "shard" | "regions" | "region" = option {
             let by_range = option.starts_with("region");
@@ -234,6 +235,7 @@ impl Spec {
             "replicas" | "replica" => (&mut self.replicas, MAX_REPLICAS),
             "controllers" | "controller" => (&mut self.controllers, MAX_REPLICAS),
             other => {
+                // The runtime parses the client options `timeout` and `deadline` before this point.
                 return reader.fail(format!(
                     "unknown option `{other}`; expected one of: machines, groups, shards, \
                      regions, replicas, controllers, split-size, split-load, balance, poll, \
@@ -249,7 +251,8 @@ impl Spec {
         Ok(())
     }
 
-    /// `None` if the controller makes no automatic decisions.
+    /// The rules by which the controller splits, merges and moves shards on its own; `None` if it
+    /// does none of these. Regions split and merge even with balancing off.
     #[must_use]
     pub fn planner_policy(&self) -> Option<PlannerPolicy> {
         let balance = self.balance.unwrap_or(if self.by_range {

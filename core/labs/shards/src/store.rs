@@ -1,7 +1,8 @@
 //! The replicated state of a data group: a Raft group that stores shards.
 //!
-//! On adopting a configuration, the source freezes a shard and the target awaits it. The target
-//! installs chunks through its log, serves and acknowledges; the source then deletes its copy.
+//! A shard migrates from a source group to a target group. On adopting the configuration that moves
+//! it, the source freezes the shard and the target awaits it. The target installs the data in
+//! chunks through its log, starts serving and acknowledges; the source then deletes its copy.
 //!
 //! A *configuration* assigns shards to groups and is numbered by *epoch*. A chunk's *handoff* is
 //! the state other than keys, such as locks, that the target needs to start serving. A *dual write*
@@ -136,7 +137,7 @@ pub enum InstallResult {
     Copied,
     /// The chunk carried the handoff, so the target now serves the shard.
     Installed(InstalledShard),
-    /// The copy restarts.
+    /// The copy differs from the source's data, and restarts from the beginning.
     ChecksumMismatch,
 }
 
@@ -376,7 +377,8 @@ impl GroupStore {
             copy.received_checksum =
                 copy.received_checksum.wrapping_add(checksum(chunk.items.iter()));
             if chunk.checksum.is_some_and(|sum| sum != copy.received_checksum) {
-                // Restart at round 1, which copies the keys; round 0 only delivered the handoff.
+                // A cursor's `round` counts passes over the shard. Restart at round 1, which copies
+                // the keys; round 0 only delivered the handoff.
                 (copy.cursor, copy.received_checksum) =
                     (CopyCursor { round: 1, ..CopyCursor::default() }, 0);
                 return Some(InstallResult::ChecksumMismatch);
@@ -387,7 +389,7 @@ impl GroupStore {
         copy.data.ingest(&chunk.items, &chunk.txn_commit_timestamps, self.keep_versions);
         if let Some(handoff) = &chunk.handoff {
             // The source may have garbage-collected versions after sending them. Adopt its GC
-            // horizon to drop them here too, or the checksums would differ.
+            // horizon (part of `window`) to drop them here too, or the checksums would differ.
             copy.data.advance_read_window(handoff.window);
         }
         if chunk.checksum.is_some_and(|sum| sum != checksum(copy.data.all_versions())) {
@@ -400,6 +402,7 @@ impl GroupStore {
         copy.data.apply_handoff(handoff);
         self.may_hold_locks |= !copy.data.locks().is_empty();
         let data = Rc::new(core::mem::take(&mut copy.data));
+        // Only `Bug::ServeEarly` serves the shard before this point.
         let starts_serving = !self.serves(shard);
         let phase = match chunk.is_final {
             true => ShardPhase::Serving,
@@ -438,7 +441,7 @@ impl GroupStore {
             && (self.epoch() > epoch || self.epoch() == epoch && !is_incomplete())
     }
 
-    /// Deletes an outgoing shard. Also returns whether it was still being served.
+    /// Deletes an outgoing shard. Also returns whether `Bug::KeepServing` was still serving it.
     #[cold]
     pub fn delete_outgoing(
         &mut self,

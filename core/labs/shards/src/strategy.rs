@@ -1,8 +1,8 @@
-//! Shard migration strategies.
+//! Strategies for migrating a shard from a *source* replica group to a *target* group.
 //!
 //! All strategies copy in *rounds*. The first round scans the whole shard, and each later one scans
 //! the keys written since the previous one began. A `CopyCursor` tracks the progress: its
-//! `last_key` is `None` between rounds, and it `is_caught_up_with` the shard once the copy has caught up.
+//! `round` counts the completed rounds, and its `last_key` is `None` between rounds.
 //! Each write raises the shard's *version*; a round copies the versions from `from_version` on.
 //!
 //! Strategies differ in when the source stops serving and in what is sent first. The target is
@@ -28,6 +28,7 @@ const MAX_ROUNDS: u32 = 8;
 #[derive(Clone, Debug)]
 pub struct CopyBatch {
     pub items: Vec<Item>,
+    /// The cursor after this batch.
     pub end: CopyCursor,
     /// Metadata that the target needs before it can serve, such as deduplication entries and locks.
     pub handoff: Option<Rc<HandoffState>>,
@@ -35,7 +36,8 @@ pub struct CopyBatch {
 }
 
 impl CopyBatch {
-    /// A final batch that claims all keys were copied. Used by planted bugs.
+    /// A final batch without items that claims all keys were copied. Planted bugs use it to lose
+    /// data on purpose, as a test of the checkers.
     #[must_use]
     pub fn handoff_only(data: &ShardData, cursor: &CopyCursor) -> Self {
         let version = data.version();
@@ -63,6 +65,7 @@ pub trait MigrationProtocol {
         stopped: bool,
         max_bytes: u64,
     ) -> Option<CopyBatch>;
+    /// Whether the whole shard is copied while neither group serves it.
 
     fn copies_offline(&self) -> bool {
         false
@@ -84,11 +87,13 @@ pub trait MigrationProtocol {
 #[derive(Clone, Copy, Debug)]
 pub struct CopySource<'d> {
     pub data: &'d ShardData,
+    /// The ordered writes that `AtomicSlot` sends after its snapshot.
     pub stream: Option<&'d WriteStream>,
     /// Writes from this version on were already sent to the target as dual writes.
     pub first_dual_write: Option<u64>,
 }
 
+/// Whether one more batch of about `max_bytes` would complete the copy.
 fn lag_within(data: &ShardData, cursor: &CopyCursor, max_bytes: u64) -> bool {
     data.next_batch(cursor, max_bytes).is_some_and(|(_, end)| end.is_caught_up_with(data))
 }
@@ -205,7 +210,8 @@ impl MigrationProtocol for DualWrite {
             cursor.from_version >= first || is_next_version(cursor.from_version, first)
         });
         if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_delta_dual_written {
-            // Nothing is left to copy. An empty batch makes the target report its cursor.
+            // Dual writes have been advancing the target's cursor, so there is nothing to copy. An
+            // empty batch makes the target report how far it has got.
             let (items, end) = (Vec::new(), cursor.clone());
             return Some(CopyBatch { items, end, handoff: None, is_final: false });
         }
@@ -223,8 +229,8 @@ struct AtomicSlot;
 
 impl MigrationProtocol for AtomicSlot {
     fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
-        // Test whether the next batch would be empty, not whether `cursor` covers the shard,
-        // because an empty shard never advances the cursor.
+        // Test the next batch rather than `cursor` itself, because an empty shard never advances
+        // the cursor. Even with a limit of 0 bytes, a batch holds one key if any is left.
         let is_caught_up =
             |(items, end): (Vec<Item>, CopyCursor)| items.is_empty() && end.is_caught_up_with(data);
         target_ready && data.next_batch(cursor, 0).is_some_and(is_caught_up)
@@ -238,7 +244,7 @@ impl MigrationProtocol for AtomicSlot {
         max_bytes: u64,
     ) -> Option<CopyBatch> {
         let streamed = source.stream.and_then(|stream| stream.next_batch(cursor, max_bytes));
-        // A new leader has no stream and scans for the delta instead.
+        // If the stream cannot supply the batch, as after a change of leader, scan the shard.
         let Some((items, end)) = streamed else {
             return scan_batch(source.data, cursor, stopped, max_bytes);
         };

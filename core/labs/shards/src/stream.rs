@@ -15,8 +15,9 @@ const MAX_STREAM_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Debug, Default)]
 pub struct WriteStream {
-    /// Consecutive writes without gaps. Versions also encode a timestamp, so `is_next_version`
-    /// decides whether two are consecutive.
+    /// Consecutive writes without gaps. A version combines a timestamp with the shard's write
+    /// counter. `is_next_version(expected, actual)` requires equal counters, but allows `actual` a
+    /// later timestamp.
     items: VecDeque<Item>,
     bytes: u64,
 }
@@ -40,8 +41,9 @@ impl WriteStream {
         }
     }
 
-    /// About `bytes` of writes after the cursor, and the advanced cursor. `None` if the next write
-    /// is not buffered, or the cursor is in round 0 or partway through a round (`last_key` is set).
+    /// Up to `max_bytes` of writes after the cursor (at least one write), and the advanced cursor.
+    /// `None` if the next write is not buffered, or the cursor is in round 0 or partway through a
+    /// shard scan (`last_key` is set).
     #[must_use]
     pub fn next_batch(
         &self,
@@ -63,6 +65,7 @@ impl WriteStream {
             batch.push(item.clone());
         }
         let last_version = batch.last()?.version.0;
+        // The target now has the shard as of `to_version`, and the copy resumes at `from_version`.
         Some((
             batch,
             CopyCursor {

@@ -11,7 +11,8 @@ use shardlab_base::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureDomains(pub Rc<BTreeMap<NodeId, (u16, u16)>>);
 
-/// An empty map hashes to nothing, to keep trace hashes stable.
+/// Omits the length prefix, so that a scenario without failure domains adds nothing to its trace
+/// hash (the fingerprint of a run, which tests pin).
 impl Hash for FailureDomains {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.0.iter().for_each(|it| it.hash(state));
@@ -40,7 +41,8 @@ impl FailureDomains {
         self.colocated(to, group.iter().copied().filter(|it| *it != from))
     }
 
-    /// Picks the preferred node first, then by domain diversity, then by the fewest replicas.
+    /// Picks `count` nodes: the preferred node first, then by domain diversity, then those that
+    /// already host the fewest replicas.
     #[must_use]
     pub fn place_replicas(
         &self,
@@ -87,7 +89,7 @@ impl Topology {
         self.marked_for_drain.contains(&machine)
     }
 
-    /// Estimated encoded size.
+    /// Estimated encoded size: four bytes per node ID, plus two each for a region and a rack.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         8 * self.failure_domains.0.len() as u64 + 4 * self.marked_for_drain.len() as u64

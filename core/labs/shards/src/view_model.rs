@@ -69,7 +69,8 @@ pub fn heat_map(
 pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usize) -> Operations {
     let Some(view) = session.lab_view(cluster) else { return Operations::default() };
     let mut count = 0;
-    // `explain` gives access to the trace and turns the returned steps into displayable events.
+    // `explain` lends the trace to the closure, which picks trace events and describes each. It
+    // returns those events with the descriptions as their text.
     let slowest = session.explain(|history| {
         let (total, steps) = heat::operations(history, view, area, limit);
         count = total;

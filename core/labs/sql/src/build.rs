@@ -39,10 +39,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
-    // Messages call this lab's clusters "gateways", since each cluster has exactly one.
+    // Diagnostics call this lab's clusters "gateways", since each cluster has exactly one.
     plural_noun: "gateways",
     max_clusters: 8,
-    // The key-value statements `load` and `traffic` do not apply; SQL clients use `run`.
+    // The key-value statements `load` and `traffic` do not apply; scenarios send SQL with `run`.
     holds_keys: false,
     has_clients: false,
     unsupported_traffic_hint: Some(
@@ -100,6 +100,7 @@ impl Setup for Spec {
         let storage_nodes: Vec<NodeId> = (1..=nodes * self.replicas)
             .map(|index| builder.register_node(&format!("n{index}"), Role::Storage))
             .collect();
+        // The real-time limit on processing one event, which stops a long-running query.
         let budget = builder.budget();
         let gateway_config = GatewayConfig {
             budget,
@@ -108,9 +109,11 @@ impl Setup for Spec {
             hedge: self.hedge,
             timeout: attempt_timeout,
             allow_partial: self.allow_partial,
+            // This planted bug drops unresponsive shards' rows without marking the result partial.
             omit_partial_flag: bugs.contains(&Bug::HiddenPartialResults),
         };
         builder.install(gateway, Config::Gateway(Rc::new(gateway_config)));
+        // With this planted bug, a shard acknowledges a write before it is durable.
         let early_ack = bugs.contains(&Bug::EarlyAck);
         // Only hedged reads are cancelled, and hedging needs a second replica.
         let config = Config::Shard { early_ack, cancellable: self.replicas > 1, budget };
@@ -178,6 +181,7 @@ impl CommandHooks for Spec {
         node: NodeId,
     ) -> Option<Request> {
         let is_gateway = matches!(cluster.config(node), Some(Config::Gateway(_)));
+        // `record_request` returns the status that the client had before this command.
         is_gateway.then(|| Request::Run(command.clone(), handle.clients.record_request(command)))
     }
 }

@@ -21,9 +21,9 @@ pub const TRANSACTION_LOST: &str =
 pub struct ClientStatus {
     /// The client has sent BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
     pub(super) in_txn_block: bool,
-    /// The client has set a savepoint in this or an earlier block. That block may still be open,
-    /// because an error may have caused its COMMIT and every later BEGIN to be skipped. ROLLBACK TO
-    /// is therefore assumed to put the session back in a block.
+    /// The client has set a savepoint in this or an earlier block. The flag is never cleared: an
+    /// error skips the rest of its request, so a COMMIT that was sent may not have run, leaving the
+    /// savepoint's block open. A later ROLLBACK TO is therefore assumed to resume that block.
     has_savepoint: bool,
 }
 

@@ -24,8 +24,8 @@ pub struct SqlCommand {
     pub text: Rc<str>,
 }
 
-/// A cheap test for anything that could belong to a schema dump, in SQL or in a format with braces.
-/// May give false positives.
+/// A cheap test for fragments typical of a pasted schema dump: DDL, the boilerplate of `pg_dump`
+/// and `mysqldump`, or a brace, which suggests a non-SQL schema. May give false positives.
 #[must_use]
 pub fn may_be_schema_dump(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
@@ -69,6 +69,7 @@ pub fn completions<'t>(
             candidates.push(word);
         }
     };
+    // The start of the text counts as following a semicolon: a statement begins there.
     let previous_word = rest.split_whitespace().next_back().unwrap_or(";").to_ascii_lowercase();
     // `tables` includes global indexes. `shard_key_candidates` is empty for those, and lists all
     // columns of a real table.
@@ -105,8 +106,8 @@ pub fn reshard_statement(
     format!("alter table \"{table}\" shard by {rule}")
 }
 
-/// Formats SQL as a `run` command with one string literal per line. Double quotes are replaced, as
-/// they would end a literal.
+/// Formats SQL as a `run` command with one string literal per line. Double quotes would end a
+/// literal, so they become backticks around identifiers and `\x22` in strings.
 #[must_use]
 pub fn to_scenario_line(client: &str, text: &str) -> String {
     let text = without_double_quotes(text);
@@ -157,6 +158,6 @@ pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
         }
     };
     let hint = error.hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default();
-    reader.error_at(span, format!("{error}{hint}"), None);
+    reader.error_at(span, format!("{error}{hint}"), /* suggestion */ None);
     Err(shardlab_base::text::reader::ErrorReported)
 }

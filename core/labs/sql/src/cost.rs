@@ -22,7 +22,7 @@ pub struct StatementCost {
     pub stage_shards: Vec<Vec<CostEntry>>,
 }
 
-/// Feeds the run's trace hash. Omits `stage_shards`, which follows from messages already hashed.
+/// Feeds the trace hash, the run's determinism fingerprint. Omits `stage_shards` as redundant.
 impl Hash for StatementCost {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.shard_count, self.rounds, &self.shards, &self.stages).hash(state);

@@ -1,4 +1,8 @@
 //! Formats the SQL lab's messages, timers and trace events.
+//!
+//! One *gateway* node queues the clients' statements and sends requests to the shards. A slow read
+//! is *hedged* by also sending it to a second replica. A *lane* is a category of timeline events;
+//! the `Network` lane also takes routine events that involve no message.
 
 use super::message::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
@@ -13,7 +17,8 @@ use shardlab_sql::shard::{ShardRequest, ShardResponse};
 
 const MAX_SQL_CHARS: usize = 90;
 
-/// Truncates long text at a word boundary, unless that would drop more than a third.
+/// Collapses whitespace and truncates to `MAX_SQL_CHARS`. The cut moves back to a word boundary,
+/// unless that would drop more than a third of the remaining text.
 #[must_use]
 pub fn abbreviate(text: &str) -> String {
     let normalized: Vec<&str> = text.split_whitespace().collect();
@@ -80,6 +85,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
             }
             ShardResponse::Failed(error) => error.to_string(),
         },
+        // A shard sends this to itself, to model the time spent scanning.
         Message::Scan(batch) => format!("scan {}", pluralize(batch.rows, "row")),
         Message::Cancel(_) => String::from("cancel hedged read"),
     }
@@ -104,15 +110,15 @@ pub fn request(request: &Request) -> String {
 /// Formats zero-based node indexes as names: `[0, 2]` becomes `n1 and n3`.
 #[must_use]
 pub fn node_names(node_indexes: &[u32]) -> String {
-    let names: Vec<String> = node_indexes.iter().map(|shard| format!("n{}", shard + 1)).collect();
+    let names: Vec<String> = node_indexes.iter().map(|index| format!("n{}", index + 1)).collect();
     match names.as_slice() {
         [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
         _ => names.join(""),
     }
 }
 
-fn is_or_are(shards: &[u32]) -> &'static str {
-    if shards.len() == 1 { "is" } else { "are" }
+fn is_or_are(nodes: &[u32]) -> &'static str {
+    if nodes.len() == 1 { "is" } else { "are" }
 }
 
 #[must_use]
@@ -136,17 +142,18 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
             )
         }
         StatementResult::Error(error) => error.to_string(),
-        StatementResult::TimedOut(shards) if shards.is_empty() => {
+        StatementResult::TimedOut(nodes) if nodes.is_empty() => {
             String::from("timed out in the queue")
         }
-        StatementResult::TimedOut(shards) => {
-            format!("timed out: {} {} unresponsive", node_names(shards), is_or_are(shards))
+        StatementResult::TimedOut(nodes) => {
+            format!("timed out: {} {} unresponsive", node_names(nodes), is_or_are(nodes))
         }
-        StatementResult::Pending(shards) => {
+        // The statement timed out before these nodes acknowledged a write that will still complete.
+        StatementResult::Pending(nodes) => {
             format!(
                 "write pending: {} {} unresponsive; retrying",
-                node_names(shards),
-                is_or_are(shards)
+                node_names(nodes),
+                is_or_are(nodes)
             )
         }
     }
@@ -190,11 +197,13 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
                 format!("{client} waits for the transaction of {blockers}: {}", abbreviate(text));
             EventDescription::new(TimelineLane::Operation, "blocked", text)
         }
+        // A statement was dropped from the gateway's queue, so its transaction cannot commit.
         SqlEvent::Aborted { client, .. } => {
             let text =
                 format!("aborts the transaction of {client}: one of its statements never ran");
             EventDescription::new(TimelineLane::Operation, "aborted", text)
         }
+        // The gateway restarted. The commits of `clients` were decided before the crash.
         SqlEvent::Recovered(clients) if clients.is_empty() => EventDescription::new(
             TimelineLane::Operation,
             "aborted",

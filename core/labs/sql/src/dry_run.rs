@@ -1,7 +1,8 @@
 //! Dry runs of statements on a copy of the cluster.
 //!
-//! A simulation event cannot be interrupted. The copy has no network or clock, reports progress and
-//! can be cancelled, so the UI can learn what a statement costs before adding it to the scenario.
+//! A simulation event cannot be interrupted, so a slow statement would freeze the page. The copy
+//! has no network or clock, and its `ExecutionBudget` reports progress and can cancel it. The UI
+//! can thus learn what a statement costs before adding it to the scenario.
 
 use super::inspect::shard_store;
 use super::{Process, display};
@@ -30,8 +31,10 @@ pub fn run_on_copy(
             shards.push(shard_store(view, node).cloned().unwrap_or_default());
         }
     }
+    // `engine` is the gateway's SQL state, such as the catalog. If the client's session is busy,
+    // `idle_session_id` returns an unused session.
     let (engine, session) = (gateway?.engine().clone(), gateway?.idle_session_id(client));
-    // Keep only the first replica of each shard.
+    // Storage nodes are ordered with the first replica of every shard first; keep only those.
     shards.truncate(engine.settings.shards);
     let (mut copy, mut last_result) = (Cluster::from_parts(engine, shards), None);
     copy.set_budget(Some(budget));

@@ -7,6 +7,8 @@
 //!
 //! A started statement's `implicit_txn` is `None` outside any transaction, `Some(true)` in a
 //! single-statement transaction, and `Some(false)` in a `BEGIN` block.
+//! Statements run outside any transaction as a fast path while none is open (`is_idle`), unless
+//! they write to either side of a foreign key. Nodes are numbered by their index in `config.nodes`.
 //!
 //! A *batch* is the statements of one client request. `in_txn_block` means that the client issued a
 //! statement inside a `BEGIN` block, and `is_blocked` that it waits for a lock. `is_write` covers
@@ -43,6 +45,7 @@ const MIN_LATENCY_SAMPLES: u64 = 50;
 /// restarts.
 const TRANSACTION_IDS_PER_MICROSECOND: u64 = 1 << 14;
 const RETRANSMITS_PER_TIMEOUT: u64 = 4;
+// Modeled sizes, used only to charge for simulated disk writes.
 const SNAPSHOT_HEADER_BYTES: u64 = 64;
 const CATALOG_ENTRY_BYTES: u64 = 256;
 
@@ -62,6 +65,7 @@ impl GatewaySnapshot {
     /// Approximate size on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        // A slot holds one shard request of a statement's current round.
         let request_slots = self.in_flight.iter().flat_map(|running| &running.slots);
         let tables = self.engine.catalog().relation_names().count() as u64;
         SNAPSHOT_HEADER_BYTES
@@ -108,6 +112,7 @@ impl Gateway {
         snapshot: Option<&GatewaySnapshot>,
         ctx: Ctx<'_, '_>,
     ) -> Self {
+        // `budget` limits the real time that a statement may take, to keep the page responsive.
         let (shards, budget) = (config.shard_count(), config.budget);
         let settings = Settings { shards, keep_explain_trees: true, budget, ..Settings::default() };
         let mut gateway = Self {
@@ -123,6 +128,7 @@ impl Gateway {
             has_seen_transaction: snapshot.is_some_and(|snapshot| !snapshot.clients.is_empty()),
             event_seq: 0,
         };
+        // Session options (SET) do not survive a restart.
         gateway.engine.reset_options();
         let in_flight = snapshot.map_or(&[][..], |snapshot| &snapshot.in_flight);
         // Shards may hold uncommitted writes under transaction IDs that never reached this disk. A
@@ -167,7 +173,7 @@ impl Gateway {
         index as u32
     }
 
-    /// The client's session ID if that session is idle, otherwise an unused ID.
+    /// The client's session ID if it has no queued or running statement, otherwise an unused ID.
     pub(super) fn idle_session_id(&self, client: &str) -> u32 {
         let statements =
             || self.queue.iter().chain(self.in_flight.iter().map(|running| &running.queued));
@@ -294,10 +300,11 @@ impl Gateway {
         if active >= MAX_CONCURRENT_STATEMENTS || self.in_flight.iter().any(is_non_transactional) {
             return Admission::BlockQueue;
         }
-        // A commit releases its locks before it is reported. A statement that overlaps it could
-        // take a lock ahead of an older waiter, and the result of NOWAIT or SKIP LOCKED would
-        // depend on timing. Waiters lose this protection once a statement is pending, since that
-        // may last indefinitely.
+        // A commit releases its locks before it completes, but waiters are woken only afterwards.
+        // A statement that overlaps it could take a lock ahead of an older waiter, and the result
+        // of NOWAIT or SKIP LOCKED would depend on timing. Such statements are kept apart from
+        // transaction control. Waiters lose this protection while any statement is
+        // `reported_pending`, since it may be stuck on an unresponsive shard indefinitely.
         let has_waiters = self.in_flight.iter().any(|running| running.is_blocked)
             && !self.in_flight.iter().any(|running| running.reported_pending);
         let needs_stable_locks = |queued: &QueuedStatement| {
@@ -315,7 +322,8 @@ impl Gateway {
         let is_set = matches!(*queued.statement, Statement::Set { .. });
         let is_ddl =
             queued.is_write() && !is_set && !queued.takes_locks() && !queued.is_txn_control();
-        // DDL from a session without a transaction waits until all transactions have ended.
+        // DDL outside a `BEGIN` block waits until all transactions have ended. Inside one, it is
+        // admitted so that the engine can reject it.
         let can_run = !is_ddl || transactions.in_transaction_block(queued.session);
         admit_if(can_run && self.in_flight.iter().all(is_compatible), Admission::BlockSession)
     }
@@ -398,7 +406,7 @@ impl Gateway {
         ctx.cancel_timer(Timer::Timeout(queued.id));
         self.queue.retain(|other| other.batch_id != queued.batch_id);
         self.event_seq += 1;
-        self.report(queued, StatementResult::Error(error), None, ctx);
+        self.report(queued, StatementResult::Error(error), /* running */ None, ctx);
     }
 
     fn start(&mut self, mut queued: QueuedStatement, ctx: Ctx<'_, '_>) {
@@ -432,14 +440,14 @@ impl Gateway {
                 running.start_seq = self.event_seq;
                 self.advance(running, Vec::new(), ctx);
             }
-            Err(error) => self.finish(&queued, StatementResult::Error(error), None, ctx),
+            Err(error) => self.finish(&queued, StatementResult::Error(error), /* running */ None, ctx),
         }
     }
 
     /// Resumes the oldest lock waiter that can proceed. Returns false if there is none.
     fn wake_waiter(&mut self, ctx: Ctx<'_, '_>) -> bool {
-        // A finishing transaction releases its locks before it is reported. Wait for the report,
-        // unless it has timed out.
+        // Only one locking statement runs at a time. Also wait for a COMMIT or ROLLBACK to complete,
+        // although it releases its locks earlier, unless it has timed out.
         let is_finishing = |running: &RunningStatement| {
             running.queued.is_txn_control() && !running.reported_pending
         };
@@ -466,6 +474,7 @@ impl Gateway {
             let running = self.in_flight.remove(index);
             let id = running.queued.id;
             self.advance(running, Vec::new(), ctx);
+            // `advance` appends a statement that is still blocked; try the next waiter then.
             if !self
                 .in_flight
                 .last()
@@ -492,6 +501,7 @@ impl Gateway {
                     }
                     running.write_seq = None;
                     running.start_round(requests, ctx.now);
+                    // Shards that a partial query has given up on count as answered at once.
                     if running.is_answered() {
                         responses = running.finish_round(ctx.now);
                         continue;
@@ -517,6 +527,7 @@ impl Gateway {
                     running.last_attempt_seq = self.event_seq;
                     if !running.is_blocked {
                         running.is_blocked = true;
+                        // Waiting for a lock does not count toward the timeout.
                         ctx.cancel_timer(Timer::Timeout(running.queued.id));
                         ctx.cancel_timer(Timer::Retransmit(running.queued.id));
                         let (client, text) =
@@ -544,6 +555,8 @@ impl Gateway {
         self.finish(&running.queued, result, Some(&running), ctx);
     }
 
+    /// Persists the gateway's state. `running` is a statement that the caller has temporarily
+    /// taken out of `in_flight`.
     fn save_snapshot(&self, running: Option<&RunningStatement>, ctx: Ctx<'_, '_>) {
         let irrevocable =
             self.in_flight.iter().chain(running).filter(|running| running.is_irrevocable);
@@ -650,6 +663,7 @@ impl Gateway {
         {
             self.read_latencies.add(latency);
         }
+        // The first answer to a hedged read wins; cancel it on the other replicas.
         for other in progress.to_cancel {
             if let Some(node) = self.config.nodes.get(other as usize) {
                 ctx.send(*node, Message::Cancel(response.request_id));
@@ -684,15 +698,17 @@ impl Gateway {
 
     fn on_timeout(&mut self, id: u64, ctx: Ctx<'_, '_>) {
         if let Some(index) = self.queue.iter().position(|queued| queued.id == id) {
-            // The statement may be queued behind an unacknowledged write; name those nodes.
+            // The statement never started. If an unacknowledged write held it up, blame the nodes
+            // that the write is waiting for.
             let irrevocable = self.in_flight.iter().find(|running| running.is_irrevocable);
             let unresponsive =
                 irrevocable.map(RunningStatement::unresponsive_nodes).unwrap_or_default();
             if let Some(queued) = self.queue.remove(index) {
                 self.queue.retain(|other| other.batch_id != queued.batch_id);
                 self.event_seq += 1;
-                self.report(&queued, StatementResult::TimedOut(unresponsive), None, ctx);
+                self.report(&queued, StatementResult::TimedOut(unresponsive), /* running */ None, ctx);
                 if queued.in_txn_block {
+                    // Requeue it as cancelled, so that it fails its transaction in turn.
                     self.queue.insert(index, QueuedStatement { is_cancelled: true, ..queued });
                 }
             }

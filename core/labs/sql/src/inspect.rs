@@ -63,6 +63,7 @@ pub struct SqlClusterView {
     pub shards: Vec<SqlShardView>,
     /// Replicas per shard.
     pub replicas: u32,
+    /// Includes global indexes. Empty while the gateway, which holds the catalog, is down.
     pub tables: Vec<TableView>,
     /// Numbers of in-flight and queued statements.
     pub statement_counts: (usize, usize),

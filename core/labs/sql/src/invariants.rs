@@ -37,9 +37,9 @@ pub struct ResultChecker {
     checked: u64,
     /// Number of results marked as partial.
     partial: u64,
-    /// Number of results left unchecked because the reference hit a resource limit.
+    /// Number of results left unchecked because the reference hit a resource limit or had diverged.
     over_limit: u64,
-    /// The reference missed a write, so no later result can be checked.
+    /// The reference hit a resource limit on a write, so no later result can be checked.
     has_diverged: bool,
     mismatches: u64,
     /// Position in the simulation trace (not a gateway sequence number) and description.
@@ -100,7 +100,8 @@ fn rows_match(left: &Reply, right: &Reply) -> bool {
     left.len() == right.len() && left.iter().zip(&right).all(row_matches)
 }
 
-/// Whether the result may depend on how ties are ordered.
+/// Whether the result may depend on row order that SQL leaves open, as with LIMIT or window
+/// functions. Only the row count of such a result is checked.
 fn is_nondeterministic(text: &str) -> bool {
     let words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
     let mut words = words.filter(|word| !word.is_empty()).peekable();
@@ -156,6 +157,7 @@ impl ResultChecker {
         result: &StatementResult,
         expected: ExpectedResult,
     ) -> Option<String> {
+        // Plans differ between a cluster and a single node.
         if text.get(.."explain".len()).is_some_and(|word| word.eq_ignore_ascii_case("explain")) {
             return None;
         }
@@ -215,6 +217,7 @@ impl ResultChecker {
                 None
             }
             SqlEvent::Aborted { client, ends_block, .. } => {
+                // `ends_block` is set if the aborted statement closes a BEGIN block, as COMMIT does.
                 self.abort(client, *ends_block);
                 None
             }
@@ -241,10 +244,11 @@ impl Monitor<Process> for ResultChecker {
         let seq = match event {
             SqlEvent::Completed(outcome) => outcome.seq,
             SqlEvent::StartedInTxn { seq, .. } | SqlEvent::Aborted { seq, .. } => *seq,
-            SqlEvent::Recovered(clients) => {
+            SqlEvent::Recovered(committing_clients) => {
+                // The gateway restarted. The open transactions of all other clients are lost.
                 self.reorder_buffer.clear();
                 self.next_gateway_seq = 1;
-                self.on_gateway_restart(clients);
+                self.on_gateway_restart(committing_clients);
                 return MonitorResult::default();
             }
             SqlEvent::Started { .. } | SqlEvent::Blocked { .. } => return MonitorResult::default(),

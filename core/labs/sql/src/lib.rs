@@ -9,7 +9,7 @@
 //! **Transactions.** Shards buffer uncommitted writes and the gateway holds all locks. Commit is
 //! two-phase: the shards prepare durably, the gateway persists its decision, then the shards apply
 //! it. An unresponsive shard aborts the transaction only before the decision. After a timeout or a
-//! gateway restart, every statement up to COMMIT or ROLLBACK fails (`client.rs`).
+//! gateway restart, the transaction's statements fail up to COMMIT or ROLLBACK (`client.rs`).
 //!
 //! **Timeouts.** A statement that times out fails and names the unresponsive shards. A write that
 //! can no longer be rolled back is instead reported as pending and retransmitted until every shard
@@ -61,6 +61,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
+    /// Planted bugs, each with its scenario keyword and description.
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::describe_state,
@@ -71,6 +72,7 @@ impl Lab for Process {
         timer: display::timer,
         request: display::request,
         event: display::event,
+        // The name under which a scenario's `when` can wait for an event.
         trigger: display::trigger,
         marker: display::timeline_marker,
     };

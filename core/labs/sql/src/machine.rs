@@ -54,7 +54,7 @@ pub struct GatewayConfig {
     pub budget: BudgetRef,
 }
 
-/// A node's disk. Only the field for its role is set, once it has written.
+/// A node's disk. A gateway uses only `gateway`, and a shard replica only `shard`.
 #[derive(Clone, Debug, Default)]
 pub struct SqlDurableState {
     pub gateway: Option<Box<GatewaySnapshot>>,
@@ -67,12 +67,14 @@ pub enum SqlWalRecord {
     Snapshot(Box<GatewaySnapshot>),
     /// A non-transactional write.
     Write {
+        /// The shard keeps its last write's sequence number to recognize a retransmission.
         seq: u64,
         payload: Rc<ShardRequest>,
         budget: BudgetRef,
     },
     /// The write set of a prepared transaction.
     Prepare(Box<ShardTxn>),
+    /// The request that commits a transaction on this shard.
     Commit(Rc<ShardRequest>),
 }
 
@@ -206,7 +208,7 @@ impl Machine for Process {
         match message {
             Message::Request(request) => request.payload.bytes(),
             Message::Response(response) => response.payload.bytes(),
-            // A self-message that never crosses the network.
+            // A shard sends `Scan` to itself, to be charged CPU time for a batch of scanned rows.
             Message::Scan(_) => 0,
             Message::Cancel(_) => CANCEL_BYTES,
         }

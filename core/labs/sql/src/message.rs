@@ -41,7 +41,8 @@ pub struct ShardRequestId {
 #[derive(Clone, Debug)]
 pub struct RequestEnvelope {
     pub request_id: ShardRequestId,
-    /// Set for writes, so that shards apply each once and in order.
+    /// The gateway's sequence number for a round of writes, so that shards apply each once and in
+    /// order. `None` for a read.
     pub write_seq: Option<u64>,
     pub payload: Rc<ShardRequest>,
 }
@@ -94,7 +95,7 @@ impl Message {
         }
     }
 
-    /// The message's shape in diagrams.
+    /// The message's shape in diagrams. Scans and cancellations are only drawn like heartbeats.
     #[must_use]
     pub fn class(&self) -> MessageClass {
         match self {
@@ -141,12 +142,12 @@ pub enum SqlEvent {
     /// A statement finished or timed out.
     Completed(Rc<StatementOutcome>),
     /// A statement started in a transaction, which is implicit if it spans only that statement.
-    /// `seq` is the gateway's event sequence number.
+    /// `seq` orders the gateway's events; see `StatementOutcome::seq`.
     StartedInTxn { client: Rc<str>, text: Rc<str>, is_implicit: bool, seq: u64 },
     /// A statement waits for a lock held by the `blockers` clients.
     Blocked { client: Rc<str>, text: Rc<str>, blockers: Rc<[Rc<str>]> },
-    /// The gateway restarted. The listed clients' transactions will commit; other open ones are
-    /// lost.
+    /// The gateway restarted. The listed clients' commits were decided before the crash and will
+    /// complete; other open transactions are lost.
     Recovered(Rc<[Rc<str>]>),
     /// A transaction failed because one of its statements was dropped, unexecuted, from the
     /// gateway's queue of waiting statements.
@@ -174,8 +175,8 @@ pub struct StatementOutcome {
     /// `None` outside a transaction, `Some(true)` in a single-statement one, `Some(false)` in an
     /// explicit transaction block.
     pub implicit_txn: Option<bool>,
-    /// The gateway's event sequence number. Events that wait for the disk can be emitted out of
-    /// order.
+    /// The position of this event in the gateway's execution order. The trace's order can differ,
+    /// because some events are emitted only after a disk write completes.
     pub seq: u64,
     /// The statement was earlier reported as `StatementResult::Pending` or resumed after a restart.
     pub was_pending: bool,

@@ -1,9 +1,9 @@
 //! Statement counts, latencies and costs.
 //!
-//! A statement is *pending* if it timed out while its write is still going to complete. When it
-//! does, it is reported a second time with `was_pending` set; that report is left out of the
-//! latency histogram and the time series. A *partial* result lacks the rows of unresponsive nodes.
-//! A *query* is a statement that returned a result set. A `keyword` is a metric's name in a
+//! A statement is *pending* if its client has seen a timeout but its write will still complete.
+//! On completion it is reported a second time with `was_pending` set; that report is left out of
+//! the latency histogram and the time series. A *partial* result lacks the rows of unresponsive
+//! nodes. A *query* is a statement that returned a result set. A `keyword` is a metric's name in a
 //! scenario; `keywords::METRICS` describes them.
 
 use super::message::{SqlEvent, StatementOutcome, StatementResult};
@@ -101,7 +101,7 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
         "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
         "query-time" => Number::time(outcome.latency.0),
         "result" => {
-            // The first value of the first row, as a fixed-point number.
+            // The first value of the first row, in fixed point and with the unit of a plain count.
             let millionths = match outcome.result.reply()?.rows.first()?.first()? {
                 Value::Integer(number) => number.saturating_mul(1_000_000),
                 Value::Real(number) => (number * 1e6) as i64,
@@ -163,7 +163,7 @@ impl MetricsCollector for SqlMetrics {
         self.add(CompletedStatement { at, seq, outcome: outcome.clone() });
     }
 
-    /// Aggregates clusters by taking the maximum.
+    /// The metric's maximum over the given clusters.
     fn aggregate<'m>(
         keyword: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),

@@ -69,7 +69,8 @@ impl ResultChecker {
     /// Checks a completed statement and describes the mismatch, if any.
     pub(super) fn on_statement_end(&mut self, outcome: &StatementOutcome) -> Option<String> {
         let StatementOutcome { client, text, result, implicit_txn, .. } = outcome;
-        // `implicit_txn` is `None` outside a transaction and `Some(false)` in an explicit block.
+        // `implicit_txn` is `Some(true)` if the statement ran in a transaction of its own,
+        // `Some(false)` in a BEGIN block, and `None` if it bypassed the transaction layer.
         let session = self.session_id(client);
         let commit = Statement::Transaction(TransactionControl::Commit);
         let commit_statement = parse_statement(text).filter(is_commit_point);
@@ -115,7 +116,7 @@ impl ResultChecker {
         self.resume_waiters();
     }
 
-    /// Aborts all transactions except those of the `committed` clients.
+    /// Aborts all open transactions except those of the `committed` clients, which will commit.
     pub(super) fn on_gateway_restart(&mut self, committed: &[Rc<str>]) {
         for index in 0..self.clients.len() {
             if !committed.contains(&self.clients[index]) {

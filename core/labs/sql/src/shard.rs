@@ -85,7 +85,7 @@ impl Shard {
     }
 
     pub(super) fn on_request(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
-        // The gateway sets `write_seq` only on writes, so that each is applied once and in order.
+        // The gateway sets `write_seq` only on writes. Outside transactions, it detects duplicates.
         match (&*request.payload, request.write_seq) {
             (ShardRequest::InTransaction(..), Some(_)) => self.write_in_txn(from, request, ctx),
             (ShardRequest::Prepare { .. } | ShardRequest::Commit { .. }, _) => {
@@ -139,7 +139,8 @@ impl Shard {
         }
     }
 
-    /// Applies a non-transactional write. A duplicate is only acknowledged again.
+    /// Applies a non-transactional write. A duplicate of the latest write is only acknowledged
+    /// again, and one of an older write is ignored.
     fn write_once(
         &mut self,
         from: NodeId,
@@ -165,6 +166,7 @@ impl Shard {
             ctx.persist(SqlWalRecord::Write {
                 seq,
                 payload: request.payload.clone(),
+                // Applying the record to the simulated disk executes the write again.
                 budget: self.state.store.budget,
             });
         } else {

@@ -17,14 +17,15 @@ pub enum HedgePolicy {
     Quantile(u32),
 }
 
-/// Lab-specific options. The shard count and timeout are in `CommonConfig`.
+/// SQL-specific options. `CommonConfig` holds the timeout and, in `nodes`, the shard count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
+    /// Simulated time to process one row; the `row` option.
     pub time_per_row: Duration,
     /// Replicas per shard.
     pub replicas: u32,
     pub hedge: Option<HedgePolicy>,
-    /// Answer queries without unresponsive shards, and mark the result as partial.
+    /// If some shards do not respond, return the other shards' rows and mark the result as partial.
     pub allow_partial: bool,
 }
 

@@ -26,18 +26,19 @@ pub(super) struct QueuedStatement {
     pub statement: Rc<Statement>,
     pub started_at: Time,
     pub session: u32,
-    /// Set when the statement starts: `None` if it runs without a transaction, `Some(true)` in an
-    /// implicit single-statement transaction, `Some(false)` in a `BEGIN` block.
+    /// How the gateway runs the statement, set when it starts: `Some(true)` in an implicit
+    /// single-statement transaction, `Some(false)` in a `BEGIN` block, `None` in neither.
     pub implicit_txn: Option<bool>,
     /// The client sent it inside a `BEGIN` block, so it must never run in autocommit mode.
     pub in_txn_block: bool,
-    /// The statement will not run. It stays queued to fail its transaction after the session's
-    /// earlier statements.
+    /// The statement will not run. It stays queued so that the session's earlier statements finish
+    /// first; when its turn comes, it puts its transaction into the failed state.
     pub is_cancelled: bool,
 }
 
 impl QueuedStatement {
-    /// Whether the statement may modify state. Without a transaction, such a statement runs alone.
+    /// Whether the statement may modify state. Outside a transaction, such a statement must not run
+    /// concurrently with any other.
     pub(super) fn is_write(&self) -> bool {
         !matches!(*self.statement, Statement::Query(_) | Statement::Explain(..))
     }
@@ -134,6 +135,7 @@ fn is_write_request(payload: &ShardRequest) -> bool {
         }
         ShardRequest::Prepare { .. } | ShardRequest::Commit { .. } => true,
         ShardRequest::InTransaction(_, request) => is_write_request(request),
+        // `Run` executes a query plan fragment, and `Probe` looks up keys in an index.
         ShardRequest::Run { .. } | ShardRequest::Probe { .. } => false,
     }
 }
@@ -157,12 +159,13 @@ pub(super) struct RunningStatement {
     pub is_blocked: bool,
     /// The gateway's `event_seq`, a count of statement starts and ends, when this one started.
     pub start_seq: u64,
-    /// The gateway's `event_seq` at the last attempt to acquire the lock.
+    /// The gateway's `event_seq` when the statement last tried to acquire the lock that blocks it.
     pub last_attempt_seq: u64,
     /// The client was told that the write timed out but will still complete.
     pub reported_pending: bool,
     pub cost: StatementCost,
-    /// Counts reads and hedges. Its `replicas` field is the number of replicas per shard.
+    /// Counts reads and hedges. Routing also takes the cluster's dimensions from these statistics:
+    /// `hedge_stats.replicas` per shard, and `cost.shard_count` shards.
     pub hedge_stats: HedgeStats,
     /// Nodes that timed out in a query that allows partial results. Later rounds treat their shards
     /// as empty.

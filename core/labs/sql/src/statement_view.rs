@@ -1,8 +1,8 @@
 //! The view model of a completed statement: result, annotated plan and per-shard costs.
 //!
-//! A *stage* is a fragment of the plan that runs on the shards. A `CostEntry`'s `index` is a stage
-//! or a shard, depending on its list. A slow read is *hedged* by sending it to a second replica
-//! too.
+//! A *stage* is a fragment of the plan that runs on the shards. A `CostEntry` holds the measured
+//! cost of one stage or shard: its `index` is a stage in `StatementCost::stages`, and a shard in
+//! the other lists. A slow read is *hedged* by sending it to a second replica too.
 
 use super::cost::{CostEntry, StatementCost};
 use super::display;
@@ -85,7 +85,7 @@ pub struct ShardCostView {
     pub cost: Option<CostEntry>,
     pub is_slowest: bool,
     pub timed_out: bool,
-    /// Set if the read was hedged; true if the hedge won.
+    /// Set if the read was hedged; true if the second replica answered first.
     pub hedged: Option<bool>,
 }
 
@@ -97,6 +97,7 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec
             |stage: usize| cost.stages.iter().find(|entry| entry.index as usize == stage).copied();
         lines.push(PlanLine {
             depth,
+            // `ALL` includes `("auto", None)`, which must not match a line that was not rejected.
             rejected: JoinStrategy::ALL
                 .iter()
                 .find(|(_, strategy)| strategy.is_some() && *strategy == plan.rejected_strategy)

@@ -3,7 +3,8 @@
 //! A completed statement is identified by the sequence number of its trace event. Results can have
 //! millions of rows, so they stay in the session and are fetched a window at a time.
 //! A `Session` is a simulation run, not an SQL session, and `cluster` arguments are indexes.
-//! `session.views::<Process>()` iterates over the run's SQL clusters.
+//! `Process` identifies the SQL lab, so `session.lab_views::<Process>()` iterates over the run's
+//! SQL clusters. A statement is *rerunnable* if it is a successful read-only query.
 
 use crate::Process;
 use crate::dry_run::run_on_copy;

@@ -2,8 +2,9 @@
 //!
 //! An LSM tree writes each entry once to the WAL and once to level 0. With fanout T, leveled
 //! compaction rewrites T/2 to T other entries with it at each deeper level; tiered compaction
-//! writes it once per level. A B-tree writes at worst one page per update, plus a journal copy
-//! here. Under random inserts its pages are about 69% full (ln 2; Yao, 1978).
+//! writes it once per level. A B-tree writes at worst one page per update, and ours first copies
+//! that page to a doublewrite journal. Under random inserts, pages are about 69% full (ln 2; Yao,
+//! 1978).
 
 use serde::Serialize;
 use shardlab_base::number::fraction_millionths;
@@ -16,7 +17,7 @@ pub type AmplificationRange = (i64, i64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct ExpectedAmplification {
     pub write: AmplificationRange,
-    /// For point reads of existing keys.
+    /// Blocks or pages accessed per point read of an existing key.
     pub read: AmplificationRange,
     pub space: AmplificationRange,
 }
@@ -45,7 +46,8 @@ pub fn expected(
                 ),
                 CompactionStyle::Tiered => (ONE * 2, ONE * (2 + levels_below_l0)),
             };
-            // Bloom filters skip nearly all runs that lack the key.
+            // A memtable hit reads no block. Otherwise a read costs up to one block per run, or
+            // with Bloom filters one block plus a 10% allowance for false positives.
             let read = if lsm.bloom_bits_per_key > 0 {
                 (0, ONE * 11 / 10)
             } else {
@@ -60,6 +62,7 @@ pub fn expected(
         (EngineConfig::Btree(btree), DiskEngine::Btree(tree)) => {
             let entries_per_page =
                 fraction_millionths(u64::from(btree.page_bytes), entry_bytes.max(1));
+            // `tree.height()` excludes the leaf level.
             let height = ONE * i64::from(tree.height() + 1);
             let inverse_fill = fraction_millionths(100, 69);
             ExpectedAmplification {
@@ -67,6 +70,7 @@ pub fn expected(
                 // entries share those two writes; at worst one entry pays for them.
                 write: (3 * ONE, ONE + 2 * entries_per_page),
                 read: (height, height),
+                // From full pages to twice the size at the typical 69% fill.
                 space: (ONE, 2 * inverse_fill),
             }
         }

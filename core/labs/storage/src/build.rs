@@ -1,4 +1,4 @@
-//! Builds a single-node storage engine and its workers from a scenario.
+//! Builds a single-node storage engine from a scenario. The node generates its own workload.
 
 use super::bugs::{self, Bug};
 use super::machine::EngineNodeConfig;
@@ -31,6 +31,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     plural_noun: "engines",
     max_clusters: 16,
+    // The built-in workload replaces the `load` (`holds_keys`) and `traffic` (`has_clients`)
+    // statements.
     holds_keys: false,
     has_clients: false,
     supports_join: false,
@@ -49,6 +51,7 @@ impl Capabilities for Spec {
     fn keyword(&self, _: &CommonConfig) -> &'static str {
         "engine"
     }
+    /// Random fault injection applies, but must not destroy the only disk.
 
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
@@ -92,6 +95,7 @@ impl ClusterSyntax for Spec {
         // The strategy is unused: this lab places no keys.
         Ok((spec, CommonConfig { nodes: 1, ..CommonConfig::new(Strategy::Directory) }))
     }
+    /// Editor completions, given the words typed after `engine`, of which the first may be `name:`.
 
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         match preceding {

@@ -1,6 +1,9 @@
 //! Human-readable descriptions of timers and trace events.
 //!
 //! This lab has no messages or requests, so those types are empty enums.
+//!
+//! A *worker* is a simulated thread that runs operations on the storage engine; workers are
+//! displayed from 1. The *snapshot reader* scans an MVCC snapshot alongside them.
 
 use super::message::CompletedStorageOp;
 use super::{EngineEvent, Message, Request, Timer};
@@ -39,6 +42,7 @@ fn format_bytes(count: u64) -> String {
 fn describe_operation(operation: &CompletedStorageOp) -> (&'static str, String) {
     let CompletedStorageOp { worker, key, latency, response, .. } = operation;
     let (kind, action) = match response {
+        // An entry without a value is a tombstone.
         StorageResponse::Written(entry) if entry.value_len.is_none() => {
             ("deleted", format!("deletes key {key}"))
         }

@@ -35,10 +35,12 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
         DiskEngine::Lsm(lsm) => {
             let (active_memtable, _) = lsm.memtables();
             rows.push(line("Memtable", format_bytes(active_memtable.bytes)));
-            rows.push(line("Levels", lsm.levels().runs.len().to_string()));
+            let runs_by_level = &lsm.levels().runs;
+            rows.push(line("Levels", runs_by_level.len().to_string()));
         }
         DiskEngine::Btree(tree) => {
-            rows.push(line("Pages", tree.root_and_page_count().1.to_string()));
+            let (_, page_count) = tree.root_and_page_count();
+            rows.push(line("Pages", page_count.to_string()));
             rows.push(line("Dirty pages", tree.pool().dirty_pages.to_string()));
         }
     }
@@ -64,8 +66,8 @@ pub struct EngineView {
     pub wal_bytes: u64,
     /// Workers blocked by a write stall.
     pub stalled_writes: usize,
-    /// With MVCC: the number of stored versions, and how many writes the GC watermark (the oldest
-    /// timestamp still being read) is behind the last acknowledged write.
+    /// With MVCC: `(stored versions, GC lag)`. The lag is the number of writes between the GC
+    /// watermark (the oldest timestamp still being read) and the last acknowledged write.
     pub versions: Option<(u64, u32)>,
     /// Write, read and space amplification.
     pub measured: [Option<Number>; 3],
@@ -207,10 +209,11 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         versions: process
             .and_then(Process::mvcc)
             .map(|it| (it.version_count(), it.last_acked_ts() - it.watermark())),
-        // Amplification does not depend on the current time, so any time can be passed.
+        // `aggregate` computes a named metric over some clusters, here just one, at a given time.
+        // Amplification ignores that time.
         measured: metric_names
             .map(|name| MetricsCollector::aggregate(name, &cluster_metrics, Time::ZERO)),
-        // The formulas do not model multiple versions.
+        // The textbook estimates assume one version per key.
         expected: process
             .filter(|_| !spec.workload.mvcc)
             .map(|it| amplification::expected(it.engine(), &spec.engine, entry_bytes)),

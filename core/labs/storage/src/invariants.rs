@@ -12,7 +12,7 @@ use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
 
-/// An index into `INVARIANTS`.
+/// An index into `INVARIANTS`, which lists two: durability (`CRASH_SAFE`) and correct reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StorageInvariant(usize);
 
@@ -45,6 +45,7 @@ impl Invariant<Process> for StorageInvariant {
 
     fn vacuous_reason(self, input: StorageCheckInput<'_>) -> Option<&'static str> {
         if self.is_durability() {
+            // The engine opens once at the start and once more per restart.
             return (input.metrics.open_count < 2).then_some("the engine never restarted");
         }
         (input.metrics.read_latency.sample_count() == 0).then_some("no reads completed")

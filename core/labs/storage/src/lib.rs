@@ -56,6 +56,7 @@ impl Lab for Process {
         timer: display::timer,
         request: display::request,
         event: display::event,
+        // Map an event to the scenario `when` condition that it fires, and to its timeline marker.
         trigger: display::trigger,
         marker: display::marker,
     };

@@ -107,7 +107,7 @@ impl Process {
             ),
         };
         self.started_ops += 1;
-        self.submit(worker, op, None, ctx);
+        self.submit(worker, op, /* read_ts */ None, ctx);
     }
 
     /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
@@ -129,6 +129,7 @@ impl Process {
                 ctx,
             );
         } else if let Some(snapshot) = self.snapshot.take() {
+            // `None` reports that the snapshot is no longer open.
             ctx.trace(EngineEvent::Snapshot(None));
             let out = mvcc.release_snapshot(&mut self.engine, snapshot);
             self.apply_output(out, ctx);
@@ -151,6 +152,7 @@ impl Process {
     /// Turns engine output into effects. The write goes last, because later effects wait for it.
     fn apply_output(&mut self, out: EngineOutput, ctx: Ctx<'_, '_>) {
         let EngineOutput { changes, reads, responses, events } = out;
+        // The bytes that are waiting to be compacted.
         let compaction_debt = match &self.engine {
             DiskEngine::Lsm(lsm) => lsm.levels().compaction_debt(lsm.config()),
             DiskEngine::Btree(_) => 0,
@@ -232,7 +234,7 @@ impl Machine for Process {
 
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
         let (engine, mut bytes_read) = DiskEngine::open(config.engine, config.bugs, &disk.files);
-        // The recovered entries are traced, so that the checker can detect lost writes.
+        // Put the recovered entries in the trace, where the checker looks for lost writes.
         let mut entries = if disk.was_ever_written {
             recoverable_entries(config.engine, &disk.files)
         } else {
@@ -259,6 +261,7 @@ impl Machine for Process {
             mvcc,
             snapshot: None,
             files: disk.files.clone(),
+            // Engine keys are integers, so the generator needs no pattern for key names.
             keys: KeyGenerator::new("", key_count, distribution),
             workers: alloc::vec![None; workers as usize + usize::from(snapshot_interval.is_some())],
             pending_reads: Vec::new(),

@@ -1,4 +1,6 @@
 //! Timers and trace events of a storage engine, which receives no messages or requests.
+//!
+//! `tagged!` implements `Hash` with a fixed number per variant, which keeps trace hashes stable.
 
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
@@ -58,7 +60,7 @@ tagged!(Timer { 0 Recovered, 1 NextOp { worker }, 2 ReadCompleted { read_id }, 3
 pub enum EngineEvent {
     Opened(Rc<RecoveryReport>),
     Completed(Rc<CompletedStorageOp>),
-    /// Background work, with the compaction debt in bytes.
+    /// Background work. `compaction_debt` is the number of bytes that await compaction.
     Background {
         event: BackgroundEvent,
         compaction_debt: u64,

@@ -27,6 +27,7 @@ pub struct EngineMetrics {
     pub read_latency: Histogram,
     /// Includes deletes.
     pub write_latency: Histogram,
+    /// Covers both reads and writes.
     latency: Histogram,
     slowest_write: Duration,
     pub point_reads: u64,
@@ -79,7 +80,8 @@ impl EngineMetrics {
         (self.file_bytes, self.versions) = (completed.file_bytes, completed.mvcc.version_count);
         let (accessed, fetched) =
             (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.blocks_read));
-        // `fetched` counts cache misses. The maximum keeps the hit count from going negative.
+        // `fetched` counts blocks read from disk, that is, cache misses. Hits are computed as
+        // accesses minus misses, so count at least as many accesses as misses.
         self.block_accesses += accessed.max(fetched);
         self.cache_misses += fetched;
         match &completed.response {

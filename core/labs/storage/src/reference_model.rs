@@ -16,7 +16,7 @@ struct AckedWrites {
 }
 
 impl AckedWrites {
-    /// The newest write acknowledged by `started_at`; `None` if it is not retained.
+    /// The newest write acknowledged by `started_at`; `None` if the retained writes are all later.
     fn acked_as_of(&self, started_at: Time) -> Option<Entry> {
         let all = [Some(self.last), self.previous];
         let mut older = all.into_iter().flatten().filter(|(at, _)| *at <= started_at);
@@ -73,8 +73,9 @@ impl ReferenceModel {
             let present = all.map(|(_, acked)| &acked.last.1).filter(|it| it.value_len.is_some());
             return present.take(count as usize).eq(found);
         }
-        // An MVCC version becomes visible on acknowledgment, which may come later within the
-        // microsecond in which the read began.
+        // With MVCC (`version_count` is set), a write becomes visible on acknowledgment. One
+        // acknowledged in the microsecond in which the read began may have come after the read, so
+        // move the start back by a microsecond to allow the read to miss it.
         let started_at = Time(at.0.saturating_sub(
             completed.latency.0 + u64::from(completed.mvcc.version_count.is_some()),
         ));

@@ -64,11 +64,11 @@ impl EngineWorkload {
             let is_worker_count =
                 reader.peek_second().is_some_and(|it| matches!(it.raw, "worker" | "workers"));
             if is_worker_count {
-                self.workers = reader.count("a number of workers", 1, MAX_WORKERS)? as u32;
+                self.workers = reader.count("a number of workers", /* min */ 1, /* max */ MAX_WORKERS)? as u32;
                 reader.next_token();
                 return Ok(true);
             }
-            self.key_count = reader.count("a number of keys", 1, MAX_KEYS)? as u32;
+            self.key_count = reader.count("a number of keys", /* min */ 1, /* max */ MAX_KEYS)? as u32;
             if !reader.accept("keys") {
                 return reader.expected_next("`keys` or `workers`");
             }
@@ -93,7 +93,7 @@ impl EngineWorkload {
                     return reader.fail(String::from(message));
                 }
                 if keyword == "scans" && reader.accept("of") {
-                    self.scan_length = reader.count("a scan length", 1, 1_000)? as u32;
+                    self.scan_length = reader.count("a scan length", /* min */ 1, /* max */ 1_000)? as u32;
                 }
             }
             "zipf" => {

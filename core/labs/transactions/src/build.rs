@@ -60,7 +60,7 @@ impl Capabilities for Spec {
         self.hybrid_clock
     }
 
-    /// The initial rows, which metrics can refer to by name.
+    /// The names, other than nodes, that a scenario's metrics can refer to: the initial rows.
     fn objects(&self) -> Vec<&str> {
         self.rows.iter().map(|(name, _)| &**name).collect()
     }
@@ -68,6 +68,7 @@ impl Capabilities for Spec {
     fn has_builtin_workload(&self) -> bool {
         self.workload.is_some()
     }
+    /// Whether the workload provides this generic client metric, such as `throughput` or `p99`.
 
     fn reports_client_metric(&self, keyword: &str) -> bool {
         self.workload.is_some() && keywords::CLIENT_METRICS.contains(&keyword)
@@ -96,6 +97,8 @@ impl Setup for Spec {
             .map(|number| builder.register_node(&format!("n{number}"), role))
             .collect();
         let Self { product, level, deadlock_policy, hybrid_clock, .. } = *self;
+        // Planted bugs are defects that the scenario enables on purpose. All but `AckBeforeSync`
+        // belong to the isolation engine.
         let enabled: Vec<Bug> = builder.bugs().collect();
         let (bugs, early_ack) =
             (bugs::engine_bugs(&enabled), enabled.contains(&Bug::AckBeforeSync));
@@ -232,6 +235,7 @@ impl CommandHooks for Spec {
     fn set_session(command: &mut SessionCommand, session: &str) {
         command.session = session.into();
     }
+    /// An insert introduces a row name, in addition to those in `objects`.
 
     fn declared_objects(command: &SessionCommand) -> Vec<&str> {
         match &command.step {
@@ -274,7 +278,8 @@ impl MetricHooks for Spec {
         if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
             metrics.on_crash(node);
         }
-        // An unreplicated database stores `rows`; a replica stores only its Raft state, `log`.
+        // An unreplicated database stores `rows`. A replica stores only its durable Raft state,
+        // `log`, whose entries are in `log.log`; a last index of 0 means that there are none.
         let is_empty =
             |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
         if fault == Fault::Wiped

@@ -21,7 +21,6 @@ use shardlab_runtime::client::workload::KeyGenerator;
 
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The replicas of the database.
     pub databases: Rc<[NodeId]>,
     pub workload: TxnWorkload,
     pub row_names: Rc<[Arc<str>]>,
@@ -53,6 +52,7 @@ struct Client {
     /// Transfer amount or scan length.
     amount: i64,
     read_values: [i64; 2],
+    /// A statement has been sent and its response is outstanding.
     is_waiting: bool,
 }
 
@@ -79,6 +79,7 @@ type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 impl WorkloadClients {
     pub(super) fn boot(config: &Rc<Config>, ctx: Ctx<'_, '_>) -> Self {
         let TxnWorkload { clients, key_distribution, .. } = config.workload;
+        // Only row indexes are sampled, so no pattern for key names is needed.
         let keys = KeyGenerator::new("", config.row_names.len() as u32, key_distribution);
         // Derive attempt IDs from the clock so that they keep increasing across restarts.
         let first_attempt = (ctx.now.0 >> ATTEMPT_ID_TIME_SHIFT) as u32;
@@ -127,11 +128,12 @@ impl WorkloadClients {
     /// Starts a random transaction.
     fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
         let TxnWorkload { txn_kind, secondary_kind, .. } = self.config.workload;
+        // A workload may mix in a second kind of transaction, with a probability in ppm.
         let txn_kind = secondary_kind
             .filter(|(_, share)| ctx.rng.bernoulli(*share))
             .map_or(txn_kind, |(kind, _)| kind);
-        // The sampler numbers inserted keys per client. Here all clients share one insert sequence,
-        // so they count as client 0 of 1.
+        // The sampler can also pick inserted rows, and assumes that each client numbers its own
+        // inserts. Here all clients share one counter, `inserted`, so they act as client 0 of 1.
         let client_index_and_count = (0, 1);
         let mut sample_row = || {
             self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, client_index_and_count)
@@ -163,8 +165,8 @@ impl WorkloadClients {
         let Some(client) = self.clients.get_mut(client_id as usize) else { return };
         let (rows, for_update) = (&self.config.row_names, self.config.workload.for_update);
         if (client.txn_kind, client.step) == (TxnKind::Insert, 0) {
-            // Use a fresh name for each attempt, as the previous one may exist by now.
-            // Once the names run out, increment the first row instead.
+            // Use a fresh row name for each attempt, as the previous one may exist by now. After
+            // `MAX_INSERTS` names, increment the first row instead.
             (client.txn_kind, client.rows[0]) = match self.inserted < MAX_INSERTS {
                 true => (TxnKind::Insert, rows.len() + self.inserted),
                 false => (TxnKind::Add, 0),

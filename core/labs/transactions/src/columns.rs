@@ -7,8 +7,8 @@
 //!              | write x = 11
 //! ```
 //!
-//! Bars or tabs separate columns. An optional first line without separators gives the initial rows;
-//! a line of session names may follow.
+//! Bars or tabs separate columns. An optional first line without separators gives the database's
+//! initial rows (`x = 10`); a line of session names may follow.
 
 use super::keywords::COMMANDS;
 use alloc::format;

@@ -32,6 +32,7 @@ use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId};
 struct Session {
     name: Arc<str>,
     transaction: Option<TransactionId>,
+    /// Needed only by the planted bug that reuses an aborted transaction's timestamp.
     previous_txn: Option<TransactionId>,
     /// The first transaction since the last commit. Retries inherit its age, so that wound-wait and
     /// wait-die, which favor older transactions, cannot starve them.
@@ -39,7 +40,7 @@ struct Session {
     blocked_step: Option<SessionStep>,
     /// Steps submitted while blocked.
     queue: VecDeque<SessionStep>,
-    /// The database restarted since the session connected.
+    /// The session lost its connection in a restart and has not run a step since.
     disconnected: bool,
 }
 
@@ -47,6 +48,7 @@ struct Session {
 pub struct Database {
     /// The modeled database, such as PostgreSQL, which determines what level names mean.
     product: DatabaseProduct,
+    /// The default isolation level.
     pub(super) level: IsolationLevel,
     pub(super) engine: Engine,
     /// Indexed by key.
@@ -193,6 +195,7 @@ impl Database {
     fn statement(&mut self, step: &SessionStep) -> Option<Statement> {
         Some(match step {
             SessionStep::Read(rows, None) => Statement::Read(self.filter(rows)?),
+            // A read with a lock wait policy is `SELECT ... FOR UPDATE`.
             SessionStep::Read(rows, Some(wait_policy)) => {
                 Statement::Lock(self.filter(rows)?, *wait_policy)
             }
@@ -246,6 +249,7 @@ impl Database {
         self.sessions.len() - 1
     }
 
+    /// A name for use in messages. Workload transactions have no session and appear as "a client".
     pub(super) fn session_name_of(&self, id: TransactionId) -> Arc<str> {
         self.session_names.get(&id).cloned().unwrap_or_else(|| "a client".into())
     }
@@ -323,7 +327,7 @@ impl Database {
                 let Some(index) = self.sessions.iter().position(owns_txn) else { continue };
                 if let Some(step) = self.sessions[index].blocked_step.take() {
                     let result = self.to_step_result(result);
-                    self.report_step(index, step, result, None, ctx);
+                    self.report_step(index, step, result, /* begin_level */ None, ctx);
                 }
             }
             let is_ready = |it: &Session| it.blocked_step.is_none() && !it.queue.is_empty();
@@ -343,7 +347,7 @@ impl Database {
                 session_index,
                 step,
                 StepResult::Failed(StepError::ConnectionLost),
-                None,
+                /* begin_level */ None,
                 ctx,
             );
         }
@@ -383,6 +387,7 @@ impl Database {
                 (StepResult::Ended { committed: false }, None)
             }
             (_, open_txn) => {
+                // Any other step begins a transaction if none is open, and leaves it open.
                 let (id, begin_level) = match open_txn {
                     Some(id) => (id, None),
                     None => (self.begin(session_index, self.level), Some(self.level)),
@@ -475,11 +480,13 @@ impl Database {
         let ends_txn = matches!(step, SessionStep::Commit | SessionStep::Abort);
         let aborts_txn =
             matches!(result, StepResult::Failed(_)) && transaction.is_some() && !is_open;
-        if let (Some(access_log), Some(id), true) =
-            (&mut self.access_log, transaction, ends_txn || aborts_txn)
+        if let (Some(access_log), Some(id)) = (&mut self.access_log, transaction)
+            && (ends_txn || aborts_txn)
         {
-            access_log.ended.push((id, result == StepResult::Ended { committed: true }));
+            let committed = result == StepResult::Ended { committed: true };
+            access_log.ended.push((id, committed));
         }
+        // A transaction aborted by an error stays attached until the session commits or aborts.
         if ends_txn {
             session.previous_txn = session.transaction.take();
             session.first_attempt.take_if(|_| result == StepResult::Ended { committed: true });
@@ -498,7 +505,8 @@ impl Database {
         let write_set: Vec<_> =
             written.into_iter().map(|(key, value)| (self.row_name(key), value)).collect();
         if self.access_log.is_some() {
-            // With a workload, individual versions are not reported, only the committed values.
+            // With a workload, the versions went to `access_log`. The step reports only the
+            // committed values, with 0 as a placeholder version.
             let final_values = |(name, value): &(Arc<str>, _)| (name.clone(), *value);
             let final_values = write_set.iter().map(final_values);
             writes.extend(final_values.map(|(row, value)| WrittenVersion {

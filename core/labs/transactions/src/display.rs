@@ -132,6 +132,7 @@ pub fn error(error: &StepError) -> String {
         }
         StepError::ReadOnly => String::from("the transaction is read-only"),
         StepError::NoSnapshot => String::from("snapshot is too old or in the future"),
+        // The scenario's `timestamps` option selects hybrid logical clocks or a timestamp oracle.
         StepError::WrongTimestampKind => String::from(
             "`as of <time>` requires `timestamps hybrid`, and `as of commit` \
              requires `timestamps oracle`",
@@ -293,7 +294,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
     }
 }
 
-/// Whether an event is marked on the timeline.
+/// Whether an event is marked on the timeline. Of Raft's events, only triggers are.
 #[must_use]
 pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
     match event {

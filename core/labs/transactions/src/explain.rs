@@ -3,7 +3,8 @@
 //! A step is one statement of a scripted session. Its `reads`, `writes` and `examined` list
 //! versions as (row index, version index); `examined` includes those that failed the predicate.
 //! A `chain` is a row's versions, oldest first. A version is *resolved* once it is committed or
-//! rolled back. The database's `findings` are the anomalies that the checker found.
+//! rolled back. The database's `findings` are the anomalies that the checker found. Initial
+//! versions have no `writer`.
 
 use super::database::Database;
 use super::history::TransactionStatus;
@@ -42,10 +43,12 @@ impl Database {
             Filter::MultipleOf(divisor) => RowPredicate::MultipleOf(divisor),
             Filter::Key(key) => RowPredicate::Named(Vec::from([self.row_name(key)])),
             Filter::Keys(_) | Filter::Range { .. } => {
+                // Spell out the covered keys, among the rows that a scenario can declare by name.
                 let keys = (0..MAX_NAMED_ROWS as Key).filter(|key| filter.covers_key(*key));
                 RowPredicate::Named(keys.map(|key| self.row_name(key)).collect())
             }
         };
+        // A `SessionStep::Read` with a wait policy is a read FOR UPDATE.
         let step = match statement {
             Statement::Read(filter) => SessionStep::Read(rows(filter), None),
             Statement::Lock(filter, wait_policy) => {
@@ -122,7 +125,7 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
         }
     };
     for edge in db.findings.iter().flat_map(|it| &it.edges) {
-        add_edge(edge.clone(), true);
+        add_edge(edge.clone(), /* in_anomaly */ true);
     }
     for step in &db.steps {
         let txn = step
@@ -146,8 +149,8 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
                 if let Some((from, to)) =
                     endpoints.filter(|_| version.status == TransactionStatus::Committed)
                 {
-                    // An anti-dependency follows from two premises: `from` read a version, and `to`
-                    // overwrote it. `premise_txn` wrote that version, if it is a third transaction.
+                    // In an anti-dependency, `from` read `version` and `to` overwrote it.
+                    // `premise_txn` is the writer of `version`, unless that is `from` or `to`.
                     let premise_txn = version
                         .writer
                         .filter(|writer_txn| ![from, to].contains(writer_txn))
@@ -162,7 +165,7 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
                             value,
                             premise_txn,
                         },
-                        false,
+                        /* in_anomaly */ false,
                     );
                 }
             }
@@ -244,6 +247,7 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
                 .map(Some);
         }
         let rows = predicate_of(&step.step)?;
+        // A predicate examines every row, unless it names rows and omits this one.
         (!matches!(rows, RowPredicate::Named(names) if !names.contains(&chain.name)))
             .then(|| version_of_row(&step.examined))
     };
@@ -258,6 +262,7 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
         DependencyKind::WriteWrite => (true, true),
         DependencyKind::WriteRead => (true, false),
         DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => (false, true),
+        // Session or real-time order involves no row access.
         DependencyKind::Order => return None,
     };
     // Take the source's last access that the target follows: by writing a later version, or by

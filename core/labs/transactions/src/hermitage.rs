@@ -2,7 +2,7 @@
 //!
 //! The tests and published results are from Martin Kleppmann's Hermitage (CC BY 4.0). The original
 //! varies the steps by product; here all products run the same ones. `cargo lab isolation` replays
-//! the original files.
+//! the original files. A *product* is a DBMS whose behaviour we model, such as MySQL.
 
 use super::inspect::DatabaseView;
 use super::level;
@@ -16,7 +16,8 @@ use shardlab_isolation::IsolationLevel;
 pub const ANOMALIES: [&str; 10] =
     ["G0", "G1a", "G1b", "G1c", "OTV", "PMP", "P4", "G-single", "G2-item", "G2"];
 
-/// Interleavings that provoke each anomaly, simplest first.
+/// Interleavings that provoke each anomaly, simplest first. Each starts from the rows `x = 10` and
+/// `y = 20`. `value` stands for any row's value, so `write value = value + 10` updates every row.
 const CASES: [(&str, &str); 14] = [
     (
         "G0",
@@ -108,7 +109,7 @@ pub struct HermitageCell {
     pub scenario_text: String,
 }
 
-/// Computes a cell; `run` runs a scenario to completion.
+/// Computes the cell for `ANOMALIES[column]`; `run` runs a scenario to completion.
 pub fn cell(
     level: IsolationLevel,
     column: usize,
@@ -133,7 +134,7 @@ pub fn cell(
     })
 }
 
-/// The published result. "Prevented for read-only transactions" maps to `some`.
+/// The published symbol. Hermitage's "prevented only in read-only transactions" maps to `some`.
 #[must_use]
 pub fn published(level: IsolationLevel, column: usize) -> Option<&'static str> {
     use IsolationLevel as L;
@@ -214,6 +215,7 @@ fn has_otv(db: &DatabaseView) -> bool {
 /// Whether a run of one of the `CASES` for `anomaly` exhibits it.
 #[must_use]
 pub fn has_anomaly(db: &DatabaseView, anomaly: &str) -> bool {
+    // `findings` are the anomalies that the isolation checker detected in the run.
     let found = |names: &[&str]| db.findings.iter().any(|it| names.contains(&it.name));
     match anomaly {
         "G0" | "G1a" | "G1b" => found(&[anomaly]),

@@ -6,6 +6,10 @@
 //! begins whenever the database is opened, and the engine's IDs are unique only within an epoch.
 //! The *engine* is the transaction engine that runs the steps. A *deposed* leader has been replaced
 //! in a Raft failover, but does not know it yet.
+//!
+//! Steps also serve as the clock: a field such as `end_step` holds the index of the most recently
+//! started step at that moment. Lost updates are detected by summing all rows and comparing the
+//! sum with the changes that the workload intended.
 
 use super::message::{DatabaseEvent, SavepointRollback, StepOutcome, StepResult, WrittenVersion};
 use alloc::collections::BTreeMap;
@@ -81,7 +85,8 @@ pub struct History {
     tombstones: Vec<(u32, usize)>,
     /// Number of times the database has been opened: at boot, restart or failover.
     pub epoch_count: u32,
-    /// The epoch in which events are being recorded. Trails `epoch_count` after a deposed open.
+    /// The epoch in which events are being recorded. It is less than `epoch_count` if a deposed
+    /// leader opened the database last, since that leader's epoch does not become current.
     epoch: u32,
     /// Sum of the latest committed values of all rows.
     pub total: i64,
@@ -135,7 +140,7 @@ impl History {
                 self.add_version(
                     self.last_step(),
                     &WrittenVersion { row: row.clone(), version: 0, value: *value },
-                    None,
+                    /* writer */ None,
                 );
             }
         }
@@ -167,7 +172,7 @@ impl History {
         rows.values().sum()
     }
 
-    /// Starts an epoch and aborts all open transactions.
+    /// Starts an epoch with the recovered `rows`. Aborts all open transactions, so returns true.
     fn on_open(&mut self, rows: &[WrittenVersion]) -> bool {
         self.epoch_count += 1;
         self.epoch = self.epoch_count;
@@ -188,7 +193,7 @@ impl History {
                 .filter(|index| self.versions[*index].value == row.value);
             match last {
                 Some(last) => self.versions[last].ids.push((self.epoch, row.version)),
-                None => self.add_version(current_step, row, None),
+                None => self.add_version(current_step, row, /* writer */ None),
             }
         }
         for index in 0..self.versions.len() {
@@ -202,7 +207,8 @@ impl History {
         if self.epoch_count == 1 {
             self.expected_total = self.total;
         } else if self.has_increments {
-            // An increment may be durable even though it was never acknowledged.
+            // An increment may be durable even though it was never acknowledged, so accept a higher
+            // total. A lower one means that updates were lost.
             self.expected_total += (self.total - previous_total).max(0);
         }
         true
@@ -236,16 +242,16 @@ impl History {
         self.epoch_count
     }
 
-    /// Records a deposed leader's response. The session observed it, though its transaction can
-    /// never commit.
+    /// Records a deposed leader's response, because the session observed it. A transaction that
+    /// begins on such a leader can never commit, so it is recorded as aborted.
     pub(super) fn record_step_by_deposed_leader(
         &mut self,
         (at, seq): (Time, u32),
         epoch: u32,
         outcome: &Rc<StepOutcome>,
     ) {
-        // Skip these to avoid duplicates: the next leader reports commits from its log, and
-        // sessions resend blocked steps to it.
+        // Skip commits and blocked steps, which would be recorded twice: the next leader reports
+        // commits from its log, and sessions resend blocked steps to it.
         if matches!(outcome.result, StepResult::Ended { committed: true } | StepResult::Blocked(_))
         {
             return;

@@ -1,9 +1,9 @@
 //! View models of a database's transactions and row versions.
 //!
-//! A *step* is one statement of a session that the scenario scripts. Fields ending in `_at` or
-//! `_step` are indexes into `DatabaseView::steps`. `Process::SessionClients` sends the scripted
-//! steps to a replicated database; `Process::Clients` are workload clients, which generate
-//! statements.
+//! A *step* is one statement of a *scripted* session, one whose statements the scenario spells out.
+//! Fields ending in `_at` or `_step` are indexes into `DatabaseView::steps`.
+//! `Process::SessionClients` sends the scripted steps to a replicated database; `Process::Clients`
+//! are workload clients, which generate their own statements.
 
 use super::Process;
 use super::database::Database;
@@ -39,6 +39,7 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
             let raft = replica.raft();
             let role = format!("{}, term {}", raft.role().name(), raft.term().0);
             lines.push((String::from("Role"), role));
+            // Only the leader runs a database with sessions; other replicas hold just the rows.
             let Some(database) = replica.database() else {
                 let rows = replica.table().rows.iter().map(|(name, value)| (name, *value));
                 lines.push((String::from("Committed"), format_rows(rows)));
@@ -84,7 +85,7 @@ pub fn describe_disk(config: &Config, durable: &DatabaseDisk) -> Option<String> 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DatabaseView {
     pub name: String,
-    /// Product and level keywords: `mysql repeatable-read`.
+    /// The emulated database product and its isolation level: `("mysql", "repeatable-read")`.
     pub isolation: (&'static str, &'static str),
     /// In order of first appearance.
     pub sessions: Vec<Arc<str>>,
@@ -97,7 +98,7 @@ pub struct DatabaseView {
     pub is_serializable: bool,
     /// The weakest isolation levels that the history violates.
     pub weakest_violated_levels: Vec<&'static str>,
-    /// The latest conflict that aborted a workload client.
+    /// The latest conflict that aborted a workload client's transaction.
     pub conflict: Option<String>,
     /// Numbers of workload clients and of their commits.
     pub clients: Option<(u32, u64)>,
@@ -137,6 +138,7 @@ fn replicas(cluster: ClusterView<'_, Process>) -> Vec<DatabaseReplicaView> {
 /// A transaction's extent, in step indexes.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TxnSpanView {
+    /// Index into `DatabaseView::sessions`.
     pub session: usize,
     /// The session's name, such as `T1`. Its later transactions are `T1 (2)`, `T1 (3)` and so on.
     pub name: String,
@@ -153,13 +155,14 @@ pub struct SessionStepView {
     pub transaction: Option<usize>,
     /// Simulated time, not a step index.
     pub at: Time,
-    /// Sequence number of the event that reported the result.
+    /// Sequence number of the trace event that reported the result.
     pub seq: u32,
     pub step: SessionStep,
     pub result: StepResult,
     /// The sessions that this step waited for.
     pub blocked_by: Vec<Arc<str>>,
-    /// The step during which this one completed, a later one if it blocked; `None` while blocked.
+    /// The step during which this one completed: itself, or a later step if it had to wait.
+    /// `None` while it is still blocked.
     pub completed_at: Option<u32>,
     /// Versions returned, as (row index, version index).
     pub reads: Vec<(usize, usize)>,
@@ -367,7 +370,7 @@ pub struct AlignedStepView {
     pub cells: Vec<Option<usize>>,
 }
 
-/// Aligns the steps of several databases so that equal steps share a line.
+/// Builds a comparison table with a column per database, in which equal steps share a line.
 #[must_use]
 pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
     let mut lines: Vec<AlignedStepView> = Vec::new();

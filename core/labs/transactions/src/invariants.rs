@@ -52,6 +52,7 @@ impl Invariant<Process> for DatabaseInvariant {
     fn holds(self, observed: Observed<'_>) -> bool {
         self.violated_at(observed).is_none()
     }
+    /// The reason why the run has not exercised the invariant, so that a pass proves nothing.
 
     fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
         if self.is_recovery() {
@@ -72,6 +73,7 @@ impl Invariant<Process> for DatabaseInvariant {
             }
             let is_over_budget =
                 observed.metrics.checker.exceeded_max_checks() && self.holds(observed);
+            // The `drift` metric compares the actual sum of all rows with the expected sum.
             return is_over_budget.then_some(
                 "the online checker exhausted its budget; use `drift` to detect lost updates",
             );

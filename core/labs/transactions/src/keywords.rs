@@ -1,4 +1,7 @@
 //! Scenario keywords of the transactions lab.
+//!
+//! A help text may end in a colon and an example, where `t1:` names the session that runs a
+//! command. G0, G1 and G-single are anomalies as named by Adya (1999).
 
 use shardlab_base::text::KeywordDoc;
 

@@ -15,8 +15,8 @@
 //! keep, so it is checked in a sliding window (`online_checker`), and the sum of all rows reveals
 //! lost updates.
 //!
-//! **Invariant:** sessions observe only the engine's responses, and all clusters of a scenario
-//! receive the same steps.
+//! **Invariant:** sessions observe only the engine's responses. If a scenario declares several
+//! databases to compare them, all receive the same steps.
 #![no_std]
 
 extern crate alloc;

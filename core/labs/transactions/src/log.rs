@@ -19,7 +19,8 @@ pub type RowWrites = Vec<(Arc<str>, Option<i64>)>;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CommitRecord {
     pub rows: RowWrites,
-    /// If the scenario lists the session's steps, its commit step's outcome and sequence number.
+    /// Set for a scripted session, whose statements (*steps*) the scenario lists one by one: the
+    /// outcome and sequence number of its commit statement. `None` otherwise.
     pub session_step: Option<(Rc<StepOutcome>, u32)>,
 }
 
@@ -28,7 +29,7 @@ pub struct ReplicatedTable {
     pub rows: BTreeMap<Arc<str>, i64>,
     /// Sequence number of each session's last commit step, to recognize retransmissions.
     pub dedup_table: BTreeMap<Arc<str>, u32>,
-    /// The initial rows have been written.
+    /// Whether the first log entry, which writes the scenario's initial rows, has been applied.
     pub initialized: bool,
 }
 

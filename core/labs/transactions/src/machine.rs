@@ -31,7 +31,9 @@ const CONTROL_MESSAGE_BYTES: u64 = 16;
 pub enum Process {
     /// An unreplicated database.
     Database(Box<Database>),
+    /// All workload clients.
     Clients(Box<WorkloadClients>),
+    /// One member of a database replicated with Raft.
     Replica(Box<Replica>),
     /// The scripted sessions of a replicated database.
     SessionClients(Box<SessionClients>),
@@ -52,6 +54,7 @@ pub struct DatabaseConfig {
     pub product: DatabaseProduct,
     /// The default isolation level.
     pub level: IsolationLevel,
+    /// Planted bugs: deliberate defects in the isolation engine that the checkers should detect.
     pub bugs: isolation::Bugs,
     /// Planted bug: acknowledge commits before they are durable.
     pub early_ack: bool,
@@ -72,7 +75,8 @@ pub struct DatabaseConfig {
 pub struct DatabaseDisk {
     /// Committed rows of an unreplicated database.
     pub rows: BTreeMap<Arc<str>, i64>,
-    /// Set by the first write or a wipe, so that the initial rows are not loaded again.
+    /// Set by the first write, so that a restart does not load the initial rows again. A wiped disk
+    /// has it set too, so that the database comes back empty.
     pub initialized: bool,
     /// Raft state of a replica, which leaves `rows` empty.
     pub log: raft::Durable<TableApp>,
@@ -90,8 +94,9 @@ pub enum DatabaseWrite {
 
 /// Runs one step of an unreplicated database and persists all its commits in a single write.
 ///
-/// With separate writes, the second would wait for the first, so a later step's write could reach
-/// the disk in between and be overwritten with older values.
+/// One step can commit several transactions by unblocking sessions. A write defers the step's
+/// remaining effects, so a second write would be issued late. A later step's write could then reach
+/// the disk first and be overwritten with older values.
 fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Context<'_, Process>)) {
     let mut effects = Vec::new();
     let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
@@ -99,6 +104,7 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
     run(&mut inner);
     // A fence defers later effects until pending writes are durable, so those effects must follow
     // the combined write. `persist` implies a fence. `replica::emit` passes an effect to `ctx`.
+    // `rows` is `None` until the first write, and `after_fence` until the first fence.
     let (mut rows, mut after_fence): (Option<Vec<_>>, Option<Vec<_>>) = (None, None);
     for effect in effects {
         match (effect, &mut after_fence) {

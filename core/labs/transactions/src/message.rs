@@ -171,7 +171,7 @@ pub enum Request {
 
 tagged!(Request { 0 Execute(payload) });
 
-/// Workload timers are keyed by client ID. An unreplicated database sets no timers.
+/// Each `u32` is the ID of a workload client. The last two variants occur only with replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     NextTxn(u32),
@@ -213,7 +213,7 @@ pub struct WorkloadCommit {
     pub rows: Vec<(Arc<str>, Option<i64>)>,
     /// The intended change to the sum of all rows.
     pub expected_delta: i64,
-    /// All accesses since the previous workload commit.
+    /// The reads and writes of all transactions since the previous workload commit.
     pub access_log: AccessLog,
 }
 
@@ -321,6 +321,7 @@ pub enum StepError {
     Aborted,
     NoTransaction,
     AlreadyInTransaction,
+    /// The step would create a row beyond the database's row limit.
     TooManyRows,
     UnsupportedLevel,
     /// The database restarted or failed over.
@@ -332,7 +333,7 @@ pub enum StepError {
     ReadOnly,
     /// The snapshot is below the GC watermark, or in the future.
     NoSnapshot,
-    /// `as of <time>` requires a hybrid clock, and `as of commit <n>` requires a commit counter.
+    /// `as of <time>` requires a hybrid clock, and `as of commit <n>` requires a timestamp oracle.
     WrongTimestampKind,
 }
 

@@ -142,7 +142,8 @@ impl MetricsCollector for DatabaseMetrics {
                 // A primary whose role changes has stopped leading.
                 self.primary.take_if(|_| is_primary);
             }
-            // The leader traces the transactions of these entries as soon as the entries commit.
+            // The primary traces a transaction's commit as soon as its log entry commits, so every
+            // transaction up to this index counts as reported.
             DatabaseEvent::Raft(raft::RaftEvent::Committed { upto, .. }) if is_primary => {
                 self.reported_index = self.reported_index.max(*upto);
             }
@@ -172,7 +173,9 @@ impl MetricsCollector for DatabaseMetrics {
             return;
         }
         self.record_data_loss(seq);
+        // Combine the anomalies of the scripted sessions with those found in the workload.
         let verdict = self.checker.merge_into(check_history(&self.history));
+        // Each isolation level's name is also the keyword of an invariant.
         for level in LEVELS {
             let is_recorded = self.violations.iter().any(|(violated, _)| *violated == level);
             if verdict.violated_levels.contains(&level) && !is_recorded {
@@ -212,7 +215,7 @@ impl MetricsCollector for DatabaseMetrics {
             return Some(number);
         }
         let per_cluster: Option<Vec<u64>> =
-            clusters.clone().map(|metrics| metrics.count(keyword, None)).collect();
+            clusters.clone().map(|metrics| metrics.count(keyword, /* session */ None)).collect();
         Some(Number::count(per_cluster?.iter().sum()))
     }
 

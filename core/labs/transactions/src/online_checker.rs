@@ -68,7 +68,7 @@ impl FinishedTxn {
 
 #[derive(Clone, Debug, Default)]
 pub struct OnlineChecker {
-    /// Row names, indexed by key.
+    /// Row names. A `Key` is a row's zero-based number, and indexes this list.
     row_names: Rc<[Arc<str>]>,
     /// The newest committed version of each row.
     newest: BTreeMap<Key, VersionId>,
@@ -121,6 +121,8 @@ impl OnlineChecker {
         verdict
     }
 
+    /// Takes in a batch of accesses and ended transactions, which may come from many clients.
+    /// Returns true on a new anomaly or violated level.
     fn ingest(&mut self, access_log: &AccessLog) -> bool {
         for access in &access_log.accesses {
             self.open_txns.entry(access.txn).or_default().push(access.kind.clone());
@@ -183,6 +185,7 @@ impl OnlineChecker {
                 let AccessKind::Write(key, version_id, value) = access else { continue };
                 let (key, version_id, txn_index) =
                     (intern_row_name(&mut symbols, *key), *version_id, Some(txn_index));
+                // A write without a value is a delete.
                 let value = value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
                 let is_retained = !txn.rolled_back(version_id);
                 versions.push(Version {
@@ -248,7 +251,7 @@ impl OnlineChecker {
         let has_writes = |index: u32| versions.iter().any(|version| version.writer == Some(index));
         for mut finding in classify_anomalies(&has_writes, report.anomalies) {
             if !self.findings.iter().any(|existing| existing.phenomenon == finding.phenomenon) {
-                // Workload transactions are not displayed, so edges cannot refer to them.
+                // `edges` would draw the cycle in the UI, which shows no workload transactions.
                 finding.edges.clear();
                 self.findings.push(finding);
                 found_new = true;

@@ -1,4 +1,4 @@
-//! Summarizes interleavings so that they can be grouped by outcome.
+//! Summarizes the result of each interleaving of transaction steps, to group equal outcomes.
 
 use super::history::TransactionStatus;
 use super::inspect::DatabaseView;
@@ -14,6 +14,7 @@ pub struct InterleavingOutcome {
     pub anomalies: Vec<String>,
     /// Transactions aborted by the database rather than by their session.
     pub aborted: Vec<String>,
+    /// Transactions that have neither committed nor aborted.
     pub open: Vec<String>,
 }
 

@@ -45,6 +45,7 @@ pub struct Replica {
     /// The Raft node together with the table to which it applies committed entries.
     log: raft::Replica<TableApp>,
     leader_state: Option<LeaderState>,
+    /// Term of the last applied log entry.
     applied_term: Term,
 }
 
@@ -101,7 +102,7 @@ impl Embeds<raft::Node<TableApp>> for crate::Process {
 impl Replica {
     pub(super) fn boot(config: &Config, durable: &DatabaseDisk, ctx: Ctx<'_, '_>) -> Self {
         let node = ctx.run_embedded(|inner| raft::Node::start(&config.raft, &durable.log, inner));
-        let log = raft::Replica::new(node, Rc::<ReplicatedTable>::default(), ());
+        let log = raft::Replica::new(node, Rc::<ReplicatedTable>::default(), /* options */ ());
         let mut replica = Self {
             db_config: config.db_config.clone(),
             log,
@@ -163,6 +164,7 @@ impl Replica {
 
     fn on_request(&mut self, from: NodeId, request: &WorkloadRequest, ctx: Ctx<'_, '_>) {
         if self.leader_state.is_none() {
+            // Here `step` is the statement's index within the workload's transaction attempt.
             let WorkloadRequest { client, attempt, step, .. } = *request;
             let reply = WorkloadReply::Redirect(self.leader_hint(ctx.id));
             return ctx.send(
@@ -182,6 +184,7 @@ impl Replica {
 
     fn on_step(&mut self, from: NodeId, request: &StepRequest, ctx: Ctx<'_, '_>) {
         let StepRequest { session, seq, step } = request;
+        // The replicated `dedup_table` holds each session's last logged commit step.
         let is_committed =
             self.log.state().dedup_table.get(session).is_some_and(|last_seq| last_seq >= seq);
         let leader = self.leader_hint(ctx.id);
@@ -263,6 +266,8 @@ impl Replica {
         while let Some((entry_id, commit)) = self.log.apply_next() {
             let is_leader = self.raft().role() == Role::Leader;
             self.applied_term = entry_id.term;
+            // A new leader that has not opened its database yet is applying entries of earlier
+            // terms, whose commits may never have been reported.
             if let Some(commit) = commit.filter(|_| is_leader && self.leader_state.is_none()) {
                 ctx.trace(DatabaseEvent::CommitRecovered(entry_id.index, commit));
             }

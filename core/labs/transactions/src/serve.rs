@@ -50,7 +50,7 @@ impl Database {
                 self.clients.get(&client_key).and_then(|connection| connection.txn)
             {
                 self.engine.abort(open_txn);
-                self.record_end(open_txn, false);
+                self.record_end(open_txn, /* is_committed */ false);
             }
             let id = self.engine.begin(self.level);
             let first_attempt = self
@@ -98,6 +98,7 @@ impl Database {
         };
         let statement = match op {
             WorkloadOp::Commit { .. } => None,
+            // `Min` asks for the smallest value of all rows; `respond` computes it.
             WorkloadOp::Min => Some(Statement::Read(Filter::All)),
             WorkloadOp::Scan { start_row: row, count } => self
                 .intern_key(row)
@@ -159,7 +160,7 @@ impl Database {
             connection.txn = None;
             conflict = self.describe_conflict(id).unwrap_or_default();
             self.engine.abort(id);
-            self.record_end(id, false);
+            self.record_end(id, /* is_committed */ false);
         }
         let ((node, client), (attempt, step)) = (client_key, request_id);
         self.send_response(node, WorkloadResponse { client, attempt, step, reply, conflict }, ctx);
@@ -193,7 +194,7 @@ impl Database {
         self.engine.collect_garbage();
         // Forget the clients of transactions that the engine has just garbage-collected.
         self.client_ids.extract_if(..self.engine.first_retained(), |_, _| true).for_each(drop);
-        self.record_end(id, true);
+        self.record_end(id, /* is_committed */ true);
         let access_log = self.access_log.as_mut().map(core::mem::take).unwrap_or_default();
         let event = DatabaseEvent::WorkloadCommitted(Rc::new(WorkloadCommit {
             rows: write_set.clone(),

@@ -27,6 +27,7 @@ pub struct SessionClients {
     replicas: Rc<[NodeId]>,
     /// Index of the presumed leader in `replicas`.
     target: usize,
+    /// A leader hint has named `target` since the last retransmission.
     target_responded: bool,
     sessions: BTreeMap<Arc<str>, SessionClient>,
 }
@@ -61,7 +62,7 @@ impl SessionClients {
         }
     }
 
-    /// Resends unacknowledged steps, to the next replica if the target has not responded.
+    /// Resends unacknowledged steps, to the next replica unless a leader hint confirmed the target.
     pub(super) fn retransmit(&mut self, ctx: Ctx<'_, '_>) {
         if self.pending_steps() > 0 {
             if !core::mem::take(&mut self.target_responded) {
@@ -72,7 +73,8 @@ impl SessionClients {
         }
     }
 
-    /// Handles a leader hint, which may name its sender.
+    /// Handles a leader hint. A leader names itself while a step waits for a lock or for
+    /// replication, so that the client does not try another replica.
     pub(super) fn on_redirect(&mut self, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
         let index = leader.and_then(|it| self.replicas.iter().position(|replica| *replica == it));
         self.target_responded = index.is_some();

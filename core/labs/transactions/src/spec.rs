@@ -188,6 +188,7 @@ impl Spec {
     }
 }
 
+/// Words that cannot name a row, because a step such as `read all` would be ambiguous.
 const RESERVED_NAMES: [&str; 5] = ["all", "value", "where", "for", "nothing"];
 
 pub fn parse_row_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {

@@ -32,6 +32,7 @@ use shardlab_isolation::{Assignment, WaitPolicy};
 pub enum RowPredicate {
     All,
     Named(Vec<Arc<str>>),
+    /// Rows that hold this value.
     Value(i64),
     MultipleOf(i64),
 }
@@ -219,6 +220,7 @@ fn parse_lock_clause(reader: &mut Reader<'_, '_>) -> ParseResult<Option<WaitPoli
 /// Parses `x = 11`, `x = x + 5`, `value = value + 10` or `value = 12 where value = 10`.
 fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     const EXAMPLE: &str = "`write x = 11` or `write x = x + 5`";
+    // The target `value` stands for every row, or for those that a `where` clause selects.
     let is_predicate_write = reader.accept("value");
     let (mut rows, target) = match is_predicate_write {
         true => (RowPredicate::All, Arc::from("value")),

@@ -3,6 +3,10 @@
 //! A *step* is one statement of a session. The checker (`check_exact`) names anomalies as Elle
 //! does, and works on interned strings (`Symbol`). `ABSENT` is the value of a deleted row, and
 //! `OPEN` the end time of an unfinished transaction.
+//!
+//! G-single is a dependency cycle with exactly one anti-dependency (read-write edge), G2 allows
+//! several, and in G-nonadjacent no two are consecutive. `-item` means that no predicate is
+//! involved.
 
 use super::history::{History, TransactionStatus};
 use super::step::{RowPredicate, SessionStep};
@@ -121,7 +125,8 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             display_id: index,
         });
     let transactions: Vec<isolation::Transaction> = transactions.collect();
-    // Maps symbols back for `matcher`: a row name's symbol sets `.0`, and a value's symbol `.1`.
+    // Maps symbols back to (row name, numeric value) for `matcher`. Only the name is meaningful for
+    // a row's symbol, and only the number for a value's.
     let mut decoded: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
     for (version_id, version) in (0..).zip(&history.versions) {
@@ -129,6 +134,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         decoded.entry(key).or_default().0 = version.row.clone();
         let value = version.value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
         decoded.entry(value).or_default().1 = version.value.unwrap_or_default();
+        // A version is retained unless a rollback to a savepoint undid it.
         let (txn_index, is_retained) = (version.writer, version.rollback_step.is_none());
         versions.push(isolation::Version {
             writer: txn_index,
@@ -140,6 +146,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
     }
     let mut predicate_reads = Vec::new();
     for step in &history.steps {
+        // `examined` lists the row versions that the step looked at, whether or not they matched.
         let (Some(txn_index), Some(seen)) = (step.transaction, &step.outcome.examined) else {
             continue;
         };
@@ -176,8 +183,8 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         });
     }
     let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &predicate_reads);
-    let (weakest, stronger) = report.violated_levels();
-    let violated_levels = weakest.into_iter().chain(stronger).collect();
+    let (weakest_violated, stronger_violated) = report.violated_levels();
+    let violated_levels = weakest_violated.into_iter().chain(stronger_violated).collect();
     let has_writes =
         |index: u32| history.versions.iter().any(|version| version.writer == Some(index));
     // These suffixes mark cycles that need a session-order or real-time edge.
@@ -245,6 +252,7 @@ fn matcher(
 }
 
 /// Names the anomalies, omitting a non-repeatable read that a lost update already explains.
+/// `has_writes` tells whether the transaction with a given index wrote anything.
 pub(super) fn classify_anomalies(
     has_writes: &dyn Fn(u32) -> bool,
     anomalies: Vec<Anomaly>,

@@ -1,9 +1,10 @@
 //! Owned, serializable data for the UI of the transaction isolation lab.
 //!
-//! Row and session names are `Arc<str>` throughout the lab so that view models can share them and
-//! still be `Send`.
+//! `Session` is the running simulation, not a database session. Each of its clusters that runs
+//! this lab's `Process` is one database, and `cluster` is an index among all its clusters.
 //!
-//! The `Session` parameter is the running simulation, not a database session.
+//! The views defined in `inspect` hold names as `Arc<str>`, so that they can share them with the
+//! simulation and still be `Send`.
 
 use crate::Process;
 use crate::inspect::{self, DatabaseView};
@@ -29,7 +30,7 @@ pub fn has_workload(session: &Session) -> bool {
     workloads(session).next().is_some()
 }
 
-/// The first Zipf exponent that the scenario specifies, in thousandths.
+/// The Zipf exponent (key skew) of the first workload that specifies one, in thousandths.
 #[must_use]
 pub fn zipf_thousandths(session: &Session) -> Option<u32> {
     workloads(session).find_map(|workload| workload.zipf_thousandths)

@@ -72,7 +72,8 @@ pub struct TxnWorkload {
     pub key_distribution: KeyDistribution,
     /// The exponent of an explicit `zipf` option, kept for the UI. Clients use `key_distribution`.
     pub zipf_thousandths: Option<u32>,
-    /// The initial and the maximum limit on the delay before an aborted transaction is retried.
+    /// An aborted transaction is retried after a random delay. The delay's upper bound starts at
+    /// the first duration and doubles with each retry, up to the second.
     pub backoff: (Duration, Duration),
 }
 
@@ -129,7 +130,7 @@ impl TxnWorkload {
     /// Parses `zipf 0.99` or `backoff 1ms..50ms`. Returns false if neither follows.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.accept("zipf") {
-            // `amount` returns millionths; the exponent is kept in thousandths.
+            // Convert from millionths to thousandths.
             let exponent = reader
                 .quantity_millionths("a Zipf exponent such as `0.99`", Unit::Unitless)?
                 / 1_000;

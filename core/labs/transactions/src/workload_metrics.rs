@@ -7,6 +7,7 @@ use shardlab_runtime::metric::{CommonMetrics, Histogram};
 
 #[derive(Clone, Debug, Default)]
 pub struct WorkloadMetrics {
+    /// Commits at the database, whether or not the client received the acknowledgement.
     pub committed: u64,
     /// Attempts aborted by the database.
     pub aborted: u64,
@@ -24,7 +25,7 @@ pub struct WorkloadMetrics {
     statements: u64,
     /// Statements of attempts that aborted or timed out.
     wasted_statements: u64,
-    /// Time from the first attempt to the commit acknowledgement.
+    /// Time from the first attempt to the acknowledgement; one sample per acknowledged commit.
     latency: Histogram,
 }
 
@@ -67,6 +68,7 @@ impl WorkloadMetrics {
             TxnAttemptOutcome::TimedOut => self.timed_out += 1,
             TxnAttemptOutcome::Aborted => self.aborted += 1,
         }
+        // `text` describes the conflict, and is `None` if the attempt failed without one.
         if conflict.text.is_some() {
             self.last_conflict = (*client, conflict.clone());
         }
@@ -85,6 +87,7 @@ impl WorkloadMetrics {
 }
 
 /// Aggregates a metric over clusters. `None` without attempts, or for a latency without commits.
+/// Counts are summed, and latencies are those of the slowest cluster.
 pub fn metric<'m>(
     keyword: &str,
     clusters: &(impl Iterator<Item = &'m WorkloadMetrics> + Clone),

@@ -32,7 +32,7 @@ pub struct Replica {
 struct Plan<'p> {
     hosts: &'p [Host],
     replicas: &'p [Replica],
-    /// The replicas of each shard.
+    /// The indexes in `replicas` of each shard's replicas.
     shards: BTreeMap<u32, Vec<usize>>,
     /// The planned host of each replica.
     assignments: Vec<Option<usize>>,
@@ -65,7 +65,8 @@ impl Plan<'_> {
         (load << 64) / u128::from(self.hosts[host].capacity.max(1))
     }
 
-    /// The best other host, as (zone peers, utilization, host).
+    /// The allowed host, other than the current one, with the fewest zone peers and then the lowest
+    /// utilization after taking the replica. Returns (zone peers, utilization, host).
     fn best_host(&self, replica: usize) -> Option<(usize, u128, usize)> {
         let (cost, current) = (self.replicas[replica].cost, self.assignments[replica]);
         let rank =
@@ -146,9 +147,12 @@ pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
                 has_moved = true;
             }
         }
-        if !has_moved && core::mem::replace(&mut balance_load, true) {
-            plan.cancel_redundant_moves();
-            return plan.assignments;
+        if !has_moved {
+            if balance_load {
+                plan.cancel_redundant_moves();
+                return plan.assignments;
+            }
+            balance_load = true;
         }
     }
 }
@@ -180,11 +184,12 @@ mod tests {
 
     #[test]
     fn respects_constraints_and_is_idempotent() {
-        let mut rng = Rng::derive(7, 3);
+        let mut rng = Rng::derive(/* seed */ 7, /* stream */ 3);
         for _ in 0..300 {
-            let (mut replicas, hosts) = random_case(&mut rng, false);
+            let (mut replicas, hosts) = random_case(&mut rng, /* unconstrained */ false);
             let after = balance(&replicas, &hosts);
             for (index, current) in replicas.iter().enumerate() {
+                // The hosts of the shard's other two replicas.
                 let others = (index / 3 * 3..index / 3 * 3 + 3).filter(|it| *it != index);
                 let others: Vec<usize> = others.filter_map(|it| after[it]).collect();
                 let is_allowed = |host: &usize| {
@@ -208,9 +213,9 @@ mod tests {
 
     #[test]
     fn peak_load_is_within_one_shard_of_optimal() {
-        let mut rng = Rng::derive(7, 4);
+        let mut rng = Rng::derive(/* seed */ 7, /* stream */ 4);
         for _ in 0..100 {
-            let (replicas, hosts) = random_case(&mut rng, true);
+            let (replicas, hosts) = random_case(&mut rng, /* unconstrained */ true);
             let peak_load = |host: &dyn Fn(usize) -> Option<usize>| {
                 let load = |target| {
                     (0..7).filter(|it| host(*it) == Some(target)).map(|it| replicas[it].cost).sum()
@@ -238,6 +243,7 @@ mod tests {
         let replicas: Vec<Replica> = (0..24).map(replica).collect();
         let after = balance(&replicas, &[Host { capacity: 1, zone: 0 }; 4]);
         let moved = replicas.iter().zip(after).filter(|(it, to)| it.host != *to);
+        // The new host, number 3, receives its quarter of the 24 shards.
         assert!(moved.map(|(_, to)| to).eq([Some(3); 6]));
     }
 }

@@ -1,8 +1,10 @@
 //! Ranks candidate shard keys and explains the recommendation.
 //!
-//! A candidate's `imbalance` is its max/mean load. Its `single_node_share` is the fraction of
-//! queries that can be routed to one node, and its `busiest_node_query_share` the fraction that the fullest
-//! node serves. `hot_value_isolation` is the result of giving frequent values dedicated nodes.
+//! A candidate's `imbalance` is its max/mean load, measured in rows per node. Its
+//! `single_node_share` is the fraction of queries that can be routed to one node; the rest reach
+//! every node. The *busiest* node is the one with the most rows, and `busiest_node_query_share` is
+//! the fraction of queries that reach it. `hot_value_isolation` is the result of giving frequent
+//! values dedicated nodes.
 
 use alloc::format;
 use alloc::string::String;
@@ -372,12 +374,13 @@ fn caveats(
     if let Some(alternative) = alternative {
         let (alternative_share, best_share) =
             (exclusive_share(alternative, best), exclusive_share(best, alternative));
-        // Fraction of routed queries that bypass the fullest node.
+        // Fraction of routed queries that bypass the busiest node.
         let bypass_share = |candidate: &Candidate| {
             1.0 - candidate.imbalance / f64::from(requirements.nodes.max(1))
         };
-        // A key spares its fullest node `exclusive share * bypass share` of the queries. This is
-        // the alternative's share at which both keys spare equally many, if the sum stays fixed.
+        // A key spares its busiest node `exclusive share * bypass share` of the queries. This is
+        // the alternative's exclusive share at which both keys spare equally many, if the two
+        // exclusive shares keep their sum.
         let break_even = (alternative_share + best_share) * bypass_share(best)
             / (bypass_share(best) + bypass_share(alternative));
         let (alternative, best) =

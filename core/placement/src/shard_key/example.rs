@@ -1,4 +1,4 @@
-//! Example input for the advisor: a multi-tenant orders table.
+//! Example input for the shard key advisor: a multi-tenant orders table.
 
 use alloc::string::String;
 use core::fmt::Write as _;
@@ -10,6 +10,7 @@ const SHOPS: u64 = 400;
 const CUSTOMERS: u64 = 6_000;
 const COUNTRIES: [&str; 6] = ["DE", "FR", "IT", "NO", "PL", "SE"];
 
+/// The query mix: the column that each query filters on, and the query's share of the traffic.
 pub const QUERIES: &str = "shop_id 60%, order_id 25%, customer_id 10%, created range 5%";
 
 /// The table as CSV. Some shops sell much more than others.

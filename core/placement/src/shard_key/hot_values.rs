@@ -8,7 +8,7 @@ use super::advice::MAX_IMBALANCE;
 use super::jump;
 
 const MAX_HOT_VALUES: usize = 3;
-/// Isolating another value must cut the peak load below this fraction.
+/// Isolating more values must cut the peak load below this fraction of the best peak so far.
 const REQUIRED_LOAD_RATIO: f64 = 0.9;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -16,7 +16,7 @@ pub struct HotValue {
     pub value: String,
     /// Fraction of all rows.
     pub share: f64,
-    /// Number of nodes dedicated to the value.
+    /// Number of dedicated nodes, over which the value's rows are assumed to spread evenly.
     pub nodes: u32,
 }
 
@@ -77,8 +77,9 @@ pub(super) fn isolate_hot_values(
         }
     }
     let (count, imbalance) = best?;
+    let first_row_index = |group: &[(u64, u32)]| group[0].1;
     let to_hot_value = |group: &&[(u64, u32)]| HotValue {
-        value: format_value(group[0].1),
+        value: format_value(first_row_index(group)),
         share: group.len() as f64 / rows.len() as f64,
         nodes: ((group.len() as f64 / mean_node_load + 0.5) as u32).max(1),
     };

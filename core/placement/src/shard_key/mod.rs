@@ -149,7 +149,8 @@ pub fn measure(
         }
         HashedKey::new(&text).position
     };
-    // (hash or rank, row index) pairs.
+    // (hash or rank, row index) pairs. A rank is the number of rows with a smaller key, so equal
+    // keys have equal ranks.
     let mut rows: Vec<(u64, u32)> = match key.by_range {
         true => sample.ranks(*columns.first()?),
         false => (0..)
@@ -166,7 +167,8 @@ pub fn measure(
     let locate = |group: &[(u64, u32)]| match key.by_range {
         true => {
             // Equal keys stay together, on the node of their middle row.
-            locate_in_ranges(group[0].0 as usize + group.len() / 2, rows.len(), nodes, target_nodes)
+            let (rank, _) = group[0];
+            locate_in_ranges(rank as usize + group.len() / 2, rows.len(), nodes, target_nodes)
         }
         false => {
             let (key_hash, _) = group[0];
@@ -180,7 +182,7 @@ pub fn measure(
         distinct_values += 1;
         if moves {
             moved_rows += group.len();
-            moved_bytes += group.iter().map(|row| sample.row_bytes(row.1)).sum::<u64>();
+            moved_bytes += group.iter().map(|&(_, index)| sample.row_bytes(index)).sum::<u64>();
         }
         if group.len() > top_rows.len() {
             top_rows = group;

@@ -55,7 +55,7 @@ impl TableSample {
     /// numeric.
     #[must_use]
     pub fn new(first_chunk: &[u8]) -> Self {
-        let (reader, rng) = (RowReader::new(first_chunk), Rng::derive(0, 0));
+        let (reader, rng) = (RowReader::new(first_chunk), Rng::derive(/* seed */ 0, /* stream */ 0));
         Self { reader, column_names: Vec::new(), rows: Vec::new(), total_rows: 0, rng }
     }
 
@@ -72,7 +72,7 @@ impl TableSample {
                 }
                 self.column_names = (1..=count).map(|index| format!("column {index}")).collect();
             }
-            // Algorithm R (Vitter, 1985).
+            // Algorithm R (Vitter, 1985): a slot beyond the reservoir discards the row.
             let slot = if self.rows.len() < MAX_SAMPLE_ROWS {
                 self.rows.push(Row::default());
                 self.rows.len() - 1
@@ -115,7 +115,7 @@ impl TableSample {
         self.rows.iter().map(|row| columns.iter().map(|column| row.cell(*column)))
     }
 
-    /// Returns (rank, row index) pairs sorted by `column`. A rank is the number of rows with a
+    /// Returns (rank, index in `rows`) pairs sorted by `column`. A rank is the number of rows with a
     /// smaller cell. Numbers sort before text.
     pub(super) fn ranks(&self, column: usize) -> Vec<(u64, u32)> {
         let value = |row: &'_ Row| parse_number(row.cell(column)).unwrap_or(f64::INFINITY);
@@ -167,7 +167,7 @@ mod tests {
 
     fn sample(text: &str) -> TableSample {
         let mut sample = TableSample::new(text.as_bytes());
-        sample.read(text.as_bytes(), true);
+        sample.read(text.as_bytes(), /* is_last */ true);
         sample
     }
 

@@ -64,7 +64,7 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
         })
         .collect();
     // Timestamps are Unix seconds, starting at 2026-01-01.
-    let (mut rng, mut csv, mut time) = (Rng::derive(0, 2), Vec::new(), 1_767_225_600);
+    let (mut rng, mut csv, mut time) = (Rng::derive(/* seed */ 0, /* stream */ 2), Vec::new(), 1_767_225_600);
     push_row(&mut csv, columns.iter().map(|column| column.name.as_str()));
     for row in 1..=ROWS {
         time += 1 + rng.below(120);
@@ -72,7 +72,7 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
             ColumnKind::Unique => format!("{row}"),
             ColumnKind::Time => format!("{time}"),
             ColumnKind::LowCardinality => format!("v{}", rng.below(LOW_CARDINALITY)),
-            // The minimum of several draws skews tenant sizes.
+            // The minimum of two to five draws favors low tenant numbers, which skews tenant sizes.
             ColumnKind::Tenant => {
                 let drawn = (0..2 + row % 4).map(|_| rng.below(TENANTS)).min();
                 format!("t{}", drawn.unwrap_or_default())
@@ -215,6 +215,8 @@ mod tests {
             "Assumed: id is unique; tenant_id has 400 values, none with more than 2 % of the \
              rows; status has 6 values; created_at is increasing; note has about 6000 values."
         );
+        // Check those claims with the shard key advisor, by measuring each column as a candidate
+        // key. Only the column statistics matter here, so the requirements are arbitrary.
         let mut sample = super::super::TableSample::new(&generated.csv);
         let is_last_chunk = true;
         sample.read(&generated.csv, is_last_chunk);
@@ -235,14 +237,13 @@ mod tests {
                 )
             })
             .collect();
-        assert!(
-            candidates[0].is_unique
-                && candidates[3].is_monotonic
-                && candidates[2].distinct_values == 6
-        );
-        let (_, top_tenant_share) = candidates[1].top_value;
-        assert!(candidates[1].distinct_values.abs_diff(400) < 20 && top_tenant_share < 0.02);
-        assert!(candidates[4].distinct_values > 5_000);
+        let [id, tenant_id, status, created_at, note] = &candidates[..] else {
+            panic!("every column should be measured")
+        };
+        assert!(id.is_unique && created_at.is_monotonic && status.distinct_values == 6);
+        let (_, top_tenant_share) = tenant_id.top_value;
+        assert!(tenant_id.distinct_values.abs_diff(400) < 20 && top_tenant_share < 0.02);
+        assert!(note.distinct_values > 5_000);
     }
 
     #[test]

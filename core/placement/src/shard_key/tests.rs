@@ -97,6 +97,7 @@ fn range_queries_add_range_candidates() {
         &ShardingRequirements { target_nodes: 6, ..requirements },
     )
     .expect("the sample has rows");
+    // Shrinking from eight nodes to six moves the two removed ranges.
     assert!((scaled_in.moved_share - 0.25).abs() < 1e-9);
     // `order` is the row number, so each row's sort rank equals its index, provided that values
     // sort numerically (9 before 10).
@@ -171,6 +172,7 @@ fn prefers_most_queried_balanced_key() {
     assert_eq!((key.as_str(), advice.is_acceptable), ("tenant", true));
     assert!(advice.reasons[0].starts_with("70 % of the queries"), "{:?}", advice.reasons);
     assert!(advice.caveats[0].starts_with("order would be better"), "{:?}", advice.caveats);
+    // The break-even point is just below 50 %, because `order` is the better balanced key.
     assert!(
         advice.caveats[0].contains(
             "more than 49 % of queries filtered on it and not on tenant; currently 30 % do"

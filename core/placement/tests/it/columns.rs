@@ -20,10 +20,11 @@ fn table() -> impl Strategy<Value = Table> {
 }
 
 proptest! {
+    // 128 cases in a quick test run, 1,000 in a full one.
     #![proptest_config(ProptestConfig::with_cases(scale::count(128, 1_000) as u32))]
 
     #[test]
-    fn one_group_never_costs_more_than_the_whole_table(
+    fn grouping_the_queried_columns_never_increases_bytes_read(
         table in table(), chosen in prop::collection::btree_set(0..14_usize, 0..6), scan in any::<bool>(),
     ) {
         let chosen: Vec<usize> = chosen.into_iter().collect();

@@ -2,6 +2,10 @@
 //!
 //! `Strategy` is proptest's input generator; a placement algorithm is a `PlacementStrategy`.
 //! `scale::count(quick, full)` picks the number of cases for a quick or a full test run.
+//!
+//! `Anchor` is AnchorHash, `Skeleton` is hierarchical rendezvous hashing, and `Bounded` is
+//! consistent hashing with bounded loads. `Slots` maps keys to a fixed number of hash slots, which
+//! under `SlotHash::Even` are equal ranges of the hash space.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -35,6 +39,7 @@ fn node_specs(nodes: &[(String, u32)]) -> Vec<NodeSpec<'_>> {
         .collect()
 }
 
+/// A key with a pseudorandom hash (`position`) and no text.
 fn hashed_key(key: u64) -> HashedKey<'static> {
     HashedKey { position: mix(key), key: &[] }
 }
@@ -118,7 +123,8 @@ proptest! {
         let newcomer = NodeId(nodes.len() as u32);
         let mut after = before.clone();
         after.join(&NodeSpec { node: newcomer, name: "newcomer", weight });
-        // Rendezvous uses a different score when weights differ; skip joins that switch scores.
+        // Rendezvous ranks nodes by raw hash if all weights are equal, and by a weighted score
+        // otherwise. Skip joins that switch from one ranking to the other.
         let all_equal = |weights: &mut dyn Iterator<Item = u32>| {
             let all: BTreeSet<u32> = weights.collect();
             all.len() == 1
@@ -184,8 +190,8 @@ proptest! {
             if hash.is_multiple_of(4) { (hash >> 8) % bound } else { 0 }
         };
         let domain_of = |node: NodeId| {
-            let region = skewed_choice(node, regions, 1) as u16;
-            FailureDomain { region, rack: region * 10 + skewed_choice(node, racks, 2) as u16 }
+            let region = skewed_choice(node, regions, /* salt */ 1) as u16;
+            FailureDomain { region, rack: region * 10 + skewed_choice(node, racks, /* salt */ 2) as u16 }
         };
         let all_nodes = || (0..count).map(NodeId);
         // Excludes nodes that own no ring point.
@@ -275,7 +281,7 @@ proptest! {
     fn splits_and_merges_lose_no_key(
         steps in prop::collection::vec((any::<bool>(), 0..60_u32), 1..60),
     ) {
-        let mut range = Range::new(&[], 1);
+        let mut range = Range::new(/* splits */ &[], /* ranges_per_node */ 1);
         range.join(&NodeSpec { node: NodeId(0), name: "n1", weight: 100 });
         range.join(&NodeSpec { node: NodeId(1), name: "n2", weight: 100 });
         for (split, at) in steps {
@@ -324,10 +330,10 @@ proptest! {
                     // A partition index is a mixed-radix number with one digit per level.
                     let mut rest = layered.partition(format!("{region}:{month:02}:{row_user}").as_bytes());
                     let mut is_scanned = true;
-                    for (level, pruned) in levels.iter().zip(&plan.levels).rev() {
+                    for (level, level_plan) in levels.iter().zip(&plan.levels).rev() {
                         let index_in_level = rest % level.len() as usize;
                         rest /= level.len() as usize;
-                        is_scanned &= pruned.remaining.iter().any(|(kept, _)| *kept as usize == index_in_level);
+                        is_scanned &= level_plan.remaining.iter().any(|(kept, _name)| *kept as usize == index_in_level);
                     }
                     prop_assert!(is_scanned || !row_matches, "{text}: {region}:{month:02}:{row_user}");
                 }

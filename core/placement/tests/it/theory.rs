@@ -17,7 +17,7 @@ fn hashed_key(key: u64) -> HashedKey<'static> {
     HashedKey { position: mix(key), key: &[] }
 }
 
-/// Prefixes node names with `layout`, so that each value hashes the nodes to different positions.
+/// Node names are prefixed with `layout`, so that varying it gives the nodes different hashes.
 fn build_map(strategy: &Strategy, layout: u32, weights: &[u32]) -> PlacementMap {
     let names: Vec<String> = (0..weights.len()).map(|n| format!("{layout}/n{n}")).collect();
     let specs: Vec<NodeSpec<'_>> = (0..)
@@ -131,7 +131,8 @@ fn strategies_match_theoretical_predictions() {
     let (spread, _) = imbalance(&keys_per_node(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
     // The prediction is √((n - 1) / KEYS).
     table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, spread, 0.005);
-    // `excess_movement` is the share of keys that Maglev moves beyond the optimal 1 / (n + 1).
+    // Each case is a node count, a lookup table size and the share of keys that Maglev is expected
+    // to move beyond the optimal 1 / (n + 1).
     for (count, size, excess_movement) in
         [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
     {
@@ -151,7 +152,7 @@ fn strategies_match_theoretical_predictions() {
     // Bounded loads cap each node at (1 + slack) times the mean. With one vnode per node, the ring
     // is uneven enough that some node reaches the cap.
     for (slack_percent, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
-        let mut ring = Bounded::new(1, slack_percent);
+        let mut ring = Bounded::new(/* vnodes */ 1, slack_percent);
         for node in 0..100 {
             let name = format!("n{node}");
             ring.join(&NodeSpec { node: NodeId(node), name: &name, weight: 100 });
@@ -167,9 +168,9 @@ fn strategies_match_theoretical_predictions() {
     }
     // With k probes, the predicted max/mean is k / (k - 1).
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
-        let layout = |layout| build_map(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
-        let peak = |layout_index| {
-            let (_, max_to_mean) = imbalance(&keys_per_node(&layout(layout_index), 100));
+        let salted_map = |name_salt| build_map(&Strategy::MultiProbe { probes }, name_salt, &[100; 100]);
+        let peak = |name_salt| {
+            let (_, max_to_mean) = imbalance(&keys_per_node(&salted_map(name_salt), 100));
             max_to_mean
         };
         let claim = format!("multi-probe, {probes} probes: max/mean");

@@ -1,4 +1,4 @@
-//! Persistent state shared by all groups of a host.
+//! Persistent state of a host: a node whose replicas of several Raft groups share one disk.
 
 use super::GroupId;
 use crate::entry::{NODE_ID_BYTES, Payload};
@@ -44,6 +44,8 @@ impl<P: Payload> Durable<P> {
         Self { wiped: true, ..Self::default() }
     }
 
+    /// The state of a group that is absent from `groups`. After a wipe it has no replica id, so
+    /// that it is not mistaken for the replica whose log and votes were lost.
     #[must_use]
     pub fn initial_group_state(&self) -> RaftDurable<P> {
         if self.wiped { RaftDurable::blank() } else { RaftDurable::default() }
@@ -73,7 +75,7 @@ pub enum GroupWrite<P: Payload> {
     Raft(RaftWrite<P>),
     Create(Rc<Membership>, ReplicaId),
     Destroy(Tombstone),
-    /// The accompanying group id is ignored.
+    /// Applies to the whole disk, so its group id in `Write::parts` is ignored.
     SetDiskId(u64),
 }
 

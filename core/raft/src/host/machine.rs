@@ -4,6 +4,10 @@
 //! An idle group *quiesces* (stops its heartbeats) until a request or message *wakes* it; hosts
 //! then detect failures by per-host *liveness* heartbeats. An `Envelope` batches the messages of
 //! all groups for one peer. A *tombstone* records a replica that was destroyed on this host.
+//!
+//! The `outbox` collects all groups' messages and disk writes into batches. `Timer::Stored` is not
+//! a timeout: it signals that a write is durable. `Timer` is the host's timer type, and
+//! `crate::Timer` that of a single group.
 
 use super::{
     App, Config, Durable, Envelope, GroupId, GroupMessage, GroupWrite, Host, HostContext,
@@ -35,6 +39,7 @@ impl<A: App> Machine for Host<A> {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         self.timers.set_now(ctx.now);
+        // `applied` holds only the outputs of the commands applied in the current step.
         self.applied.clear();
         match input {
             Input::Message { from, message } => self.on_envelope(from, &message, ctx),
@@ -128,8 +133,8 @@ impl<A: App> Host<A> {
         self.step_group(group, ctx, |node, node_ctx| node.receive(from, message, node_ctx));
     }
 
-    /// A leader treats a follower's destruction as data loss, unless it concerns another replica
-    /// ID.
+    /// Handles the news that `from` destroyed its replica. A leader treats that as a follower's
+    /// data loss, unless it tracks a different replica of the group on that host.
     #[inline(never)]
     fn on_replica_destroyed(
         &mut self,
@@ -174,7 +179,8 @@ impl<A: App> Host<A> {
         let reply = match request {
             Request::Group(group, request) => self.on_group_request(id, group, request, ctx),
             Request::Create(group, voters) => {
-                // A replica on the lost disk may have voted, so the new one needs a fresh ID.
+                // If this host's disk was wiped, it may have held a replica of the group that
+                // voted. The new one then needs a fresh ID, so that no ID votes twice in a term.
                 let may_have_existed = self.wiped;
                 Some(self.create(group, voters, may_have_existed, ctx))
             }

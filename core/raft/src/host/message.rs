@@ -47,6 +47,7 @@ pub enum GroupMessage<P: Payload> {
     CheckQuiesced(Term),
     /// Negative reply to `CheckQuiesced`.
     Unquiesce(Term),
+    /// Reply to a Raft message for a group whose replica on this host has been destroyed.
     ReplicaDestroyed(ReplicaId),
 }
 
@@ -58,6 +59,7 @@ tagged!(GroupMessage<P> where P: Payload {
     4 ReplicaDestroyed(payload),
 });
 
+/// Modeled wire size of an envelope without its items.
 const HEADER_BYTES: u64 = 32;
 /// Group, term, replica ids and an index.
 const ITEM_HEADER_BYTES: u64 = 24;
@@ -106,11 +108,12 @@ tagged!(Timer {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request<P: Payload> {
     Group(GroupId, RaftRequest<P>),
-    /// Creates a replica of a group with these initial voters.
+    /// Creates a replica of a group with these initial voters. A host whose disk was wiped gives it
+    /// a fresh replica id, because a replica on the lost disk may already have voted.
     Create(GroupId, Vec<NodeId>),
     Destroy(GroupId),
-    /// Like `Create` for a group known to be new, so that even a wiped host may use the first
-    /// replica id.
+    /// Like `Create` for a group known to be new. No earlier replica can have voted, so even a
+    /// wiped host needs no fresh replica id.
     Bootstrap(GroupId, Vec<NodeId>),
     /// Persists an identifier of this host's disk.
     SetDiskId(u64),

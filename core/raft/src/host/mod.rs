@@ -1,9 +1,13 @@
 //! Multi-Raft: many groups on one machine.
 //!
 //! Run independently, thousands of groups would each sync the disk and send heartbeats. A `Host`
-//! batches their effects per step into one write, one timer, and up to two envelopes per peer: one
-//! sent immediately, one after the write is durable. Heartbeats are aligned to multiples of the
-//! interval so that they share envelopes, and idle groups send none (see `quiescence`).
+//! batches the effects of each *step* (the handling of one input) into one write, one timer, and up
+//! to two *envelopes* (message batches) per peer: one sent immediately, one after the write is
+//! durable. Heartbeats are aligned to multiples of the interval so that they share envelopes, and
+//! idle groups send none (see `quiescence`).
+//!
+//! A `Node` is one group's Raft state machine on this host, and a `Replica` pairs it with the state
+//! of the replicated application (`App`).
 //!
 //! Batching is crash-safe: a torn batch leaves a prefix of the groups' writes, at most one of them
 //! torn, which each group could also experience alone.
@@ -68,7 +72,7 @@ pub struct GroupId(pub u32);
 pub struct Config {
     /// Initial groups and their members.
     pub groups: Vec<(GroupId, Rc<Membership>)>,
-    /// Shared by all groups; its `members` is ignored.
+    /// Shared by all groups; its `initial_members` is ignored.
     pub raft: RaftConfig,
     /// Seeds the groups' RNGs; specific to the run and the host.
     pub seed: u64,
@@ -99,7 +103,8 @@ impl Default for Config {
 #[repr(C)]
 pub struct GroupReplica<A: App> {
     quiesced: bool,
-    /// Distinguishes this replica from earlier ones of the same group on this host.
+    /// Ties in-flight disk writes to this replica rather than to an earlier one of the same group.
+    /// Unlike the `ReplicaId`, which is persisted and known to peers, it exists only in memory.
     generation: u32,
     /// Consecutive heartbeats during which the group was idle.
     idle_ticks: u32,
@@ -268,12 +273,15 @@ impl<A: App> Host<A> {
             replica.node_mut().end_batch(node_ctx);
             result
         };
-        while let Some((read_id, index)) = replica.node_mut().take_completed_read() {
-            let reply = Reply::Group(index.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
+        // A completed read yields the log index at which it may be served, or why it was refused.
+        while let Some((read_id, read_result)) = replica.node_mut().take_completed_read() {
+            let reply = Reply::Group(read_result.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
             self.outbox.reply(RequestId(read_id as u32), reply);
         }
         Some(result)
     }
+    /// `may_have_existed` means that an earlier replica may have been lost with a wiped disk, which
+    /// leaves no tombstone.
 
     #[cold]
     fn create(
@@ -327,7 +335,8 @@ impl<A: App> Host<A> {
 
     fn next_deadline(&mut self) -> Option<Time> {
         let replicas = &self.replicas;
-        // Leader contact postpones an election without re-arming its timer.
+        // Leader contact postpones an election without re-arming its timer, so the queue's entry
+        // may be stale and the node must be asked for the real deadline.
         let election_deadline =
             |group| replicas.get(&group).and_then(|replica| replica.node().election_deadline());
         let deadline = self.timers.next_deadline(election_deadline);
@@ -367,6 +376,7 @@ fn effect_sink<A: App>(
             outbox.write(group, GroupWrite::Raft(write));
             after_write = true;
         }
+        // A fence makes later messages wait for writes that are already in flight.
         Effect::Fence => {
             outbox.needs_fence = true;
             after_write = true;

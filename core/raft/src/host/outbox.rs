@@ -75,7 +75,8 @@ pub(super) struct Outbox<A: App> {
     /// Sent once `writes` are durable.
     deferred: PeerBatches<A>,
     /// Set if deferred messages must wait for an earlier write that is still in flight. A new write
-    /// implies that wait; without one, `flush` issues a fence.
+    /// implies that wait. Without one, `flush` issues a *fence*, which holds back all later effects
+    /// until the writes in flight are durable.
     pub needs_fence: bool,
     events: VecDeque<HostEvent<A>>,
     replies: VecDeque<(RequestId, Reply)>,
@@ -86,7 +87,7 @@ pub(super) struct Outbox<A: App> {
     flush_timer_armed: bool,
     /// Set by the host when the flush timer fires.
     pub flush_due: bool,
-    /// A node halted, which stops the whole process.
+    /// A node hit a fatal error, so the next flush stops the whole host.
     pub halted: bool,
 }
 
@@ -161,6 +162,7 @@ impl<A: App> Outbox<A> {
     /// Returns whether to keep batching, for at most `linger`. Arms the flush timer if needed.
     pub(super) fn defer_flush(&mut self, linger: Duration, ctx: &mut HostContext<'_, A>) -> bool {
         if linger == Duration::ZERO || self.flush_due || self.halted || self.is_empty() {
+            // The caller will flush now. An armed timer stays pending unless it has just fired.
             self.flush_timer_armed &= !self.flush_due;
             self.flush_due = false;
             return false;
@@ -200,6 +202,7 @@ impl<A: App> Outbox<A> {
 
     /// Pops the next node write that is durable, given that the host's writes up to `seq` are.
     pub(super) fn pop_completed(&mut self, seq: u32) -> Option<NodeWriteId> {
+        // Tests `batch_seq <= seq` in a way that survives wraparound.
         let completed = self
             .inflight_writes
             .pop_front_if(|(batch_seq, _)| batch_seq.wrapping_sub(seq) as i32 <= 0);

@@ -3,6 +3,7 @@
 //! A *host* is a process with replicas of many Raft groups. It batches their messages to each peer
 //! host into one *envelope*.
 //! A `NodeId` names a host, and a `ReplicaId` one replica on it; the latter changes on data loss.
+//! A `Node` is a replica's Raft state machine. A *tick* is a multiple of the heartbeat interval.
 //!
 //! A leader whose followers are caught up sends `Quiesce` and cancels its timers; followers with
 //! the same log do likewise. Their hosts then exchange one `LivenessHeartbeat` per interval,
@@ -15,7 +16,7 @@
 //!
 //! A leader may also wake or disappear unnoticed on a healthy host. Liveness heartbeats therefore
 //! carry a digest of the quiesced groups that the sender leads. After two consecutive mismatches
-//! the receiver checks each group.
+//! the receiver sends `CheckQuiesced` for each group, and wakes those answered with `Unquiesce`.
 //!
 //! A follower that misses `Quiesce` times out, and its pre-vote wakes the leader without changing
 //! the term. Quiescence only postpones heartbeats and timeouts, and Raft's safety does not depend
@@ -102,6 +103,7 @@ impl<A: App> Host<A> {
         let is_live = |peer| {
             peers.last_contact(peer).is_some_and(|last_contact| now.since(last_contact) < timeout)
         };
+        // Zero ticks disables quiescence. `last_entry` is where the log ended at the previous call.
         let idle = required_idle_ticks > 0
             && node.log.last() == hosted.last_entry
             && node.leader_can_quiesce()
@@ -140,7 +142,7 @@ impl<A: App> Host<A> {
             return;
         }
         // A leader quiesces only once its whole log is committed, so `last` is committed.
-        self.step_group(group, ctx, |node, node_ctx| node.commit_to(last.index, None, node_ctx));
+        self.step_group(group, ctx, |node, node_ctx| node.commit_to(last.index, /* quorum_members */ None, node_ctx));
         self.quiesce(group, ctx);
     }
 

@@ -57,7 +57,8 @@ impl TestCluster {
             let mut config = Config { groups, seed: host_seed, ..Config::default() };
             configure(&mut config);
             assert_eq!(config.raft.validate(), Ok(()));
-            world.add_node(u64::from(host), Rc::new(config), DiskProfile::default());
+            let rng_stream_id = u64::from(host);
+            world.add_node(rng_stream_id, Rc::new(config), DiskProfile::default());
         }
         let mut events = Vec::new();
         for host in 0..hosts {
@@ -245,6 +246,7 @@ fn proposal_wakes_quiesced_group() {
     let follower = NodeId((cluster.leaders(2)[0].0 + 1) % 3);
     cluster.send_request(follower, 2, RaftRequest::Read { lease: false });
     cluster.run(Duration::millis(50));
+    // Search the latest events for `ReadAt`, the reply that carries the read index.
     let answered = cluster.events.iter().rev().take(200).any(|event| match &event.kind {
         SimEventKind::Replied { reply, .. } => {
             matches!(reply, super::Reply::Group(RaftReply::ReadAt(_)))
@@ -494,6 +496,7 @@ fn torn_batch_keeps_prefix() {
         }
         let lengths: Vec<usize> =
             durable.groups.values().map(|storage| storage.disk.log.len()).collect();
+        // Some groups keep all 4 entries, at most one further group keeps a part, the rest nothing.
         let complete = lengths.iter().take_while(|length| **length == 4).count();
         assert!(lengths.len() <= complete + 1 && complete < 5, "{lengths:?}");
         torn += usize::from(lengths.len() == complete + 1);

@@ -8,8 +8,9 @@ use shardlab_base::{Duration, Time};
 /// Deadlines are on the host's monotonic clock.
 #[derive(Clone, Debug)]
 pub(super) struct TimerQueue {
-    /// Ordered by `key`: the earliest deadline is last, where removal is cheapest.
+    /// Timers packed by `sort_key`: the earliest deadline is last, where removal is cheapest.
     queue: BTreeSet<u128>,
+    /// Each group's deadlines, in the order of `TIMERS`.
     by_group: BTreeMap<GroupId, [Option<Time>; 4]>,
     /// The deadline that the host timer is set to.
     armed_for: Option<Time>,
@@ -18,7 +19,7 @@ pub(super) struct TimerQueue {
     heartbeat_interval: Duration,
 }
 
-/// Indexed by `slot`.
+/// Indexed by `slot`. `Transfer` is the timeout of a leadership transfer.
 const TIMERS: [RaftTimer; 4] =
     [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::CheckQuorum, RaftTimer::Transfer];
 
@@ -61,7 +62,7 @@ impl TimerQueue {
         self.now
     }
 
-    /// Rounds down to a multiple of the heartbeat interval.
+    /// Rounds down to a *tick*: a multiple of the heartbeat interval.
     pub(super) fn align_to_tick(&self, time: Time) -> Time {
         Time(time.0 - time.0 % self.heartbeat_interval.0)
     }
@@ -146,6 +147,7 @@ impl TimerQueue {
             return;
         }
         self.armed_for = due;
+        // `Timer::Tick` is the host's single timer. It fires at any deadline, aligned or not.
         match due {
             Some(due) => ctx.set_timer(Timer::Tick, due.since(ctx.now)),
             None => ctx.cancel_timer(Timer::Tick),

@@ -60,8 +60,8 @@ impl RaftInvariant {
         }
     }
 
-    /// Returns the explanation to show if the invariant held only vacuously, and whether the run
-    /// exercised it.
+    /// Returns `(reason, was_exercised)`. `reason` is shown only if the run did not exercise the
+    /// invariant, so that it held vacuously.
     #[must_use]
     pub fn vacuity_check(self, coverage: &RaftCoverage) -> (&'static str, bool) {
         match self {
@@ -111,6 +111,7 @@ pub struct RaftCoverage {
     pub pre_candidates: u32,
     /// Excludes votes for oneself.
     pub votes: u32,
+    /// Times that a leader stepped down because it had not heard from a quorum.
     pub quorums_lost: u32,
     pub appends: u32,
     pub truncations: u32,
@@ -124,7 +125,9 @@ pub struct RaftCoverage {
     pub leadership_transfers: u32,
     /// Restarts with a non-empty log.
     pub restarts: u32,
+    /// Appends of an entry that an earlier event had already added to some log.
     pub replicated_entries: u64,
+    /// Leaders elected after at least one entry had committed.
     pub leaders_after_commit: u32,
     /// Commits of an index that was already committed elsewhere.
     pub repeated_commits: u64,

@@ -33,7 +33,8 @@ const PAGE_SIZE: u64 = 256;
 const MAX_PAGES: usize = 256;
 pub(super) const MAX_INDEXES: u64 = MAX_PAGES as u64 * PAGE_SIZE;
 
-/// Several leaders may write different entries at one index.
+/// Several leaders may write different entries at one index, so a page has room for four per index
+/// on average. Further entries are not recorded.
 const MAX_PAGE_ENTRIES: usize = 4 * PAGE_SIZE as usize;
 
 impl EntryHistory {

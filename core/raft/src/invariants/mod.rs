@@ -1,13 +1,14 @@
 //! Checks Raft's invariants against the nodes' trace events.
 //!
-//! Log Matching is checked on every append, so a log is identified by its last entry. The checker
-//! stores each log as run-length encoded terms. It also keeps a bounded *history* of the entries
-//! that any node appended, each with its predecessor's term. After a restart, it rebuilds a node's
-//! log by following that history back from the last entry.
+//! Log Matching is checked on every append, so two logs that end in the same index and term are
+//! known to be equal. The checker stores each log as run-length encoded terms. It also keeps a
+//! *history* of the entries that any node appended at the last `MAX_INDEXES` indexes, each with its
+//! predecessor's term. After a restart, it rebuilds a node's log by following that history back
+//! from the last entry.
 //!
 //! Events must be observed in emission order; `seq` is an event's sequence number in the trace.
 //! Corrupt disks and lying disks (which lose writes that they reported durable) are outside Raft's
-//! fault model; the checker reports their consequences.
+//! fault model; they are exempt from the durability check, but not from the other invariants.
 
 mod definitions;
 mod entries;
@@ -195,6 +196,8 @@ impl RaftChecker {
             let observed = self.nodes.get(voter.index());
             observed.is_some_and(|observed| observed.disk_lied || observed.lost_up_to >= entry_id)
         };
+        // Reuse the election tally as a quorum test: a voter "votes yes" if it holds the entry.
+        // `outgoing` is the old voter set during joint consensus.
         let vote = |voter: NodeId| Some(has_entry(voter) || is_exempt(voter));
         let tally = quorum::joint_tally(&members.voters, &members.outgoing, vote);
         let strict_vote = |voter: NodeId| Some(has_entry(voter));
@@ -209,7 +212,7 @@ impl RaftChecker {
                 "{node} commits {entry_id}, which is durable on only {copies} of {} voters",
                 members.voters.len()
             );
-            self.report(RaftInvariant::Durability, EventOrigin { at, seq, node }, None, message);
+            self.report(RaftInvariant::Durability, EventOrigin { at, seq, node }, /* conflicting_seq */ None, message);
         }
     }
 
@@ -246,6 +249,8 @@ impl RaftChecker {
         self.nodes.get_mut(position)
     }
 
+    /// Records a violation. `conflicting_seq` is the earlier event that `origin` contradicts, if
+    /// any.
     fn report(
         &mut self,
         invariant: RaftInvariant,
@@ -431,7 +436,8 @@ impl RaftChecker {
         }
         let log = &mut self.nodes[node.index()].log;
         log.truncate(after);
-        // Entries older than the history are not checked.
+        // `None` if that part of the log is no longer tracked; the predecessor check is then
+        // skipped.
         let mut prev_term = log.term_at(after);
         for entry in entries {
             let log = &mut self.nodes[node.index()].log;
@@ -538,6 +544,7 @@ impl RaftChecker {
         }
         observed.commit = ObservedCommit { index: upto, seq };
         let term = observed.term;
+        // Counts commits of indexes that were already committed, which can be cross-checked.
         self.coverage.repeated_commits +=
             u64::from(upto > previous && previous < self.committed.last());
         let observed = &self.nodes[node.index()];
@@ -592,6 +599,7 @@ impl RaftChecker {
     }
 }
 
+/// The time, trace sequence number and node of the event being checked.
 #[derive(Clone, Copy, Debug)]
 struct EventOrigin {
     at: Time,

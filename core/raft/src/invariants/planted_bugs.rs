@@ -4,6 +4,9 @@
 //! Nodes are numbered from zero, and a log is written as the terms of its entries. The helpers
 //! take `inject(from, to, term, body)`, `deliver(from, to)`, `propose(node, command)`,
 //! `read(node, read_id, use_lease)` and `entry_id(index, term)`.
+//! `heartbeat(leader)` sends a heartbeat and delivers all resulting messages. A `forced` vote
+//! request belongs to a leadership transfer, and `prev_acked` says that the follower has already
+//! acknowledged an append's `prev` entry.
 //!
 //! Besides the invariants of the Raft paper, `OneVote` allows a node one vote per term, and
 //! `CommitStability` forbids removing a committed entry from a log.
@@ -18,7 +21,7 @@ use shardlab_base::{Duration, NodeId, Time};
 
 fn violated_invariants(net: &TestNetwork) -> Vec<RaftInvariant> {
     let mut checker = RaftChecker::new();
-    // `net.starts` holds the positions in `net.events` at which a node booted.
+    // The event at each of these positions in `net.events` is its node's first after a boot.
     let mut starts = net.boot_event_positions.iter().peekable();
     for (seq, (node, event)) in net.events.iter().enumerate() {
         while starts.next_if(|start| **start == seq).is_some() {
@@ -182,7 +185,7 @@ fn detects_snapshot_with_initial_membership() {
         add_node(&mut net, bugs);
         net.elect(0);
         let voters = ids(&[0, 1, 2, 3, 4]);
-        net.step(0, |node, ctx| node.reconfigure(&voters, &[], ctx))
+        net.step(0, |node, ctx| node.reconfigure(&voters, /* learners */ &[], ctx))
             .expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
@@ -210,7 +213,7 @@ fn detects_reconfiguration_without_joint_consensus() {
         add_node(&mut net, bugs);
         net.partition(&[1, 2], &[0, 3, 4]);
         let new_voters = ids(&[0, 3, 4]);
-        net.step(0, |node, ctx| node.reconfigure(&new_voters, &[], ctx))
+        net.step(0, |node, ctx| node.reconfigure(&new_voters, /* learners */ &[], ctx))
             .expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
@@ -285,6 +288,7 @@ fn early_read_bug_causes_stale_read_before_first_commit_of_term() {
         net.drop_all();
         net.read(1, 5, false);
         // Confirm n1's leadership, although the no-op of its term was dropped and is uncommitted.
+        // Reply to each heartbeat round that the read could be waiting for.
         for round in 1..4 {
             net.inject(2, 1, 2, Body::HeartbeatReply { round });
         }

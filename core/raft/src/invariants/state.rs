@@ -57,6 +57,7 @@ mod tests {
         let mut states = DigestHistory::default();
         let report = |index: u64, node: u32| (index * 7, NodeId(node), index as u32);
         let capacity = (PAGE_SIZE * MAX_PAGES) as u64;
+        // Node 0 reports odd indexes only: twice the capacity, so the older half is evicted.
         for index in (1..=4 * capacity).step_by(2) {
             assert_eq!(states.lookup_or_record(Index(index), report(index, 0)), None);
         }

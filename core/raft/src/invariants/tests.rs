@@ -1,7 +1,8 @@
 //! Tests each invariant with a violating history and a similar valid one.
 //!
-//! The `History` helpers take the acting node first. `last` is the id of its last log entry, and
-//! `after` is the log index after which it appends or truncates.
+//! The `History` helpers take the acting node first, except for `votes_as`. `last` is the
+//! `(index, term)` of the node's last log entry, and `after` is the log index after which it
+//! appends or truncates.
 
 use super::*;
 use crate::{EntryData, Membership};
@@ -60,7 +61,7 @@ impl History {
     }
 
     fn votes(&mut self, node: u32, to: u32, term: u32) -> &mut Self {
-        self.votes_as(0, node, to, term)
+        self.votes_as(/* replica */ 0, node, to, term)
     }
 
     /// `replica` identifies the node's incarnation, which changes when it loses its disk.
@@ -123,10 +124,10 @@ fn rejects_double_vote_across_restart() {
     history.votes(0, 1, 2).assert_violations(&[(RaftInvariant::OneVote, Some(4))]);
     let mut history = History::new(3);
     history.votes(0, 1, 1).checker.on_wiped(NodeId(0));
-    history.votes_as(7, 0, 2, 1).assert_violations(&[]);
+    history.votes_as(/* replica */ 7, 0, 2, 1).assert_violations(&[]);
     let disk_lost = RaftEvent::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
     // Votes count per replica id: 7 may repeat its vote, and the new id 8 may vote differently.
-    history.observe(0, &disk_lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).assert_violations(&[]);
+    history.observe(0, &disk_lost).votes_as(/* replica */ 7, 0, 2, 1).votes_as(/* replica */ 8, 0, 1, 1).assert_violations(&[]);
     // The checker still remembers that replica id 0 voted for node 1 in this term.
     history.votes(0, 2, 1).assert_violations(&[(RaftInvariant::OneVote, Some(3))]);
 }
@@ -293,7 +294,7 @@ fn counts_coverage() {
     let mut history = History::new(2);
     let members = Rc::new(
         Membership::from_voters([NodeId(0)])
-            .enter_joint(&[], /* auto_leave */ true)
+            .enter_joint(/* changes */ &[], /* auto_leave */ true)
             .expect("a voter should remain"),
     );
     let entry_id = EntryId::new(Index(1), Term(1));

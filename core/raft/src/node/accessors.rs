@@ -35,8 +35,8 @@ impl<P: Payload> Node<P> {
         self.replica
     }
 
-    /// Whether a new replica id or the recovered state is being persisted, which blocks other
-    /// writes.
+    /// Whether a disk write is in flight that must complete before another is issued. Such a write
+    /// persists a new replica ID or the state recovered at startup.
     #[must_use]
     pub fn has_write_barrier(&self) -> bool {
         self.write_state.barrier_seq.is_some()
@@ -63,7 +63,6 @@ impl<P: Payload> Node<P> {
         &self.log
     }
 
-    /// The commit index.
     #[must_use]
     pub fn commit_index(&self) -> Index {
         self.commit
@@ -100,6 +99,7 @@ impl<P: Payload> Node<P> {
     pub fn votes(&self) -> &[(NodeId, bool)] {
         &self.votes
     }
+    /// The leader's replication state for each peer.
 
     #[must_use]
     pub fn progress(&self) -> &[(NodeId, Progress<P>)] {

@@ -33,6 +33,7 @@ pub(crate) struct WriteState<P: Payload> {
     pub writes: Vec<Write<P>>,
     /// Sent once the queued and in-flight writes are durable.
     pub deferred_messages: Vec<(NodeId, Message<P>)>,
+    /// Trace events to emit after the queued writes.
     pub deferred_events: Vec<RaftEvent<P>>,
     /// Sequence number of a write that must complete before another is issued.
     pub barrier_seq: Option<u32>,
@@ -74,7 +75,7 @@ impl<P: Payload> WriteState<P> {
 
 impl<P: Payload> Node<P> {
     pub(crate) fn hard_state(&self) -> HardState {
-        // This planted bug does not persist the vote.
+        // `ForgetVote` is a deliberate defect that tests the checkers: the vote is not persisted.
         let vote = self.vote.filter(|_| !self.has_bug(Bug::ForgetVote));
         HardState { term: self.term, vote }
     }
@@ -164,10 +165,12 @@ impl<P: Payload> Node<P> {
         self.flush(ctx);
     }
 
-    /// Issues the queued writes as one batch, then the deferred messages. With two `persist` calls,
-    /// the context would hold back the second write until the first is durable, and a write from a
-    /// later input could overtake it. If nothing is queued, a fence makes the messages wait for the
-    /// writes in flight. Does nothing while a barrier write is in flight.
+    /// Issues the queued writes, then the deferred messages. If no write is queued, a fence makes
+    /// the messages wait for those in flight. Does nothing while a barrier write is in flight.
+    ///
+    /// The writes form one batch to keep their order. With two `persist` calls, the context would
+    /// hold back the second until the first is durable, and a write from a later step of this node
+    /// could reach the disk between them.
     #[inline]
     pub(crate) fn flush(&mut self, ctx: &mut NodeContext<'_, P>) {
         if !(self.write_state.batching
@@ -227,6 +230,7 @@ impl<P: Payload> Node<P> {
         {
             self.write_state.log_changes.pop_front();
         }
+        // The entry may have been truncated from the log while its write was in flight.
         if let Some(entry_id) = last_durable.filter(|entry_id| self.log.contains(*entry_id)) {
             self.leader_state.durable_index = self.leader_state.durable_index.max(entry_id.index);
             if self.role == Role::Leader {

@@ -27,8 +27,8 @@ impl<P: Payload> Node<P> {
             self.term = term;
             self.vote = None;
             self.mark_hard_state_dirty();
-            // `safe_time`, as of which this node had every committed entry, was a reading of the
-            // previous leader's clock.
+            // `safe_time` is the time as of which this node has every committed entry. It was read
+            // from the previous leader's clock, so it does not carry over to the new term.
             self.safe_time = None;
             // The previous leader will not finish its snapshot transfer.
             self.incoming_snapshot = None;
@@ -76,6 +76,7 @@ impl<P: Payload> Node<P> {
         }
         self.set_leader(Some(leader));
         self.last_leader_contact = Some(ctx.now);
+        // No need to re-arm the timer: when it fires, it waits out the rest of the timeout.
         self.election_timer.started_at = ctx.now;
     }
 }

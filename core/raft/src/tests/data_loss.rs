@@ -8,6 +8,10 @@
 //!
 //! `is_promotable` means that a node may campaign. `prev_acked`, in an append and its rejection,
 //! means that the follower had acknowledged `prev`; only then does a rejection prove data loss.
+//!
+//! The network and disk are driven by hand. `drop_all` discards the messages in flight. After
+//! `stall_writes`, a node's writes stay pending: `resume_writes` completes them, whereas
+//! `unstall_disk` only lets later ones through. `entry_id` takes an index and a term.
 
 use super::TestPayload;
 use super::net::{TestMessage, TestNetwork, entry_id, ids};
@@ -96,7 +100,7 @@ fn leader_detects_lying_disk() {
     net.propose(0, 9).expect("the leader should accept the request");
     let before = net.delivered_count;
     net.deliver_all();
-    assert!(net.delivered_count - before < 30, "{} messages", net.delivered_count - before);
+    assert!(net.delivered_count - before < 30, "rejections must not cause an endless exchange: {} messages", net.delivered_count - before);
     let data_lost = |event: &(u32, RaftEvent<TestPayload>)| {
         matches!(event, (0, RaftEvent::FollowerLostData { node: NodeId(2), .. }))
     };
@@ -224,7 +228,7 @@ fn any_subset_of_inflight_writes_may_survive() {
     let mut multi_write_runs = 0;
     for run in 0..2_000 {
         // Each list holds the terms of a node's entries. Node 1's log conflicts with node 0's.
-        let mut net = TestNetwork::from_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_| {});
+        let mut net = TestNetwork::from_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_config| {});
         net.stall_writes(1);
         net.elect(0);
         // Node 1's writes complete only on demand. Complete the first two and a random share of the
@@ -271,7 +275,7 @@ fn wiped_new_voter_does_not_block_joint_change() {
     net.elect(0);
     net.propose(0, 7).expect("the leader should accept the request");
     net.deliver_all();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 4]), &[], ctx))
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 4]), /* learners */ &[], ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
@@ -279,7 +283,8 @@ fn wiped_new_voter_does_not_block_joint_change() {
     wipe(&mut net, 2);
     wipe(&mut net, 3);
     // Propose the change directly; `reconfigure` would first wait for the new voters to catch up.
-    let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), &[]);
+    let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), /* learners */ &[]);
+    // With `auto_leave`, the leader ends the joint configuration without a further request.
     let auto_leave = true;
     net.step(0, |node, ctx| node.propose_membership_change(&changes, auto_leave, ctx))
         .expect("the leader should accept the request");
@@ -334,7 +339,7 @@ fn messages_to_old_replica_are_ignored() {
     let old_replica = ReplicaId::FIRST;
     let (term, last) = (net.node(0).term(), net.last_entry(0));
     let snapshot = net.node(0).snapshot.clone().expect("the leader should have a snapshot");
-    let (entries, last_included) = (net.node(0).log().slice(Index(6), 100), snapshot.last_included);
+    let (entries, last_included) = (net.node(0).log().slice(Index(6), /* max_bytes */ 100), snapshot.last_included);
     wipe(&mut net, 2);
     let delayed_messages = [
         Body::Heartbeat { commit: last, round: 0, timestamp: net.now },
@@ -355,7 +360,7 @@ fn messages_to_old_replica_are_ignored() {
         let message = TestMessage { term, replica: old_replica, to: old_replica, body };
         net.deliver_message(0, 2, message);
         assert_eq!((net.last_entry(2), net.commit_index(2)), (entry_id(0, 0), 0));
-        // An accepted heartbeat could set `safe_time`, the time up to which the node is current.
+        // An accepted heartbeat could set `safe_time`, which bounds follower reads' staleness.
         assert_eq!((net.node(2).safe_time(), net.node(2).replica_id()), (None, replica));
         assert_eq!(net.role(2), Role::Follower);
         assert!(net.in_flight.is_empty(), "the new replica should not reply");
@@ -377,6 +382,7 @@ fn new_replica_id_is_durable_before_use() {
     net.propose(0, 9).expect("the leader should accept the request");
     run_heartbeats(&mut net, 3);
     assert!(net.node(2).log().last().index > Index(0));
+    // The write of the new id is stalled, so the leader must not have heard of that id.
     let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
     assert_eq!(peer.map(|(_, progress)| progress.replica), Some(ReplicaId::FIRST));
     // A single `Reset` write stores the recovered state with the new id. It is atomic: tearing it
@@ -441,6 +447,7 @@ fn follower_with_data_loss_cannot_confirm_or_take_leadership() {
     let (read_id, use_lease) = (1, false);
     net.read(0, read_id, use_lease);
     run_heartbeats(&mut net, 1);
+    // Node 1 is isolated and node 2 does not count, so no quorum confirms the read.
     assert_eq!(net.nodes[0].reads, []);
     let result = net.step(0, |node, ctx| node.transfer_leadership(NodeId(2), ctx));
     assert_eq!(result, Err(RaftError::NotVoter));

@@ -4,6 +4,8 @@
 //! `from_logs` takes the terms of each node's entries. A *promotable* node may campaign, and a
 //! `forced` vote request belongs to a leadership transfer.
 //! `prev_acked` says that the follower has already acknowledged an append's `prev` entry.
+//! `net.propose(node, command)` takes an arbitrary number as the command, and `deliver` and
+//! `take_message` take `(from, to)`.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
@@ -337,7 +339,7 @@ fn non_voters_do_not_campaign() {
 fn unapplied_membership_blocks_campaign() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 2]), &ids(&[3]), ctx))
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 2]), /* learners */ &ids(&[3]), ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
@@ -349,7 +351,7 @@ fn unapplied_membership_blocks_campaign() {
     node.applied = change_index.prev();
     net.advance_time(Duration::seconds(1));
     let mut effects = Vec::new();
-    let mut rng = shardlab_base::Rng::derive(1, 1);
+    let mut rng = shardlab_base::Rng::derive(/* seed */ 1, /* stream */ 1);
     let mut ctx = shardlab_base::machine::Context::new(NodeId(1), net.now, &mut rng, &mut effects);
     let node = net.nodes[1].node.as_mut().expect("the node should be running");
     node.on_timer(Timer::Election, &mut ctx);
@@ -371,11 +373,11 @@ fn removed_voter_may_campaign_until_commit() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.partition(&[1, 2], &[0]);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[1, 2]), &[], ctx))
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[1, 2]), /* learners */ &[], ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
-    // The isolated leader steps down with the longest log. That takes two checks, because a new
-    // leader passes its first.
+    // The isolated leader steps down, holding the only copy of its own removal. That takes two
+    // quorum checks, because a new leader always passes its first.
     net.fire_timer(0, Timer::CheckQuorum);
     net.fire_timer(0, Timer::CheckQuorum);
     assert_eq!(net.role(0), Role::Follower);

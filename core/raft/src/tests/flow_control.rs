@@ -1,16 +1,17 @@
 //! Replication flow control.
 //!
 //! `Progress` is the leader's record of one follower. The tests call it with literal arguments:
-//! `on_append_sent(last_index, bytes)`, `on_reject(prev_index, hint)`,
-//! `is_paused(max_appends, max_bytes)` and
+//! `new(incarnation, next_index)`, `on_append_sent(last_index, bytes)`,
+//! `on_reject(prev_index, hint)`, `is_paused(max_appends, max_bytes)` and
 //! `on_heartbeat_reply(max_appends, max_bytes, leader_last_index)`. A `hint` is the last index at
 //! which the logs may match. `on_ack` and `on_reject` return false for a stale reply.
 //!
 //! As in etcd, the leader sends one append at a time in the `Probe` state, until it finds where the
 //! logs match. In `Replicate`, it pipelines a *window* of unacknowledged appends.
 //!
-//! `TestNetwork` numbers nodes from zero, `propose` takes a node and a value, and `entry_id` takes
-//! an index and a term. Index 1 holds the leader's initial no-op entry.
+//! `TestNetwork` is built from a node count and numbers nodes from zero. `propose` takes a node and
+//! a value, `take_message` a sender and a receiver, and `entry_id` an index and a term. `heartbeat`
+//! also delivers all resulting messages. Index 1 holds the leader's initial no-op entry.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
@@ -65,6 +66,7 @@ fn window_limits_appends_and_bytes() {
 
 #[test]
 fn heartbeat_reply_frees_one_slot() {
+    // Otherwise, losing every append in a full window would stall replication forever.
     let mut progress = replicating();
     for index in 2..5 {
         progress.on_append_sent(Index(index), 10);
@@ -150,14 +152,16 @@ fn stale_rejection_is_ignored() {
 #[test]
 fn snapshot_pauses_appends() {
     let mut progress = replicating();
-    let snapshot = Snapshot::new(entry_id(9, 1), Rc::default(), Vec::new());
+    let (membership, state) = (Rc::default(), Vec::new());
+    let snapshot = Snapshot::new(entry_id(9, 1), membership, state);
     let snapshot: Rc<Snapshot<TestPayload>> = Rc::new(snapshot);
     progress.state = ProgressState::Snapshot { snapshot, offset: 0, chunk_sent_at: Time(0) };
     assert!(progress.is_paused(9, 999));
     progress.on_append_sent(Index(4), 10);
     assert_eq!(progress.inflight_count(), 0);
     assert!(!progress.on_reject(Index(3), Index(1)));
-    // Reaching the snapshot index through appends ends the transfer.
+    // Acks of earlier appends may still arrive. An ack of the snapshot's index ends the
+    // transfer.
     assert!(progress.on_ack(Index(8)));
     assert!(progress.is_paused(9, 999));
     assert!(progress.on_ack(Index(9)));

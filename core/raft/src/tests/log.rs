@@ -8,6 +8,9 @@
 //! Every new leader appends a no-op, so the first command in a new cluster has index 2. `net.step`
 //! runs a closure on a node. After `stall_writes`, a node's disk writes stay pending until
 //! `complete_write` finishes one or `resume_writes` finishes all.
+//!
+//! `from_logs` takes one log per node and a closure that adjusts the `Config`; `|_| {}` keeps the
+//! defaults. `deliver` and `take_message` take `(from, to)`. `net.events` holds `(node, event)`.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
@@ -125,6 +128,7 @@ fn backtracking_takes_few_round_trips() {
         rejections += u32::from(matches!(message.body, Body::Rejected { .. }));
         rerun.deliver_message(from, to, message);
     }
+    // Allow one rejection for each of the 13 terms in the two logs, and one to spare.
     assert!(
         (1..=14).contains(&rejections),
         "{rejections} rejections for 300 entries across 6 terms"
@@ -133,7 +137,7 @@ fn backtracking_takes_few_round_trips() {
 
 #[test]
 fn tolerates_duplicate_and_delayed_messages() {
-    let mut rng = Rng::derive(9, 9);
+    let mut rng = Rng::derive(/* seed */ 9, /* stream */ 9);
     for round in 0..60 {
         let mut net = TestNetwork::with_config(3, |config| config.max_append_bytes = 40);
         net.elect(0);
@@ -210,8 +214,8 @@ fn follower_commit_is_bounded_and_monotonic() {
     };
     net.inject(1, 0, 1, body);
     assert_eq!(net.commit_index(0), 2);
-    // `safe_time` bounds the staleness of follower reads. The follower takes it from a heartbeat,
-    // but only if its log has the heartbeat's committed entry.
+    // `safe_time` is the leader's time as of which a follower is up to date. The follower takes it
+    // from a heartbeat's `timestamp`, but only if its log has the heartbeat's committed entry.
     net.inject(1, 0, 1, Body::Heartbeat { commit: entry_id(1, 1), round: 0, timestamp: net.now });
     assert_eq!((net.commit_index(0), net.node(0).safe_time()), (2, Some(net.now)));
     // The heartbeat names an acknowledged entry that the follower's disk has lost.

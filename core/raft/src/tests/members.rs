@@ -3,6 +3,8 @@
 //! Nodes are numbered from 0, and commands are numbers. The main `TestNetwork` calls are
 //! `propose(node, command)`, `deliver(from, to)` and `inject(from, to, term, body)`.
 //! Log index 1 is the first leader's no-op, and every membership change takes an index too.
+//! `heartbeat(leader)` sends one heartbeat round and delivers all resulting messages. `events`
+//! holds (node, event) pairs. With `auto_leave`, the leader ends joint consensus by itself.
 
 use super::net::{TestNetwork, ids};
 use crate::membership::{MembershipChange, MembershipError};
@@ -68,6 +70,7 @@ fn new_leader_inherits_pending_change() {
     net.crash(0);
     net.drop_all();
     net.expire_election_timer(1);
+    // The two round trips are the pre-vote and the vote.
     net.deliver(1, 2);
     net.deliver(2, 1);
     net.deliver(1, 2);
@@ -417,10 +420,11 @@ fn trailing_follower_is_caught_up_only_if_lag_is_within_timeout() {
             now += Duration::millis(10);
             last += 1_000;
             progress.record_contact(now);
-            progress
-                .on_ack(Index(last - 1_000 * (lag.0 / Duration::millis(10).0).min(last / 1_000)));
+            let trailing_batches = (lag.0 / Duration::millis(10).0).min(last / 1_000);
+            progress.on_ack(Index(last - 1_000 * trailing_batches));
             progress.update_catch_up(Index(last), now, timeout);
         }
+        // The follower is too many entries behind this commit index to qualify by distance alone.
         let commit = Index(last - 5_000);
         assert_eq!(progress.is_caught_up(commit, now, timeout), caught_up, "{timeout:?}");
         assert!(

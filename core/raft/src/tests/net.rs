@@ -120,7 +120,7 @@ impl TestNetwork {
             applied: Vec::new(),
             reads: Vec::new(),
             config: Rc::new(config),
-            rng: Rng::derive(5, rng_stream),
+            rng: Rng::derive(/* seed */ 5, rng_stream),
             disk_stalled: false,
             pending_writes: VecDeque::new(),
         });
@@ -299,6 +299,7 @@ impl TestNetwork {
     }
 
     pub(crate) fn read(&mut self, node: u32, read_id: u64, use_lease: bool) {
+        // Only the planted bug `ReusedRead` looks at this token.
         let client_token = read_id;
         self.step(node, |node, ctx| node.request_read_index(read_id, client_token, use_lease, ctx));
     }

@@ -2,7 +2,9 @@
 //!
 //! Nodes are numbered from 0. The test network's helpers are called as `propose(node, payload)`,
 //! `inject(from, to, term, body)` and `take_message(from, to)`; `from_logs` takes the entry terms
-//! of each node's log. A vote request is `forced` only in a leadership transfer.
+//! of each node's log. `with_config` and `from_logs` call their closure on each node's config in
+//! turn. `heartbeat` also delivers all resulting messages. `entry_id(0, 0)` is the end of an empty
+//! log. A vote request is `forced` only in a leadership transfer.
 //!
 //! Both features are on by default. Check-quorum includes *leader stickiness*: a node that recently
 //! heard from a leader ignores vote requests. A *promotable* node is one that may campaign.
@@ -34,12 +36,12 @@ fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> (TestNetwork, u
 fn pre_vote_and_check_quorum_prevent_different_disruptions() {
     // With pre-vote, the node rejoins in the old term.
     for check_quorum in [false, true] {
-        let (net, isolated_term) = rejoin_after_partition(true, check_quorum);
+        let (net, isolated_term) = rejoin_after_partition(/* pre_vote */ true, check_quorum);
         assert_eq!((isolated_term, net.term(0), net.leaders()), (1, 1, [0].to_vec()));
     }
     // Without it, the higher term deposes the leader.
     for check_quorum in [false, true] {
-        let (mut net, isolated_term) = rejoin_after_partition(false, check_quorum);
+        let (mut net, isolated_term) = rejoin_after_partition(/* pre_vote */ false, check_quorum);
         assert_eq!((isolated_term, net.term(0), net.role(0)), (4, 4, Role::Follower));
         net.elect(1);
         assert_eq!(net.leaders(), [1]);
@@ -58,6 +60,7 @@ fn pre_vote_and_check_quorum_prevent_different_disruptions() {
             net.isolate(2);
             net.expire_election_timer(2);
             net.heal();
+            // Only node 1 gets this heartbeat, which renews its leader stickiness.
             net.fire_timer(0, Timer::Heartbeat);
             net.deliver(0, 1);
             net.drop_all();
@@ -67,7 +70,7 @@ fn pre_vote_and_check_quorum_prevent_different_disruptions() {
             net.inject(2, 1, term, body.clone());
             net.inject(2, 0, term, body);
             net.deliver_all();
-            // Pre-vote stops only lagging nodes; this one is up to date.
+            // Pre-vote alone stops only lagging nodes, and node 2 is up to date.
             let disrupted = !check_quorum;
             assert_eq!(net.term(1) > 1, disrupted, "{pre_vote} {check_quorum}");
             assert_eq!(net.leaders() == [0], !disrupted, "{pre_vote} {check_quorum}");
@@ -225,8 +228,8 @@ fn node_with_higher_term_rejoins_despite_leader_stickiness() {
 #[test]
 fn non_promotable_node_still_votes() {
     let mut net = TestNetwork::new(2);
-    // A node with an empty membership is asked to vote.
     net.nodes[1].durable = crate::Durable::default();
+    // The default config has an empty membership, so the added node may not campaign.
     let config = crate::Config::default();
     let rng_stream = 7;
     let non_member = net.add(rng_stream, config, crate::Durable::default());

@@ -2,8 +2,11 @@
 //!
 //! `net.read(node, read_id, ..)` starts a read. `net.nodes[node].reads` lists the completed ones as
 //! `(read id, read index)`. Index 1 is the leader's no-op, so the first proposal has index 2.
-//! `net.deliver(from, to)` delivers queued traffic, and `net.inject(from, to, term, body)` forges a
-//! message.
+//! `net.node(node)` is the Raft node itself, whose own `reads` field tracks the pending ones.
+//!
+//! `net.propose(node, command)` proposes an arbitrary number, and `net.step(node, action)` calls a
+//! method of the node. `net.deliver(from, to)` delivers queued traffic, `net.heartbeat(node)` runs
+//! a whole heartbeat round, and `net.inject(from, to, term, body)` forges a message.
 
 use super::net::{TestNetwork, ids};
 use crate::config::RaftConfigError;
@@ -71,6 +74,7 @@ fn read_requires_quorum() {
 #[test]
 fn followers_and_learners_request_read_index() {
     let mut net = with_leader();
+    // Nodes 0 and 1 stay voters, and node 2 becomes a learner. This entry has index 3.
     net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
@@ -122,6 +126,7 @@ fn stale_replies_confirm_no_later_read() {
     net.elect(1);
     net.propose(1, 2).expect("the leader should accept the request");
     net.deliver_all();
+    // The read ID repeats on purpose: neither duplicate reads nor duplicate replies may help.
     net.read(0, 5, NO_LEASE);
     net.read(0, 5, NO_LEASE);
     for _ in 0..3 {
@@ -185,12 +190,13 @@ fn pending_reads_fail_on_leader_change() {
 
 #[test]
 fn forwarded_reads_are_bounded() {
+    const MAX_FORWARDED_READS: usize = 1_024;
     let mut net = with_leader();
     for read_id in 0..3_000 {
         net.read(1, read_id, NO_LEASE);
     }
-    assert!(net.node(1).reads.pending_count() <= 1_024);
-    assert_eq!(net.nodes[1].reads.len(), 3_000 - 1_024, "the oldest reads should fail");
+    assert!(net.node(1).reads.pending_count() <= MAX_FORWARDED_READS);
+    assert_eq!(net.nodes[1].reads.len(), 3_000 - MAX_FORWARDED_READS, "the oldest reads should fail");
 }
 
 #[test]
@@ -240,6 +246,7 @@ fn timeout_now_revokes_lease() {
         .expect("the leader should accept the request");
     let timeout_now = net.take_message(0, 1).expect("the leader should send `TimeoutNow`");
     assert_eq!(timeout_now.body, Body::TimeoutNow);
+    // The transfer times out, but the withheld `TimeoutNow` could still arrive.
     net.fire_timer(0, Timer::Transfer);
     assert_eq!(
         net.node(0).lease_until(),
@@ -289,7 +296,7 @@ fn smaller_quorum_completes_reads() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.partition(&[0], &[2]);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx))
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), /* learners */ &[], ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
     net.partition(&[0], &[1]);
@@ -298,7 +305,7 @@ fn smaller_quorum_completes_reads() {
     assert_eq!(net.nodes[0].reads, []);
     // Node 1's removal makes the leader its own majority.
     net.heal();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0]), &[], ctx))
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0]), /* learners */ &[], ctx))
         .expect("the leader should accept the request");
     net.drop_all();
     net.deliver_all();

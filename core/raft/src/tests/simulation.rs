@@ -19,7 +19,7 @@ fn cluster(seed: u64, nodes: u32) -> (Cluster, Vec<Event<Node<TestPayload>>>) {
     assert_eq!(config.validate(), Ok(()));
     let mut events = Vec::new();
     for node in 0..nodes {
-        world.add_node(u64::from(node), config.clone(), DiskProfile::default());
+        world.add_node(/* RNG stream */ u64::from(node), config.clone(), DiskProfile::default());
     }
     for node in 0..nodes {
         world.start(NodeId(node), &mut events);
@@ -202,7 +202,7 @@ fn leadership_transfer_is_prompt() {
 #[test]
 fn seven_nodes_elect_leader_with_three_isolated() {
     let (mut world, mut events) = cluster(8, 7);
-    let mut rng = shardlab_base::Rng::derive(8, 8);
+    let mut rng = shardlab_base::Rng::derive(/* seed */ 8, /* stream */ 8);
     run(&mut world, Duration::seconds(2), &mut events);
     for round in 0..10 {
         let mut isolated: Vec<NodeId> = Vec::new();
@@ -252,7 +252,7 @@ fn message_counts_are_bounded() {
     let sent_count = |events: &[Event<Node<TestPayload>>]| {
         events.iter().filter(|event| matches!(event.kind, SimEventKind::Sent { .. })).count()
     };
-    let mut world = World::new(3, LinkProfile::default());
+    let mut world = World::new(/* seed */ 3, LinkProfile::default());
     let initial_members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
     let (heartbeat, election) =
         (Duration::millis(100), (Duration::millis(300), Duration::millis(600)));
@@ -297,7 +297,7 @@ fn message_counts_are_bounded() {
         _ => false,
     };
     let requests = events.iter().filter(is_replication_request).count();
-    // Per node, allow one request for each of the 11 entries and three to spare.
+    // Budget 14 requests for each of the 3 nodes: 10 commands, 1 no-op and 3 to spare.
     assert!(requests <= 3 * (10 + 1 + 3), "{requests} requests for ten entries");
 }
 

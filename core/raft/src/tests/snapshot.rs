@@ -1,10 +1,14 @@
 //! Snapshot transfer.
 //!
 //! The helpers take `entry_id(index, term)` and `net.inject(from, to, term, body)`. `from_logs`
-//! takes the terms of each node's entries.
+//! takes the terms of each node's entries, and a closure that may adjust the configuration.
+//! `net.deliver(from, to)` delivers one message. `net.heartbeat(leader)` fires the heartbeat timer
+//! and delivers all resulting messages.
 //!
 //! Chunks are simulated: `InstallSnapshot` gives an `offset` and a size in `bytes`, and the last
 //! chunk carries the whole `snapshot`. A snapshot's state is the list of applied commands.
+//! `Snapshot::new` takes the last included entry, the membership and that state.
+//! `Body::Appended` acknowledges that the follower's log matches the leader's through `upto`.
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};

@@ -3,7 +3,7 @@
 //! `TimeoutNow` tells the target to start an election at once. `net.inject(from, to, term, body)`
 //! delivers a hand-made message. `net.propose(node, value)` proposes an integer, and `applied`
 //! lists the integers that a node has applied. `reconfigure` takes the new voters, then the
-//! learners.
+//! learners. `net.heartbeat(node)` sends a round of heartbeats and delivers all resulting messages.
 
 use super::net::{TestNetwork, ids};
 use crate::{Body, Index, RaftError, RaftEvent, Role, Timer};
@@ -57,6 +57,7 @@ fn lagging_target_catches_up_before_transfer() {
 
 #[test]
 fn transfer_completes_after_target_installs_snapshot() {
+    // Compaction keeps no log entries, so a lagging follower needs the snapshot.
     let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 0);
     net.elect(0);
     net.isolate(2);
@@ -142,6 +143,8 @@ fn removing_target_aborts_transfer() {
         let changed = net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(learners), ctx));
         changed.expect("the leader should accept the request");
         assert_eq!(transfer(&mut net, 0, 2), Err(RaftError::NotVoter));
+
+        // Removing the target during a transfer aborts the transfer.
         let mut net = with_leader(3);
         net.isolate(2);
         transfer(&mut net, 0, 2).expect("the leader should accept the request");
@@ -177,6 +180,7 @@ fn stale_or_misdirected_timeout_now_is_ignored() {
         (Role::Leader, term + 1),
         "a stale `TimeoutNow` should be ignored"
     );
+    // A node that already leads ignores it too, even in the current term.
     net.inject(0, 1, term + 1, Body::TimeoutNow);
     assert_eq!(net.role(1), Role::Leader);
 }

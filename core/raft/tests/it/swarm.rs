@@ -14,7 +14,7 @@ type Counter = fn(&Outcome) -> u32;
 
 #[test]
 fn safe_and_live_under_random_faults() {
-    // The quick tier runs 100 of the 200 seeds, because the rarest faults need that many to occur.
+    // The quick test tier runs as many as 100 of the 200 seeds, so that the rarest faults occur.
     let seeds = scale::seeds(100, 0..=199);
     let runs = scale::par_map(&seeds, |&seed| {
         (seed, SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN))
@@ -36,18 +36,19 @@ fn safe_and_live_under_random_faults() {
         // A single replayed seed cannot meet the coverage checks below.
         return;
     }
-    // Every coverage counter must be hit in some run.
     let total = |count: Counter| runs.iter().map(|(_, run)| count(run)).sum::<u32>();
+    // A run that loses more disks than Raft tolerates cannot progress, so liveness is unchecked.
     let quorum_lost = runs.iter().filter(|(_, run)| run.quorum_lost).count();
     println!("runs that lost a quorum of disks: {quorum_lost}");
     assert!(quorum_lost * 2 < runs.len(), "{quorum_lost} runs skipped the liveness check");
+    // Every coverage counter must be hit in some run.
     let counters: [(&str, Counter); 29] = [
         ("leaders", |run| run.coverage.leaders_elected),
         ("leader changes", |run| run.coverage.leaders_elected.saturating_sub(1)),
         ("candidates", |run| run.coverage.candidates),
         ("pre-candidates", |run| run.coverage.pre_candidates),
         ("votes", |run| run.coverage.votes),
-        ("quorums lost", |run| run.coverage.quorums_lost),
+        ("leaders that lost contact with a quorum", |run| run.coverage.quorums_lost),
         ("appends", |run| run.coverage.appends),
         ("log truncations", |run| run.coverage.truncations),
         ("commits", |run| run.coverage.commits as u32),
@@ -80,7 +81,7 @@ fn safe_and_live_under_random_faults() {
 
 #[test]
 fn runs_are_deterministic() {
-    for seed in scale::seeds(2, 0..=4) {
+    for seed in scale::seeds(/* quick tier count */ 2, 0..=4) {
         let first = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
         let second = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
         assert_eq!(
@@ -94,13 +95,13 @@ fn runs_are_deterministic() {
 /// Bugs that random search finds quickly. See `invariants::planted_bugs` for scripted cases.
 const SHALLOW_BUGS: [Bug; 8] = [
     Bug::SkipUpToDateCheck,
-    Bug::AckUnsynced,
-    Bug::EarlyRead,
-    Bug::TruncateMatching,
-    Bug::ForgetMembers,
-    Bug::SkipJointConsensus, // Changes the membership without joint consensus.
-    Bug::StaleAppend,
-    Bug::LearnerCounts,
+    Bug::AckUnsynced,      // Acknowledges an append before it is durable.
+    Bug::EarlyRead,        // Serves reads before committing an entry in the current term.
+    Bug::TruncateMatching, // Truncates the log on append even without a conflict.
+    Bug::ForgetMembers,    // Stores the initial membership in snapshots.
+    Bug::SkipJointConsensus,
+    Bug::StaleAppend,   // Accepts appends from an earlier term.
+    Bug::LearnerCounts, // Counts learners toward the commit quorum.
 ];
 
 #[test]

@@ -86,8 +86,9 @@ impl ClientInvariant {
             ),
             Self::Durable if cluster.client.writes > 0 && !ledger.has_acked_writes() => (
                 "no write reached a storage node",
-                // Writes were sent but none was acknowledged. That still tests the invariant if the
-                // store had the chance to acknowledge one wrongly.
+                // Writes were sent but none was acknowledged. The invariant still counts as
+                // exercised if the store was reachable: it could then have acknowledged a write
+                // that was not durable.
                 cluster.client.write_reached_store || cluster.client.answered_count() > 0,
             ),
             Self::Durable => ("no key was loaded or written", ledger.has_acked_writes()),
@@ -153,6 +154,7 @@ impl ClientInvariant {
                 cluster.client.first_failed_seq.or(cluster.client.first_rejected_seq),
             ],
             Self::Durable => [cluster.common.first_lost_seq, None],
+            // No event marks under-replication, so point to the latest rebalance instead.
             Self::Replicated => [cluster.common.last_rebalance_seq, None],
             Self::Fresh => [cluster.client.first_stale_read_seq, None],
             Self::Linearizable => [None, None],

@@ -154,6 +154,7 @@ impl<R: Router> Client<R> {
 
     fn submit_workload_op(&mut self, ctx: &mut RouterContext<'_, R>) {
         let Some(workload) = &self.workload else { return };
+        // The router substitutes another kind of operation for one that its store lacks.
         let kind = R::supported_kind(workload.sample_kind(ctx.rng));
         let write_pattern =
             if kind == OpKind::Put { workload.write_pattern } else { WritePattern::Blind };
@@ -242,6 +243,7 @@ impl<R: Router> Client<R> {
 
     fn send(&mut self, op_id: u32, ctx: &mut RouterContext<'_, R>) {
         let Some(operation) = self.in_flight.get_mut(&op_id) else { return };
+        // The router may know before the deadline that the operation is bound to fail.
         if self.router.should_abandon(operation, ctx.now) {
             return self.give_up(op_id, ctx);
         }
@@ -339,6 +341,7 @@ impl<R: Router> Client<R> {
         {
             self.schedule_next(ctx);
         }
+        // The reply to a batch carries only its first outcome; the trace records them all.
         let reply = request_id.map(|id| (id, Reply::Completed(outcome(0))));
         // The router chooses whether to reply before or after tracing the completion. The order
         // affects only the hash of the trace, which tests pin.

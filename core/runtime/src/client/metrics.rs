@@ -43,7 +43,7 @@ pub struct ClientMetrics {
     pub latency: Histogram,
     /// Operations that got no answer in time or were rolled back, and reads that were refused.
     pub failed: u64,
-    /// Operations that their client dropped before starting them.
+    /// Operations that their client dropped before starting them: the `shed-operations` metric.
     pub rejected: u64,
     pub first_rejected_seq: Option<u32>,
     /// Writes invoked.
@@ -65,7 +65,9 @@ pub struct ClientMetrics {
     pub staleness: Histogram,
     /// Invocation time of the first operation.
     started_at: Option<Time>,
+    /// Acknowledged writes per key, which date the overwrite of a value that a read returned.
     write_history: WriteHistory,
+    /// Deletes that are unfinished or indeterminate, and so may explain an absent key.
     pending_deletes: PendingDeletes,
     /// Keyed by client and operation ID.
     pending: BTreeMap<(NodeId, u32), PendingOp>,
@@ -240,10 +242,12 @@ impl ClientMetrics {
             {
                 None
             }
+            // Treat the read as having returned the newest tombstone.
             None if latest_ack.is_tombstone => {
                 write_history.stale_since(key, latest_ack.version, latest_ack, at)
             }
-            None => Some(write_history.superseded_at(key, None, latest_ack.version)),
+            // No delete explains the absence, so the read missed a write.
+            None => Some(write_history.superseded_at(key, /* found */ None, latest_ack.version)),
         }
     }
 
@@ -296,6 +300,7 @@ impl ClientMetrics {
         }
     }
 
+    /// The operations still in flight, each as if it had failed at `now`.
     pub fn pending_as_failed(&self, now: Time) -> impl Iterator<Item = CompletedOp> {
         self.pending.values().map(move |pending| CompletedOp {
             key: pending.key.clone(),
@@ -333,7 +338,7 @@ impl ClientMetrics {
     }
 }
 
-/// The reason why a metric has no samples, if it has none.
+/// Explains why the named metric has no samples; `None` if it has some.
 #[must_use]
 pub fn vacuous_reason<'m>(
     name: &str,

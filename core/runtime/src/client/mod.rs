@@ -46,8 +46,8 @@ pub enum ClientEvent {
     Retried {
         op: u32,
     },
-    /// The operation never started: the queue was full, its deadline passed in the queue, or the
-    /// router failed it fast.
+    /// The operation was never sent: the client's queue was full, its deadline passed in the queue,
+    /// or the router rejected it immediately.
     Rejected {
         kind: OpKind,
         key: Key,
@@ -73,8 +73,8 @@ pub struct Invocation {
     /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
     pub expected: Option<Value>,
     pub queue_time: Duration,
-    /// Reads at a past timestamp, and so may miss newer writes. Not hashed: the request message
-    /// already covers it.
+    /// Whether this is a read at a past timestamp, which may miss newer writes. It is left out of
+    /// the trace hash, which already includes the request message and its timestamp.
     pub is_historical: bool,
 }
 
@@ -129,17 +129,18 @@ tagged!(Reply {
 pub enum Outcome {
     Found(Rc<Item>),
     Absent,
-    /// A write is acknowledged, as this version.
+    /// An acknowledged write, with the version that the store assigned to it.
     Written(Rc<Item>),
     /// A compare-and-swap found this value and wrote nothing.
     CasMismatch(Value),
-    /// Definitely not applied.
+    /// Definitely not executed: for example, a write whose batch failed a precondition, or a read
+    /// of a snapshot that is too old.
     Refused,
     /// Timed out: a write may have taken effect, or may still do so.
     Unknown,
     /// The result of a scan.
     Rows(Rc<ScanRows>),
-    /// Acknowledged as part of a transaction; no version is assigned yet.
+    /// A write whose transaction committed. Unlike `Written`, it reports no version.
     Committed,
     /// Aborted with its transaction.
     RolledBack,
@@ -158,13 +159,14 @@ tagged!(Outcome {
 });
 
 impl Outcome {
-    /// Whether the outcome counts against availability. A refused write does not.
+    /// Whether the outcome counts against availability. Refusal is a valid answer to a write, whose
+    /// precondition may fail, but leaves a read without its data.
     #[must_use]
     pub fn is_failure(&self, kind: OpKind) -> bool {
         matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && kind.is_read()
     }
 
-    /// Size on the wire.
+    /// Simulated size on the wire. An outcome that returns no data is charged a flat 8 bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -207,6 +209,7 @@ impl OpKind {
     pub fn is_read(self) -> bool {
         matches!(self, Self::Get | Self::Scan(_))
     }
+    /// The maximum number of keys that the operation touches.
 
     #[must_use]
     pub fn key_count(self) -> u64 {

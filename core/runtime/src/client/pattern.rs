@@ -24,8 +24,9 @@ enum Segment {
 #[derive(Clone, Debug)]
 pub struct KeyPattern {
     segments: Vec<Segment>,
-    /// A cache that avoids computing `2^x` in `tenant`: the tenant for each small interval (bucket)
-    /// of `x`, or 0 if the bucket spans several tenants. Empty if there are too few keys.
+    /// A cache for `tenant`, which computes `floor(2^x)` for an `x` taken from the key's hash. Each
+    /// entry is the tenant of a small interval (bucket) of `x`, or 0 if the bucket spans several
+    /// tenants. Empty if there are too few keys to repay building it.
     tenant_table: Vec<u16>,
 }
 
@@ -127,7 +128,7 @@ impl KeyPattern {
 
 #[must_use]
 pub fn key_text(pattern: &str, number: u64) -> String {
-    KeyPattern::new(pattern, 1).text(number)
+    KeyPattern::new(pattern, /* key_count */ 1).text(number)
 }
 
 fn parse_placeholder(name: &str) -> Option<Segment> {

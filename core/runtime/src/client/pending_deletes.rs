@@ -53,10 +53,10 @@ mod tests {
         assert!(!deletes.may_be_absent(&key));
         deletes.begin(&key);
         assert!(deletes.may_be_absent(&key) && !deletes.may_be_absent(&Key::new("y")));
-        deletes.end(&key, false);
+        deletes.end(&key, /* indeterminate */ false);
         assert!(!deletes.may_be_absent(&key));
         deletes.begin(&key);
-        deletes.end(&key, true);
+        deletes.end(&key, /* indeterminate */ true);
         assert!(deletes.may_be_absent(&key), "an indeterminate delete may still take effect");
     }
 }

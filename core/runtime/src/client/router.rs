@@ -27,7 +27,7 @@ pub enum ClientTimer {
 /// A scenario's request to a client.
 #[derive(Clone, Debug)]
 pub enum ClientCommand<R: Router> {
-    /// Executes a batch atomically, optionally with a `Router::Mode`.
+    /// Executes a batch of operations atomically, optionally with a `Router::Mode`.
     Execute(R::Ops, Option<R::Mode>),
     /// Replaces the workload; `None` stops it.
     SetWorkload(Option<Rc<Workload>>),
@@ -49,15 +49,17 @@ pub enum ResponseAction<A> {
 /// A store's client protocol: picks the target node, encodes requests and interprets responses.
 ///
 /// `Client` handles workloads, operation IDs, queueing, timeouts and tracing.
+///
+/// An *operation*, with its one `op_id`, is a whole request: a single `Op` or a batch of them.
 pub trait Router: Clone + Debug + Sized {
     /// The machine that embeds the client.
     type Process: Machine<Reply = Reply, TraceEvent = NodeEvent<Self::Event>, Timer: From<ClientTimer>>;
     /// Lab-specific trace events.
     type Event: Clone + Debug + Hash;
     type Config: Clone + Debug;
-    /// A single operation or an atomic batch.
+    /// A single `Op` or an atomic batch.
     type Ops: AsRef<[Op]> + From<[Op; 1]> + Clone + Debug;
-    /// One outcome for each operation of a batch.
+    /// One outcome for each `Op` of a batch.
     type Outcomes: AsRef<[Outcome]>;
     /// A per-operation choice of protocol, such as a lease read or a consistency level.
     type Mode: Clone + Debug;
@@ -75,7 +77,7 @@ pub trait Router: Clone + Debug + Sized {
     /// only orders two trace events, but tests pin the hash of each trace.
     const TRACE_BEFORE_REPLY: bool = false;
 
-    /// Returns the router and the initial operation counter; the first operation gets the next ID.
+    /// Returns the router and the last used operation ID. The first operation gets the one after it.
     fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> (Self, u32);
 
     /// Extracts the client's timer from the lab's timer type; `None` for any other timer.
@@ -107,7 +109,7 @@ pub trait Router: Clone + Debug + Sized {
         Op { kind, key, value, expected: None }
     }
 
-    /// Extends a generated operation to a batch.
+    /// Lets a store add further `Op`s to a generated one. By default, the batch holds only `op`.
     fn generate_batch(
         &mut self,
         op: Op,
@@ -164,7 +166,7 @@ pub trait Router: Clone + Debug + Sized {
     /// Called when the client abandons an operation or runs out of time to retry it.
     fn on_give_up(&mut self, _op_id: u32, _ctx: &mut RouterContext<'_, Self>) {}
 
-    /// Called for each operation of a completed batch.
+    /// Called for each `Op` of a completed batch.
     fn record_outcome(&mut self, _op: &Op, _outcome: &Outcome) {}
 }
 

@@ -27,6 +27,7 @@ pub struct ScanRows {
     pub next: Option<Key>,
     /// The partitions that this response covers in a scatter-gather round.
     pub partitions: Vec<u32>,
+    /// Precomputed hash of the other fields.
     digest: u64,
 }
 
@@ -146,6 +147,8 @@ impl ScanCursor {
         })
     }
 
+    /// Starts the next round, or completes the scan. `A` is the client's result type, a list
+    /// of outcomes.
     pub fn finish_round<A: From<[Outcome; 1]>>(
         &mut self,
         last_response: &ScanRows,

@@ -4,8 +4,10 @@
 //! `to` is a node, and the other unitless numbers are operation IDs.
 //!
 //! The client handles timeouts and queuing, and its `Router` chooses where to send. A *retry*
-//! follows a timeout and is traced; a *resend* follows a redirect and is not counted as one. The
-//! outcome `Unknown` means that the client gave up, and `Refused` that it never sent the request.
+//! follows a timeout. A *resend* follows a redirect and does not count as a retry. The outcome
+//! `Unknown` means that the client gave up, and `Refused` that it never sent the request.
+//!
+//! A *batch* is the operations of one request. Its messages and timers use the first one's ID.
 
 use super::router::{ClientCommand, ClientTimer, Config, ResponseAction, Router};
 use super::{Client, ClientEvent, InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
@@ -27,6 +29,7 @@ enum Message {
     Absent(u32),
     Redirect {
         op: u32,
+        /// Whether to resend at once rather than after `BACKOFF`.
         immediate: bool,
     },
     Failed(u32),
@@ -131,13 +134,14 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
     fn client_command(key: Key) -> ClientCommand<Self> {
         // A key with a comma stands for two that are read together.
         let ops = key.text().split(',').map(|key| Op::get(Key::new(key)));
-        ClientCommand::Execute(ops.collect(), None)
+        let mode = None;
+        ClientCommand::Execute(ops.collect(), mode)
     }
     fn begin(
         &mut self,
-        _: u32,
+        _op_id: u32,
         _: &Rc<[Op]>,
-        _: Option<()>,
+        _mode: Option<()>,
         _: &mut Context<'_, Process<SERIAL>>,
     ) -> u32 {
         // The initial `RouteState`: every operation goes to node 0 first.

@@ -1,8 +1,9 @@
 //! Generates workload operations, using the last observed value of a key as the expected value of a
 //! compare-and-swap. Generated text values are unique: `2.7` is the seventh write of client 2.
 //!
-//! *Filler* is a synthetic value that has a size but no stored contents. A workload
-//! `has_explicit_value_size` if the scenario sets the value size; otherwise text values are not padded.
+//! *Filler*, made by `Workload::random_value`, is a value that has a size but no stored contents.
+//! Text values are padded only if the scenario sets a value size (`has_explicit_value_size`).
+//! `Value::Tombstone` stands for an absent key.
 
 use super::workload::Workload;
 use super::{MAX_APPEND_BYTES, Op, OpKind, Outcome};
@@ -54,7 +55,7 @@ impl ValueCache {
             return Op { kind, key, value: None, expected: None };
         }
         *write_count += 1;
-        let (client_index, _) = workload.client_slot;
+        let (client_index, _client_count) = workload.client_slot;
         let unique_id = format!("{}.{write_count}", client_index + 1);
         let (value, expected) = match kind {
             OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
@@ -96,6 +97,7 @@ impl ValueCache {
             Outcome::Written(item) | Outcome::Found(item) => item.value.clone(),
             Outcome::CasMismatch(value) => value.clone(),
             Outcome::Absent => Value::Tombstone,
+            // A transactional write does not report the item that it stored.
             Outcome::Committed => op.value.clone().unwrap_or(Value::Tombstone),
             Outcome::Refused | Outcome::RolledBack | Outcome::Unknown | Outcome::Rows(_) => return,
         };

@@ -61,7 +61,8 @@ pub struct KeyGenerator {
     /// Keys given as a list. Duplicates raise a key's frequency.
     explicit_keys: Rc<[Key]>,
     explicit_keys_hash: u64,
-    /// The pattern's first keys, shared with the store. Only speeds up creation and comparison.
+    /// The pattern's first keys, sharing their allocations with the preloaded data. This cache only
+    /// speeds up creating and comparing keys.
     interned: Rc<[Key]>,
 }
 
@@ -83,6 +84,7 @@ pub enum KeyDistribution {
     Latest(u32),
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(KeyDistribution {
     0 Uniform,
     1 Zipf(payload),
@@ -91,7 +93,8 @@ tagged!(KeyDistribution {
     4 Latest(payload),
 });
 
-/// Higher ranks are grouped into buckets, within which all ranks get the same weight.
+/// Ranks up to this have individual weights. Higher ranks are grouped into buckets, within which
+/// all get the weight of the middle rank.
 const EXACT_ZIPF_RANKS: u32 = 100_000;
 
 /// Length of the bucket that begins after rank `start`: 1 % of `start`, up to the last rank.
@@ -106,6 +109,7 @@ impl KeyGenerator {
         let mut cumulative_weights = Vec::new();
         if let KeyDistribution::Zipf(exponent) | KeyDistribution::Latest(exponent) = distribution {
             let mut sum = 0_u64;
+            // 1/rank^s = 2^(-s · log2(rank)), in 32.32 fixed point.
             let weight = |rank: u32| {
                 let log = i128::from(log2(u64::from(rank))) * i128::from(exponent) / 1_000;
                 let power = (-log).clamp(i64::MIN.into(), 0) as i64;
@@ -128,7 +132,7 @@ impl KeyGenerator {
             count: count.max(1),
             distribution,
             cumulative_weights: Rc::new(cumulative_weights),
-            parsed_pattern: Rc::new(KeyPattern::new(pattern, 1)),
+            parsed_pattern: Rc::new(KeyPattern::new(pattern, /* key_count */ 1)),
             explicit_keys: Rc::default(),
             explicit_keys_hash: 0,
             interned: Rc::default(),
@@ -295,7 +299,7 @@ impl Workload {
         OpKind::Delete
     }
 
-    /// A random opaque value of `value_bytes`.
+    /// A value that counts as `value_bytes` long; a random `stamp` stands in for its contents.
     #[must_use]
     pub fn random_value(&self, rng: &mut Rng) -> Value {
         Value::Filler { stamp: rng.next_u64() as u32, bytes: self.value_bytes }
@@ -314,6 +318,9 @@ impl Workload {
 mod tests {
     use super::*;
 
+    /// The `client_slot` of client 0 out of 1.
+    const SOLE_CLIENT: (u32, u32) = (0, 1);
+
     #[test]
     fn interning_does_not_change_keys() {
         let plain = KeyGenerator::new("k{n}", 10, KeyDistribution::Uniform);
@@ -329,7 +336,7 @@ mod tests {
         let mut rng = Rng::derive(2, 2);
         let mut counts = alloc::vec![0; 100];
         for _ in 0..100_000 {
-            counts[keys.sample(OpKind::Put, &mut rng, 0, (0, 1)) as usize] += 1;
+            counts[keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT) as usize] += 1;
         }
         counts
     }
@@ -346,7 +353,7 @@ mod tests {
         let (keys, mut rng) =
             (KeyGenerator::new("k{n}", 400_000, KeyDistribution::Zipf(500)), Rng::derive(2, 2));
         let samples: Vec<u64> =
-            (0..100_000).map(|_| keys.sample(OpKind::Put, &mut rng, 0, (0, 1))).collect();
+            (0..100_000).map(|_| keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT)).collect();
         let count_from = |rank: u64| samples.iter().filter(|number| **number >= rank).count();
         assert!((49_000..51_000).contains(&count_from(100_000)), "{}", count_from(100_000));
         assert!((12_600..14_200).contains(&count_from(300_000)), "{}", count_from(300_000));
@@ -366,7 +373,7 @@ mod tests {
         assert_eq!(written[..3], [1_001, 1_005, 1_009]);
         let mut counts = alloc::collections::BTreeMap::new();
         for _ in 0..20_000 {
-            let read = keys.sample(OpKind::Get, &mut rng, 50, client_slot);
+            let read = keys.sample(OpKind::Get, &mut rng, /* write_count */ 50, client_slot);
             assert!(read < 1_000 || written.contains(&read), "{read}");
             *counts.entry(read).or_insert(0) += 1;
         }

@@ -1,4 +1,7 @@
 //! Typed, read-only access to a cluster, for invariant monitors and view models.
+//!
+//! A *lab* is a kind of simulated system. `World` is the whole simulation, which stores the nodes
+//! of all labs with their types erased; `get::<L>()` downcasts them.
 
 use super::metrics::ClusterMetrics;
 use super::{ClusterSpec, Lab, Message, Process};
@@ -68,7 +71,8 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.nodes.get(node).is_some_and(|entry| entry.cluster == self.cluster_index)
     }
 
-    /// The node's running state machine, which is the lab type itself; `None` if the node is down.
+    /// The node's running state machine, or `None` if the node is down. `Lab` is implemented by a
+    /// lab's state machine type, so the machine is an `L`.
     #[must_use]
     pub fn machine(&self, node: NodeId) -> Option<&'w L> {
         self.world.machine(node)?.get::<L>()
@@ -84,7 +88,8 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.world.durable(node)?.get::<L>()
     }
 
-    /// The state that a disk with a lying fsync has acknowledged; `None` if all of it is durable.
+    /// The durable state plus the writes that a faulty disk acknowledged without syncing them;
+    /// `None` if there are no such writes.
     #[must_use]
     pub fn acked_unsynced_state(&self, node: NodeId) -> Option<L::Durable> {
         self.world.state_with_unsynced_writes(node)?.get::<L>().cloned()

@@ -85,7 +85,8 @@ pub type Trigger = (&'static str, NodeId);
 
 /// Observes the events of one cluster and records invariant violations.
 pub trait Monitor<L: Lab>: Clone + Debug + Default {
-    /// Processes one event.
+    /// Processes one event and returns whether it violated an invariant or changed a metric.
+    /// `meta` is its time, node and sequence number. `common` holds the lab-independent metrics.
     fn observe(
         &mut self,
         meta: EventMeta,
@@ -162,14 +163,15 @@ pub struct LabInfo {
     /// Nodes are simulated. If false, they are only names to which a placement strategy assigns
     /// keys.
     pub has_machines: bool,
-    /// All keys are placed before the run starts.
+    /// Every key's owner is computed before the run starts.
     pub precomputes_placement: bool,
     /// A placement strategy assigns keys to nodes.
     pub uses_placement: bool,
     /// The nodes form one consensus group that accepts membership commands.
     pub is_consensus_group: bool,
-    /// Writes are acknowledged without replicas that are down. Such a replica lacks data until it
-    /// has caught up, so a nemesis counts it against the number of disks that it may destroy.
+    /// Writes are acknowledged without waiting for replicas that are down. A nemesis destroys only
+    /// as many disks as the cluster can survive losing, and counts such a replica as one of them
+    /// until it has caught up.
     pub acks_without_down_replicas: bool,
     /// Nodes can join.
     pub supports_join: bool,

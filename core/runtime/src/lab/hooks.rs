@@ -46,8 +46,8 @@ pub trait ClusterSyntax: Setup {
         Ok(())
     }
 
-    /// A warning if the minimum and maximum clock drift, in parts per million, are unsafe for this
-    /// cluster or the given modes.
+    /// A warning if the nodes' clock drift is unsafe for this cluster or the given operation modes.
+    /// The range is the lowest and highest drift in the scenario, in parts per million.
     fn clock_drift_warning(
         &self,
         _drift_range: (i32, i32),
@@ -70,7 +70,7 @@ pub trait ClusterSyntax: Setup {
 
 /// Parses, analyzes and dispatches a lab's own scenario commands.
 pub trait CommandHooks: Setup {
-    /// Parses a command after its keyword. Also returns its target nodes; none means all nodes.
+    /// Parses a command after its keyword. Also returns its target nodes; empty means all nodes.
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
@@ -80,8 +80,8 @@ pub trait CommandHooks: Setup {
 
     /// Translates a command into a request; `None` if it does not apply to the node.
     ///
-    /// Called once per command and node, even if the node is down. Client-side state belongs in
-    /// `Built`, which is checkpointed.
+    /// Called once per command and node, even if the node is down. State kept between calls belongs
+    /// in `Built`, which is restored along with the nodes when the run is rewound.
     fn command_request(
         _command: &Self::Command,
         _built: &mut Self::Built,
@@ -109,7 +109,8 @@ pub trait CommandHooks: Setup {
         Vec::new()
     }
 
-    /// Nodes that the command takes as arguments, and whether each name must resolve to one node.
+    /// The node names among the command's arguments. A name may also denote a set of nodes (a
+    /// group, rack or region); the flag is true if the command needs exactly one node.
     fn referenced_nodes(_command: &Self::Command) -> (Vec<&str>, bool) {
         (Vec::new(), false)
     }
@@ -138,7 +139,7 @@ pub trait RequestHooks: Setup {
         None
     }
 
-    /// Computes a slice of an expensive request, such as re-placing all keys, so that the UI stays
+    /// Computes part of an expensive request, such as reassigning all keys, so that the UI stays
     /// responsive. Deducts the work from `budget` and returns true when the request is fully
     /// computed. Simulated time does not advance.
     fn precompute_request(
@@ -167,6 +168,7 @@ pub trait RequestHooks: Setup {
 
 /// Read-only queries on a running cluster, for the UI, warnings and name resolution.
 pub trait InspectionHooks: Setup {
+    /// How the key space is divided among the nodes, for drawing.
     fn placement_view(
         _cluster: ClusterView<'_, Self::Process>,
         _built: &Self::Built,
@@ -197,6 +199,8 @@ pub trait InspectionHooks: Setup {
     fn leader_rank(_process: &Self::Process) -> Option<u32> {
         None
     }
+
+    /// The term in which this node leads the named Raft group; `None` if it does not lead it.
 
     fn group_leader_term(_process: &Self::Process, _group: &str) -> Option<u32> {
         None
@@ -230,7 +234,8 @@ pub trait MetricHooks: Setup {
     ) {
     }
 
-    /// Copies the findings of `monitor`, the invariant checker, after a lab event or a fault.
+    /// Copies the findings of `monitor`, the invariant checker, into `metrics`. Called after each
+    /// of the lab's trace events and after each fault.
     fn sync_metrics(
         _metrics: &mut <Self::Process as Lab>::Metrics,
         _monitor: &<Self::Process as Lab>::Monitor,

@@ -1,6 +1,7 @@
 //! Inputs and results of invariant checks.
 //!
 //! A *monitor* follows one cluster's trace events and keeps the state that its invariants need.
+//! A *lab* is one kind of simulated system, and `Observed<L>` is the `CheckInput` of lab `L`.
 
 use super::{ClusterView, Invariant, Lab, Monitor, Observed};
 use crate::client;
@@ -68,7 +69,7 @@ impl<MonitorState, Metrics> Clone for CheckInput<'_, MonitorState, Metrics> {
 
 impl<MonitorState, Metrics> Copy for CheckInput<'_, MonitorState, Metrics> {}
 
-/// Monitor state and metrics of a cluster of any lab.
+/// Like `CheckInput`, with the lab's monitor and metric types erased.
 #[derive(Clone, Copy, Debug)]
 pub struct ErasedCheckInput<'p> {
     pub monitor: &'p super::ClusterMonitor,
@@ -79,6 +80,7 @@ pub struct ErasedCheckInput<'p> {
 }
 
 impl<'p> ErasedCheckInput<'p> {
+    /// The inputs of the client-level invariants, which do not depend on the lab.
     pub(super) fn client(&self) -> client::invariants::ClientObservations<'p> {
         let metrics = self.metrics;
         client::invariants::ClientObservations {

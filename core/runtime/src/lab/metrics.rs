@@ -58,7 +58,7 @@ pub trait MetricsCollector: Default {
         None
     }
 
-    /// The reason why the named metric has no samples, if it has none.
+    /// Explains why the named metric has no samples; `None` if it has some.
     fn vacuous_reason(&self, _metric: &str) -> Option<&'static str> {
         None
     }
@@ -108,7 +108,7 @@ pub struct ClusterMetrics {
     pub messages: u64,
     pub sent_bytes: u64,
     pub lost_messages: u64,
-    /// Partitions read by the query of the last `explain` statement, and the number of partitions.
+    /// Table partitions (read, total) for the query of the last `explain` statement.
     pub scanned_partitions: Option<(u32, u32)>,
 }
 
@@ -165,7 +165,7 @@ impl RunMetrics {
         result.violated
     }
 
-    /// Records a message delivery to a storage node.
+    /// Records that a storage node received a message from `from`.
     pub fn record_delivery(&mut self, cluster: usize, from: NodeId) {
         if let Some(metrics) = self.clusters.get_mut(cluster) {
             metrics.client.record_delivery(from);
@@ -239,6 +239,7 @@ impl ClusterMetrics {
             Fault::Crashed | Fault::Halted | Fault::Paused => {
                 self.common.ledger.set_running(node, false, now);
             }
+            // The ledger's list of the node's items becomes empty.
             Fault::Wiped => self.common.ledger.reset_from_disk(node, core::iter::empty(), now),
             _ => {}
         }
@@ -276,7 +277,7 @@ impl ClusterMetrics {
             ScriptEvent::Loaded(batch) => {
                 for item in &batch.items {
                     self.common.ledger.record_replica(node, item, at);
-                    self.common.ledger.record_acked_write(item, Time::ZERO, at);
+                    self.common.ledger.record_acked_write(item, /* started_at */ Time::ZERO, at);
                 }
             }
             ScriptEvent::Explained { touched, total, .. } => {

@@ -49,12 +49,12 @@ use shardlab_storage::Batch;
 /// Limit on a cluster's initial size, to keep the browser responsive.
 pub const MAX_NODES: u64 = 1_000;
 
-/// A trace event emitted by the scenario instead of a machine.
+/// A trace event caused by a statement of the scenario (the script), not by a simulated node.
 #[derive(Clone, Debug)]
 pub enum ScriptEvent {
     /// Items preloaded onto the node.
     Loaded(Rc<Batch>),
-    /// The result of `explain`: the query reads `touched` of `total` partitions.
+    /// The result of an `explain` statement: its query reads `touched` of `total` partitions.
     Explained {
         touched: u32,
         total: u32,

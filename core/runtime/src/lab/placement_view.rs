@@ -37,6 +37,7 @@ pub struct StreamView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberView {
     pub status: MemberStatus,
+    /// Whether the node can be decommissioned.
     pub may_leave: bool,
     /// Relative capacity, in hundredths.
     pub weight: u32,
@@ -52,7 +53,7 @@ pub struct PlacementView {
     pub activity: Option<String>,
     /// Sorted tokens on the 64-bit ring; empty if the strategy has no ring.
     pub points: Vec<(u64, NodeId)>,
-    /// Run-length encoding of the slot table's owners.
+    /// For strategies that hash keys to a table of slots: (owner, number of consecutive slots).
     pub slot_runs: Vec<(NodeId, u32)>,
     /// Current and joining members.
     pub members: BTreeMap<NodeId, MemberView>,

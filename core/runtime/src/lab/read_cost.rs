@@ -7,7 +7,8 @@
 //! - A Raft append counts by the fraction of its log entries that are reads.
 //!
 //! Acknowledgements and commit notifications inherit the share of their cause. A message that
-//! serves several reads counts once. Effects of a duplicate delivery do not count.
+//! serves several reads counts once. If the network duplicates a message, only the first delivery
+//! passes its share on.
 //!
 //! A message's *share* is the fraction of it that is charged to reads, in parts per million. A
 //! share *propagates* if messages sent in reaction can inherit it. `seq` is a trace event's
@@ -36,7 +37,7 @@ pub enum MessageRole {
     Response(u32),
     /// Counts by this share, in parts per million, and propagates it.
     Weighted(u32),
-    /// Counts fully, without propagating.
+    /// Exists only to serve reads, like a ReadIndex request. Counts fully, without propagating.
     Read,
     /// Inherits the share of its cause, without propagating.
     Inherit,
@@ -76,6 +77,7 @@ pub trait ReadAttribution<N>: Machine {
 #[derive(Clone, Copy, Debug)]
 struct Attribution {
     seq: u32,
+    /// The node that handles the event; for a sent message, its recipient.
     node: NodeId,
     share: u32,
 }
@@ -86,7 +88,8 @@ const MAX_IN_FLIGHT: usize = 4_096;
 /// Bounds `arrivals`; the oldest are dropped.
 const MAX_ARRIVALS: usize = 1_024;
 
-/// Calls remembered per client. Unanswered ones are kept up to `MAX_PENDING_CALLS`.
+/// Beyond this many calls per client, the oldest is forgotten if it has been answered. Beyond
+/// `MAX_PENDING_CALLS`, it is forgotten regardless.
 const MAX_RECENT_CALLS: usize = 64;
 const MAX_PENDING_CALLS: usize = 1_024;
 
@@ -162,8 +165,8 @@ impl ReadCost {
                     let share = take_share(&mut self.arrivals, event.cause);
                     self.begin_step(event, share, /* is_periodic */ false);
                 }
-                TimerRole::HeartbeatRound => self.begin_step(event, 0, /* is_periodic */ true),
-                TimerRole::Other => self.begin_step(event, 0, /* is_periodic */ false),
+                TimerRole::HeartbeatRound => self.begin_step(event, /* share */ 0, /* is_periodic */ true),
+                TimerRole::Other => self.begin_step(event, /* share */ 0, /* is_periodic */ false),
             },
             SimEventKind::Traced(traced) if traced.starts_periodic_round() => {
                 self.step = CurrentStep { seq: event.cause, share: 0, is_periodic: true };
@@ -203,6 +206,7 @@ impl ReadCost {
         }
     }
 
+    /// Marks the call as answered and returns the response's share.
     fn record_response(&mut self, client: NodeId, op: u32) -> u32 {
         let calls = self.calls.get_mut(&client);
         let call = calls.and_then(|(calls, _)| calls.iter_mut().rev().find(|call| call.op == op));
@@ -212,6 +216,7 @@ impl ReadCost {
         })
     }
 
+    /// Remembers the call and returns the request's share.
     fn record_request(&mut self, client: NodeId, op: u32, is_read: bool) -> u32 {
         let (calls, max_op_id) = self.calls.entry(client).or_default();
         // An ID repeats on a retry, or after a client restart.

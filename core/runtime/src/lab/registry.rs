@@ -68,6 +68,7 @@ impl Registration {
             invariant: |keyword| L::Invariant::from_keyword(keyword).map(InvariantRef::new::<L>),
             metric: |keyword, clusters, now| {
                 let lab_metrics = clusters.iter().filter_map(|metrics| metrics.get::<L>());
+                // `aggregate` requires at least one cluster of this lab.
                 lab_metrics.clone().next()?;
                 L::Metrics::aggregate(keyword, &lab_metrics, now)
             },
@@ -107,7 +108,7 @@ impl Registry {
         self.0.iter().copied()
     }
 
-    /// Concatenates one keyword list of all labs.
+    /// Concatenates, over all labs, the keyword list that `list` selects.
     pub fn keywords<T: Copy + 'static>(
         self,
         list: impl Fn(&LabInfo) -> &'static [T] + Clone,
@@ -128,7 +129,7 @@ impl Registry {
             .map(|(known, _)| Bug(known))
     }
 
-    /// Looks an invariant up by keyword.
+    /// Looks an invariant up by keyword, first among the client invariants that no lab owns.
     #[must_use]
     pub fn invariant(self, keyword: &str) -> Option<InvariantRef> {
         let client_invariant =
@@ -161,7 +162,7 @@ impl Registry {
         self.iter().find_map(|lab| (lab.metric)(keyword, &clusters, now))
     }
 
-    /// The labs' chapters of the language reference.
+    /// The labs' sections of the language reference.
     pub(crate) fn chapters(self) -> impl Iterator<Item = ReferenceSection> {
         self.iter().flat_map(|lab| (lab.chapters)())
     }

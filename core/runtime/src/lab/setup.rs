@@ -94,7 +94,7 @@ impl CommonConfig {
     }
 }
 
-/// A cluster-level change. Nodes are given by name, since not every lab gives them a `NodeId`.
+/// A cluster-level change. Nodes are given by name, since a lab need not simulate them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TopologyChange {
     Join(JoiningNode),
@@ -143,7 +143,7 @@ pub enum ClientOperation {
     Get(Key),
     /// Writes a key; a tombstone value deletes it.
     Put(Key, Value),
-    /// An atomic batch with an optional mode; not every store supports it.
+    /// An atomic batch with an optional [`Setup::Mode`]; not every store supports batches.
     Batch(Rc<[Op]>, Option<OperationMode>),
 }
 
@@ -169,7 +169,7 @@ pub trait BuildContext {
     fn location(&self, short_name: &str, full_name: &str) -> FailureDomain;
     fn short_name(&self, node: NodeId) -> String;
     fn full_name(&self, short_name: &str) -> String;
-    /// A node's initial weight.
+    /// A node's initial placement weight, in hundredths.
     fn weight(&self, short_name: &str) -> u32;
     /// All keys that the scenario loads into the cluster.
     fn key_set(&self) -> KeySet;
@@ -185,8 +185,9 @@ pub trait BuildContext {
     /// Turns a node on, if it is off.
     fn start(&mut self, node: NodeId);
     fn request(&mut self, node: NodeId, request: Request);
-    /// Sends a request that takes much real time to handle. The node first prepares it in slices,
-    /// while simulated time stands still, and then receives it before any other event.
+    /// Sends a request that takes much real time to handle. The node first computes the result in
+    /// short steps, while simulated time stands still, and then receives the request before any
+    /// other event.
     fn request_after_precompute(&mut self, node: NodeId, request: Request);
 }
 
@@ -262,7 +263,7 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         Owners::NONE
     }
 
-    /// Initial items carried by a node's configuration.
+    /// The preloaded items, for labs that put them in a node's configuration instead of on disk.
     fn preloaded(_config: &<Self::Process as Machine>::Config) -> Option<Vec<Item>> {
         None
     }
@@ -304,7 +305,7 @@ pub trait Capabilities {
         true
     }
 
-    /// Initial named objects other than nodes, such as rows, that have metrics.
+    /// Names of the initial objects other than nodes, such as rows, that have their own metrics.
     fn objects(&self) -> Vec<&str> {
         Vec::new()
     }
@@ -320,7 +321,7 @@ pub trait Capabilities {
         false
     }
 
-    /// Whether the UI leads with this cluster's metrics.
+    /// Whether the UI shows this cluster's metrics first.
     fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
         self.has_builtin_workload()
     }

@@ -1,6 +1,10 @@
 //! Parses placement strategies and their options, for simulated clusters and placement analyses.
 //!
 //! A placement analysis only computes which node owns each key; it simulates no nodes or messages.
+//!
+//! `reader.accept` consumes a token if it is next. The string passed to `word`, `text`, `count` or
+//! `fraction` describes the expected value for error messages. `count` also takes the allowed
+//! minimum and maximum, and `fraction` returns parts per million.
 
 use super::MAX_NODES;
 use super::setup::CommonConfig;
@@ -22,7 +26,7 @@ const MAX_VNODES: u64 = 10_000;
 const MAX_RING_POINTS: u64 = 500_000;
 const MAX_SLOTS: u64 = 65_536;
 const MAX_MAGLEV_SIZE: u64 = 5_000_011;
-/// Lower, because a simulated cluster rebuilds the table on every map change.
+/// Lower, because a simulated cluster rebuilds the table whenever its topology changes.
 const MAX_SIMULATED_MAGLEV_SIZE: u64 = 655_373;
 /// Maximum number of explicit ring points, split points or list values.
 const MAX_VALUES: usize = 1_000;
@@ -113,6 +117,7 @@ fn parse_keyword_option(
             let name = Rc::<str>::from(reader.word("a node name")?);
             reader.accept("at");
             let position_ppm = reader.fraction("a ring position")?;
+            // Scale the position from parts per million to the 64-bit hash space.
             let mut updated = points.to_vec();
             updated.push((
                 name,
@@ -131,6 +136,7 @@ fn parse_keyword_option(
             "hash",
         ) => {
             reader.next_token();
+            // The error message takes (keyword, description) pairs; these have no description.
             let known: Vec<(&str, &str)> =
                 HashFunction::ALL.iter().map(|hash_function| (hash_function.name(), "")).collect();
             let Some(token) = reader.next_token() else {
@@ -162,7 +168,7 @@ fn parse_keyword_option(
             *splits = parsed.into();
         }
         (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
-            // Parses `at most 1000 keys`.
+            // Parses `at most 1000 keys`, the size above which a range splits.
             reader.next_token();
             reader.accept("most");
             *max_keys = Some(reader.count("a key count", 2, 1_000_000)? as u32);
@@ -312,6 +318,7 @@ fn parse_numeric_option(
         ("buckets", Strategy::Anchor { capacity }) => check_range(1, 65_536).map(|n| *capacity = n),
         ("ranges", Strategy::Range { ranges_per_node, .. }) => {
             let result = check_range(1, 1_000).map(|n| *ranges_per_node = n);
+            // In `4 ranges each`, skip `ranges` here; the last word is consumed after the match.
             if reader.peek_second().is_some_and(|token| token.raw == "each") {
                 reader.next_token();
             }
@@ -369,7 +376,7 @@ fn finalize(reader: &mut Reader<'_, '_>, config: &mut CommonConfig) -> ParseResu
         }
         | Strategy::Bounded { vnodes, .. } => u64::from(*vnodes),
         Strategy::Anchor { capacity } => {
-            // By default, leave room for the cluster to double.
+            // If the capacity is unset (0) or too small, leave room for the cluster to double.
             if *capacity < config.nodes {
                 *capacity = config.nodes * 2;
             }

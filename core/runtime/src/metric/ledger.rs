@@ -58,10 +58,11 @@ pub struct ReplicaLedger {
     node_usage: BTreeMap<NodeId, NodeUsage>,
     /// By (sender, receiver).
     transfers: BTreeMap<(NodeId, NodeId), TransferStats>,
-    /// Number of live keys. The next three fields also count keys.
+    /// Number of live keys, of which `lost` and `unavailable` count subsets.
     keys: u64,
     lost: u64,
     unavailable: u64,
+    /// Keys that rebalancing has copied to a new node, each counted once per placement change.
     moved: u64,
     /// Number of placement changes started.
     rebalance_epoch: u32,
@@ -135,7 +136,7 @@ impl ReplicaLedger {
             }
             let (old_version, was_tombstone) = before;
             adjust(&mut self.keys, old_version > Version(0) && !was_tombstone, entry.is_live());
-            // Move the key from the count of its old version to that of its new one.
+            // `logs` counts live keys per acknowledged version; move this key to its new one.
             for (version_and_tombstone, is_added) in [(before, false), (after, true)] {
                 logs.adjust_key_count(version_and_tombstone, is_added);
             }
@@ -206,7 +207,7 @@ impl ReplicaLedger {
         self.unavailable =
             max_running_index.map_or(self.keys, |last_index| logs.keys_after(last_index));
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
-        // A log's keys become unavailable together, so track them under a single dummy hash.
+        // Only counts are known here, so track the outage as that of one dummy key with hash 0.
         match self.unavailable {
             0 => self.unavailability.end(0, now),
             _ if self.unavailability.unavailable_since.is_empty() => {
@@ -284,7 +285,7 @@ impl ReplicaLedger {
         self.copied.keys += 1;
         self.copied.bytes += bytes;
         if is_new && is_rebalance {
-            // `moved_in_epoch` is one-based, because zero means that the key never moved.
+            // `moved_in_epoch` stores `rebalance_epoch + 1`, so that zero can mean never moved.
             let (mut is_first_move, epoch) = (false, self.rebalance_epoch + 1);
             if let Some(entry) = self.entries.get_mut(&item.key) {
                 is_first_move =
@@ -383,6 +384,7 @@ mod tests {
             let (node, key_number) = (rng.below(3), rng.below(8));
             let (id, disk) = (NodeId(node as u32), &mut disks[node as usize]);
             let key = Key::new(&format!("k{key_number}"));
+            // A synthetic value of size `bytes`, whose `stamp` stands in for its contents.
             let value = Value::Filler { stamp: step, bytes: 1 << rng.below(14) };
             let version = Version(1 + rng.below(u64::from(step) + 1));
             let item = Item { key: key.clone(), version, value };

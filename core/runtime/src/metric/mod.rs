@@ -1,7 +1,7 @@
 //! Data structures for metrics: replica tracking, histograms and time series.
 //!
 //! Metrics are folds over the trace, defined in `client::metrics`, `lab::metrics` and each lab.
-//! They are cheap to clone, so every checkpoint carries its own.
+//! They are cheap to clone, so every simulation checkpoint, kept for rewinding, carries its own.
 //!
 //! Invariant: metrics never influence a run, and every value is measured from the trace.
 
@@ -28,8 +28,9 @@ pub struct CommonMetrics {
     pub membership: BTreeMap<NodeId, bool>,
     /// Number of times each node's process has terminated.
     pub process_exits: BTreeMap<NodeId, u32>,
-    /// A write from the current event that counts as acknowledged although no client will learn its
-    /// version, such as the commit of a transaction's secondary key.
+    /// A write reported by the trace event being processed that counts as acknowledged although no
+    /// client will learn its version. An example is a Percolator-style secondary key, which commits
+    /// in the background.
     pub implicit_ack: Option<shardlab_storage::Item>,
     /// Sequence number of the trace event for the latest rebalance.
     pub last_rebalance_seq: Option<u32>,

@@ -5,10 +5,10 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 
-/// Buckets per run: few enough that each has sufficient samples for percentiles.
+/// Buckets per run. Latency charts use them too, and need enough samples in each for percentiles.
 pub const CHART_BUCKETS: u64 = 96;
 
-/// Copy-on-write per node, so checkpoints share unchanged data.
+/// Copy-on-write per node, so simulation checkpoints share unchanged data.
 #[derive(Clone, Debug, Default)]
 pub struct Peaks {
     bucket_micros: u64,

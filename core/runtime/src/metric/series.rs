@@ -24,6 +24,7 @@ pub struct SeriesBucket {
     pub elections: u32,
     /// Log entries known to be committed.
     pub committed: u64,
+    /// Length of the longest Raft log.
     pub max_log_len: u64,
 }
 

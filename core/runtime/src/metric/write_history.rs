@@ -201,7 +201,7 @@ mod tests {
         history.record_acked_write(&item(4, None), None, Time(40), Time(40));
         let since = |newest| history.superseded_at(&Key::new("x"), None, Version(newest));
         assert_eq!((since(3), since(1)), (Time(30), Time(10)));
-        // The delete at 40 explains an absence unless another write started after it.
+        // The delete at 40 explains an absence unless `last_write_start` is later than that.
         let explained = |at| history.explains_absence(&Key::new("x"), (Time(at), Time(at)));
         assert_eq!([explained(25), explained(35), explained(45)], [true, true, false]);
     }

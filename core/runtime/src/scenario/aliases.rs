@@ -2,8 +2,9 @@
 //!
 //! Shared links embed their scenario text, so a renamed keyword must keep parsing. The parser
 //! resolves an alias only where it expects a keyword of that category, never in a name or a key.
-//! Completion, suggestions and the reference list only canonical names. Aliases of lab and nemesis
-//! options are accepted where those options are parsed.
+//! Completion, suggestions and the reference documentation show only canonical names. Aliases of
+//! the options of labs and of the nemesis (the random fault injector) are not in these tables; they
+//! are handled where those options are parsed.
 
 /// Pairs of (alias, canonical name).
 pub type AliasTable = &'static [(&'static str, &'static str)];

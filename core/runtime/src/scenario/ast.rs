@@ -51,13 +51,13 @@ pub struct Scenario {
     /// In source order.
     pub statements: Vec<Statement>,
     pub expectations: Vec<Expectation>,
-    /// The source lines with normalized whitespace, as `print` writes them.
+    /// The source lines with normalized whitespace, kept for printing the scenario back as text.
     pub(super) canonical_lines: Vec<String>,
 }
 
 impl Scenario {
-    /// Appends a cluster, keeping those that hold keys first. This order determines node IDs, and
-    /// so the trace hash.
+    /// Adds a cluster, keeping those that `load` can fill with keys first. This order determines
+    /// node IDs, and so the hash of the run's events, which tests pin.
     pub fn add_cluster(&mut self, spec: ClusterSpec) {
         let index = match spec.lab_spec.lab().holds_keys {
             true => self.key_holding_clusters().count(),
@@ -106,8 +106,8 @@ impl Scenario {
         traffic.peek().is_some() && traffic.all(|spec| spec.think_time.is_some())
     }
 
-    /// Whether a sweep should plot placement instead of client metrics: there is no workload, or
-    /// `vnodes` varies.
+    /// Whether a sweep should plot key distribution instead of client metrics: there is no
+    /// workload, or the swept parameter is the number of virtual nodes.
     #[must_use]
     pub fn is_placement_sweep(&self) -> bool {
         // A precomputed lab only calculates where keys are placed and serves no requests, so
@@ -352,7 +352,7 @@ pub enum Command {
     Intercept {
         from: String,
         to: String,
-        /// One-based position on the link, by arrival time.
+        /// Which of the link's in-flight messages: 1 is the next to arrive.
         number: u32,
         action: MessageFault,
     },
@@ -360,7 +360,7 @@ pub enum Command {
     Mutate {
         from: String,
         to: String,
-        /// One-based position on the link, by arrival time.
+        /// Which of the link's in-flight messages: 1 is the next to arrive.
         number: u32,
         mutation: MessageMutation,
     },

@@ -9,6 +9,8 @@
 //! - A *node set* is a named list of nodes, declared by `group`, `rack` or `region`. Racks and
 //!   regions are *locations*. A *replica group*, in contrast, is part of a sharded cluster.
 //! - A *session step* is one statement of a scripted transaction, such as `t1: commit`.
+//! - An *expectation* is an `expect` line, which asserts an invariant or a bound on a metric.
+//! - A *span* is a pair of start and end offsets in the scenario's text.
 
 use super::ast::{Assertion, Command, Expected, Scenario, Statement, When};
 use super::parse::MAX_DIAGNOSTICS;
@@ -58,10 +60,11 @@ pub(super) fn drop_loads_if_too_large(
             "too many key replicas across all clusters: {total_replicas} (at most {MAX_KEY_REPLICAS}); no \
              keys were loaded"
         );
-        reader.error_at(span, message, None);
+        reader.error_at(span, message, /* suggestion */ None);
     }
 }
 
+/// Warns about repeats of the lines that a scenario should have only once.
 pub(super) fn warn_duplicate_headers(
     lines: &[shardlab_base::text::Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
@@ -75,11 +78,11 @@ pub(super) fn warn_duplicate_headers(
             if let Some(previous) = previous
                 && diagnostics.len() < MAX_DIAGNOSTICS
             {
-                let span = Reader::new(line, diagnostics).statement_span();
+                let (start, end) = Reader::new(line, diagnostics).statement_span();
                 diagnostics.push(Diagnostic {
                     line: line.number,
-                    start: span.0,
-                    end: span.1,
+                    start,
+                    end,
                     message: format!(
                         "duplicate `{keyword}` overrides the one on line {}",
                         previous.number
@@ -96,6 +99,8 @@ pub(super) fn warn_duplicate_headers(
 pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let has_consensus =
         scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().is_consensus_group);
+    // A mode selects how an operation is served, as in `get x by lease`. A cluster supports an
+    // operation if it can translate it into a request.
     let supports = |ops: &[Op], mode: Option<OperationMode>| {
         let operation = ClientOperation::Batch(ops.into(), mode);
         scenario
@@ -103,6 +108,7 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
             .iter()
             .any(|cluster| cluster.lab_spec.client_request(&operation).is_some())
     };
+    // Probe with a dummy operation in the default mode.
     let supports_kind =
         |kind| supports(&[Op { kind, key: Key::new("x"), value: None, expected: None }], None);
     for statement in &scenario.statements {
@@ -115,6 +121,7 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
                 .iter()
                 .any(|cluster| cluster.lab_spec.accepts_command(&targeted.command)),
             Command::Traffic(traffic) => {
+                // These fields are shares of the generated operations.
                 (traffic.appends == 0 || supports_kind(OpKind::Append))
                     && (traffic.compare_and_swaps == 0 || supports_kind(OpKind::Cas))
             }
@@ -255,7 +262,7 @@ pub(super) fn report_misconfigurations(
         if let Some(line) = lines.iter().find(declares_cluster) {
             let mut reader = Reader::new(line, diagnostics);
             let span = reader.statement_span();
-            reader.error_at(span, format!("unsafe configuration: {reason}"), None);
+            reader.error_at(span, format!("unsafe configuration: {reason}"), /* suggestion */ None);
         }
     }
 }
@@ -297,6 +304,7 @@ pub(super) fn check_names_and_timing(
             report(diagnostics, statement_warning(statement, String::from(message)));
         }
         let mut names: Vec<&str> = referenced_names(&statement.command).collect();
+        // A statement may be triggered by an event on a node, as in `when n5 joined`.
         if let When::On { node: Some(node), .. } = &statement.when {
             names.push(node);
         }
@@ -430,6 +438,7 @@ pub(super) fn check_expectations(
             if let Some(closest) = closest {
                 message += &format!("; did you mean `{closest}`?");
             }
+            // The span covers the name without its parentheses.
             diagnostics.push(Diagnostic {
                 line,
                 start: token.end() - suffix.len() as u32 + 1,
@@ -550,8 +559,8 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-/// Metric subjects other than nodes: objects such as the row `x`, database sessions (`t1`) and a
-/// session's view of an object (`t1.x`), each also qualified by cluster.
+/// Metric subjects other than nodes: named data *objects* such as the row `x`, database sessions
+/// (`t1`) and a session's view of an object (`t1.x`), each also qualified by cluster.
 fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     let (mut sessions, mut objects) = (BTreeSet::new(), BTreeSet::new());
     for statement in &scenario.statements {
@@ -605,6 +614,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
             _ => {}
         }
     }
+    // Some labs have a coordinating node of this name.
     unqualified.push(String::from("controller"));
     for spec in &scenario.clusters {
         let (cluster, nodes) = (&spec.name, spec.lab_spec.capabilities().nodes(&spec.common));
@@ -614,6 +624,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
             &[]
         };
         let local_names = (1..=nodes).map(|number| format!("n{number}"));
+        // `named_nodes` are the lab's nodes with fixed names, such as `gateway`.
         let named_nodes = spec.lab_spec.lab().named_nodes.iter().map(|name| String::from(*name));
         let local_names = local_names
             .chain(named_nodes)

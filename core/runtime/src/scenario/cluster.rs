@@ -1,4 +1,6 @@
 //! Parses cluster declarations.
+//!
+//! The first keyword selects the *lab*, the kind of simulated system, which parses the options.
 
 use super::ast::{ClusterSpec, Scenario};
 use alloc::format;

@@ -1,4 +1,7 @@
 //! Syntax highlighting and completion for the scenario language.
+//!
+//! `labs` is the registry of simulated systems, such as Raft, each of which adds its own keywords.
+//! `QUANTIFIERS` are the words that may qualify an `expect`, such as `not` and `always`.
 
 use super::aliases;
 use super::check::known_names;
@@ -32,7 +35,8 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     if text.len() > MAX_SOURCE_BYTES {
         return highlights;
     }
-    let names = known_names(&parse(labs, text).0);
+    let (scenario, _diagnostics) = parse(labs, text);
+    let names = known_names(&scenario);
     let keywords = Vec::from_iter(statement_keywords(labs));
     for line in tokenize(text) {
         for (index, token) in line.tokens.iter().enumerate() {
@@ -116,7 +120,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     let word_start = cursor - last_word.map_or(0, str::len);
     let typed_prefix = &text[word_start..cursor];
     let preceding: Vec<&str> = text[line_start..word_start].split_whitespace().collect();
-    let scenario = parse(labs, text).0;
+    let (scenario, _diagnostics) = parse(labs, text);
     let mut candidates: Vec<(String, String)> = Vec::new();
     let mut offer = |entries: &[KeywordDoc]| {
         candidates.extend(
@@ -156,6 +160,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             offer(&Vec::from_iter(invariants(labs)));
             offer(&Vec::from_iter(metrics(labs)));
         }
+        // Some metrics continue with another word, as in `staleness max`.
         ["expect", .., metric] if metric_suffixes(labs, metric_name(metric)).next().is_some() => {
             offer(&metric_suffixes(labs, metric_name(metric)).collect::<Vec<KeywordDoc>>());
         }

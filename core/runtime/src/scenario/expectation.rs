@@ -3,6 +3,8 @@
 //! The *subject*, `a` in this example, is the cluster or node to measure. The default is all
 //! clusters. An expectation either names an invariant or compares a metric. Each lab (a kind of
 //! simulated system) contributes its own invariants and metrics through the `Registry`.
+//!
+//! Numbers are stored in millionths of their base unit, such as a second or a byte.
 
 use super::aliases;
 use super::ast::{

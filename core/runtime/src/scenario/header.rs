@@ -1,4 +1,8 @@
 //! Parses untimed declarations: metadata, clusters, loads and expectations.
+//!
+//! A `load` preloads keys before the run. `scenario.labs` is the registry of simulated systems, each
+//! with its own cluster keywords, such as `raft`. The string passed to a `Reader` method describes
+//! the expected token for error messages.
 
 use super::ast::{LoadSource, LoadSpec, LocationSpec, Scenario};
 use super::cluster::parse_cluster;
@@ -150,11 +154,10 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
         _ => {
             let remaining = MAX_KEYS.saturating_sub(loaded_keys).max(1);
             // Only the first load may be sampled: sampling distorts the proportions between loads.
-            let count = reader.count(
-                "a number of keys",
-                1,
-                if loaded_keys == 0 { MAX_SAMPLED_KEYS } else { remaining },
-            )?;
+            let min_count = 1;
+            let max_count = if loaded_keys == 0 { MAX_SAMPLED_KEYS } else { remaining };
+            let count = reader.count("a number of keys", min_count, max_count)?;
+            // `full_key_count` keeps the declared count if only a sample is loaded.
             (spec.count, spec.full_key_count) =
                 (count.min(remaining) as u32, (count > remaining).then_some(count));
             if let Some(notice) = spec.sampling_notice() {

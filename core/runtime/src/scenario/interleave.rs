@@ -1,7 +1,7 @@
 //! Enumerates or uniformly samples the interleavings of a scenario's session steps.
 //!
-//! Each session keeps its program order. Captions and expectations are dropped, because they
-//! describe the original order.
+//! A session is a scripted database connection, and keeps its program order. Captions (narration
+//! shown during playback) and expectations are dropped, because they describe the original order.
 //!
 //! Invariant: never panics, and the same rank or seed yields the same scenario.
 
@@ -85,7 +85,8 @@ impl Interleavings {
         self.total
     }
 
-    /// The source of the interleaving with the given rank, or of a random one if `is_sampled`.
+    /// The scenario text of the interleaving with the given rank (its index in `0..total()`), or of
+    /// a random one drawn with that seed if `is_sampled`.
     #[must_use]
     pub fn text(&self, rank_or_seed: u64, is_sampled: bool) -> String {
         let mut remaining: Vec<usize> = self.sessions.iter().map(Vec::len).collect();

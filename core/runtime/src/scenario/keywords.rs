@@ -1,8 +1,10 @@
 //! Keywords and their descriptions, shared by the parser, completion and the reference.
 //!
-//! Each entry is a `(keyword, description)` pair; a description may end with a colon and an
-//! example. A *lab* is one kind of simulated system, such as Raft. Labs add their own keywords
-//! through the `Registry`. The *nemesis* injects random faults.
+//! Each entry is a `(keyword, description)` pair; a description may end with a colon and either an
+//! example or the statement's options, which tables such as `DISK_OPTIONS` explain. A *lab* is one
+//! kind of simulated system, such as Raft. Labs add their own keywords through the `Registry`. The
+//! *nemesis* injects random faults. A *planted bug* is a deliberate protocol error that the
+//! checkers should detect. The *controller* is the node that assigns data to the others.
 
 pub use crate::lab::strategy::STRATEGIES;
 pub use shardlab_base::text::KeywordDoc;
@@ -196,7 +198,7 @@ pub fn events(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
 
 /// Metrics available for any cluster or node.
 const NODE_METRICS: &[KeywordDoc] = &[
-    ("touched", "partitions read by the query of the last `explain` statement"),
+    ("touched", "data partitions read by the query of the last `explain` statement"),
     ("keys", "acknowledged keys in a cluster, or keys stored on a node"),
     ("share", "fraction of all keys stored on a node"),
     ("queue", "peak length of a node's message processing queue"),

@@ -41,6 +41,7 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
             fail("This is not a Shardlab link.", String::new())
         };
     };
+    // Base64 adds a third and zlib very little, so no valid link is twice the size of its text.
     if body.len() > MAX_SOURCE_BYTES * 2 {
         return fail("This link exceeds the maximum scenario size.", String::new());
     }
@@ -86,7 +87,7 @@ fn inflate(compressed: &[u8]) -> (Vec<u8>, bool) {
         | inflate_flags::TINFL_FLAG_USING_NON_WRAPPING_OUTPUT_BUF
         | inflate_flags::TINFL_FLAG_COMPUTE_ADLER32;
     let mut out = alloc::vec![0; MAX_SOURCE_BYTES + 1];
-    let (status, read, written) = decompress(&mut decompressor, compressed, &mut out, 0, flags);
+    let (status, read, written) = decompress(&mut decompressor, compressed, &mut out, /* out_pos */ 0, flags);
     out.truncate(written);
     (out, status == miniz_oxide::inflate::TINFLStatus::Done && read == compressed.len())
 }
@@ -137,7 +138,7 @@ mod tests {
                     "{extended_link}"
                 );
             }
-            for end in 2..link.len() {
+            for end in "1.".len()..link.len() {
                 assert!(decode_link(&link[..end]).is_err(), "{}", &link[..end]);
             }
             // Nonzero trailing bits must be rejected.

@@ -1,8 +1,8 @@
 //! Seeded random fault injection, after Jepsen's nemesis.
 //!
 //! `nemesis crash partition, every 500ms..2s, until 20s` expands to ordinary statements such as `at
-//! 1.204s crash n3`, so a fault schedule can be read, edited and shrunk. Outages are healed by the
-//! time the nemesis ends.
+//! 1.204s crash n3`, so a fault schedule can be read, edited and shrunk (reduced to the faults that
+//! a failure needs). Outages are healed by the time the nemesis ends.
 
 mod schedule;
 mod targets;
@@ -137,8 +137,9 @@ pub(super) fn expand(scenario: &mut Scenario) {
     let mut expanded: Vec<Statement> = Vec::new();
     for (statement_index, statement) in (0..).zip(&scenario.statements) {
         let Command::Nemesis(spec) = &statement.command else { continue };
+        // `statement_index` selects the RNG stream, so that each nemesis gets its own schedule.
         let text = generate_schedule(spec, scenario.seed, statement_index, &targets).join("\n");
-        let (parsed, _) = parse(scenario.labs, &text);
+        let (parsed, _diagnostics) = parse(scenario.labs, &text);
         // The generated statements take the nemesis's source location, for diagnostics.
         expanded.extend(parsed.statements.into_iter().map(|expanded| Statement {
             span: statement.span,
@@ -152,7 +153,7 @@ pub(super) fn expand(scenario: &mut Scenario) {
 /// The source with each nemesis replaced by its statements; `None` if there is no nemesis.
 #[must_use]
 pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
-    let (scenario, _) = parse(labs, text);
+    let (scenario, _diagnostics) = parse(labs, text);
     let targets = NemesisTargets::from_scenario(&scenario);
     let mut out = String::with_capacity(text.len() * 2);
     let mut has_nemesis = false;

@@ -149,6 +149,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 command: lab_command,
                 ..
             }) => {
+                // `names` are the nodes that the command addresses; none means the whole cluster.
                 let is_targeted = |cluster: &ClusterSpec| match names.is_empty() {
                     // An unknown cluster is reported by `check_target_exists`.
                     true => cluster_name.as_deref().is_none_or(|cluster_name| {
@@ -261,6 +262,7 @@ fn only_tenant(scenario: &Scenario) -> Option<&str> {
         _ => None,
     });
     let tenant = tenants.next()??;
+    // A placeholder such as `{n}` in the prefix expands to many tenants.
     let is_single_tenant = !tenant.contains('{') && tenants.all(|other| other == Some(tenant));
     (is_single_tenant && scenario.clusters.iter().any(is_directory)).then_some(tenant)
 }

@@ -70,7 +70,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
                 timing_token_count = guess_timing_tokens(line.tokens[0].raw);
             }
         }
-        // Keep an auto-formatted copy of each line.
+        // Keep an auto-formatted copy. The formatter needs to know where the timing clause ends.
         scenario.canonical_lines.push(print_line(line, timing_token_count));
     }
     while scenario.canonical_lines.last().is_some_and(String::is_empty) {
@@ -82,7 +82,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
             && diagnostics.iter().any(|it| !it.is_warning && it.line == line.number)
     });
     // Expand `nemesis` lines into randomly scheduled faults, then run the semantic checks.
-    // `drop_loads_if_too_large` and `cost::check` also reduce a workload that is too large to simulate.
+    // The first two checks also remove key loads and statements that are too costly to simulate.
     super::nemesis::expand(&mut scenario);
     check::drop_loads_if_too_large(&mut scenario, &lines, &mut diagnostics);
     super::cost::enforce_placement_limit(&mut scenario, &lines, &mut diagnostics);
@@ -96,10 +96,13 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     super::clock::warn_excess_drift(&scenario, &mut diagnostics);
     super::nemesis::check_faults(&scenario, &lines, &mut diagnostics);
     if all_clusters_parsed {
+        // A name can denote a set of nodes, which is an error where one node is required.
         check::report_sets_used_as_nodes(&scenario, &lines, &mut diagnostics);
         check::check_names_and_timing(&scenario, &lines, &mut diagnostics);
     }
+    // The shares of a table's queries in its workload must sum to 100 %.
     super::table::check_query_shares(&scenario, &mut diagnostics);
+    // `vary` declares a parameter sweep, such as `vary nodes 1 2 4`.
     super::vary::check(&scenario, &lines, &mut diagnostics);
     diagnostics.truncate(MAX_DIAGNOSTICS);
     (scenario, diagnostics)
@@ -208,7 +211,8 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
             let (node, event) = if is_event(first.raw) {
                 (None, first)
             } else {
-                // If a command follows directly, the first word was meant as the event.
+                // The first word is a node, unless a command follows it directly. In that case it
+                // is a misspelled event, as in `when crashd heal`.
                 let is_command = |word: &str| {
                     !is_event(word)
                         && statement_keywords(labs).any(|(keyword, _)| {

@@ -1,4 +1,4 @@
-//! Parses commands: faults, topology changes, client operations and captions.
+//! Parses scenario commands: faults, topology changes, client operations and playback captions.
 //!
 //! In `at 1s a: crash n1`, `at 1s` is the timing clause and `a` the *subject*: the cluster, client
 //! or session that the command addresses. `qualify` prefixes node names with it, giving `a.n1`.
@@ -40,6 +40,7 @@ const MILLIONTHS_PER_HUNDREDTH: u64 = 10_000;
 /// YCSB's default Zipf exponent of 0.99, in thousandths.
 const YCSB_ZIPF_EXPONENT: u32 = 990;
 
+/// Statements that describe the scenario as a whole, and so take no timing clause or subject.
 const DECLARATION_KEYWORDS: [&str; 16] = [
     "title", "summary", "tags", "seed", "end", "vary", "load", "bug", "expect", "group", "rack",
     "region", "table", "groups", "query", "scan",
@@ -63,6 +64,7 @@ pub(super) fn parse(
     let keyword = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
     let expected_nodes = "node names, such as `n1 n2`";
     if let Some((lab_keyword, names, command)) = labs.parse_command(reader)? {
+        // `session()` is `Some` for commands that run in a database session, such as `commit`.
         if command.session().is_some() {
             return session_step(reader, subject, (lab_keyword, command));
         }
@@ -83,6 +85,7 @@ pub(super) fn parse(
                 "restart" => Command::Restart(names),
                 "pause" => Command::Pause(names),
                 "resume" => Command::Resume(names),
+                // Crashes the nodes and erases their disks.
                 "wipe" => Command::Wipe(names),
                 "corrupt" => Command::Corrupt(names),
                 // Makes the next crash tear in-flight writes.
@@ -161,6 +164,7 @@ pub(super) fn parse(
         }
         "link" | "slow" | "lose" | "duplicate" | "reorder" => parse_link(reader, keyword, &qualify),
         "partition" => {
+            // `a | b` cuts both directions, and `a -> b` only the messages from `a` to `b`.
             reader.next_token();
             let left = qualify(reader.names(expected_nodes)?);
             let one_way = reader.accept("->");
@@ -255,8 +259,9 @@ fn session_step(
     Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword, command }))
 }
 
-/// Parses a client's operations, with an optional mode such as `by lease`. A lone get, put or
-/// delete without a mode has its own command; anything else becomes a batch.
+/// Parses a client's operations, with an optional lab-specific mode, such as `by lease` for a Raft
+/// lease read. A lone get, put or delete without a mode has its own command; anything else becomes
+/// a batch.
 fn parse_operation(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
@@ -325,7 +330,8 @@ fn parse_clock(
 
 /// Parses node names and disk options. `single` means one fsync per write. `lie 40ms` makes fsync
 /// return that long before the data is durable, and `honest` undoes it. In the result, `Some(None)`
-/// clears a setting and `None` leaves it unchanged.
+/// clears a setting and `None` leaves it unchanged. `full` sets the capacity to zero. Without node
+/// names, the change applies to every disk.
 fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChange)> {
     let (mut change, mut seen) = (DiskChange::default(), Vec::new());
     let options: Vec<&str> = DISK_OPTIONS.iter().map(|(word, _)| *word).collect();
@@ -350,7 +356,7 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
             "honest" => change.durability_lag = Some(None),
             "size" if reader.accept("none") => change.size = Some(None),
             "size" => {
-                change.size = Some(Some(reader.bytes("a disk capacity", u64::MAX >> 1)?));
+                change.size = Some(Some(reader.bytes("a disk capacity", /* max */ u64::MAX >> 1)?));
             }
             "full" => change.size = Some(Some(0)),
             "fails" => {
@@ -463,7 +469,7 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
     }
 }
 
-/// Parses a slowdown such as `5x`, or `none`, in hundredths.
+/// Parses a slowdown as a percentage of the normal time: `5x` is 500 and `none` is 100.
 fn parse_factor(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     if reader.accept("none") {
         return Ok(100);
@@ -554,6 +560,8 @@ fn parse_message_position(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     }
 }
 
+/// Parses a fault on one in-flight message: `drop n1 -> n2`, `delay n1 -> n2 by 5ms`, or
+/// `edit n1 -> n2 term 7`, which overwrites a consensus message's term or value.
 fn parse_message_fault(
     reader: &mut Reader<'_, '_>,
     keyword: &str,
@@ -588,7 +596,8 @@ fn parse_message_fault(
 }
 
 fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
-    // Defaults, in millionths: 100 operations per second, 80 % gets and 20 % puts.
+    // The defaults are 100 operations per second, 80 % gets and 20 % puts, all stored in
+    // millionths. The name prefixes the clients' names: `c1`, `c2` and so on.
     let mut spec = TrafficSpec {
         name: String::from("c"),
         cluster: None,
@@ -716,7 +725,7 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
     Ok(())
 }
 
-/// `keys zipf 1.1 of 1000`
+/// `keys zipf 1.1 of 1000`: a Zipf distribution with exponent 1.1 over 1,000 keys.
 fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
     spec.distribution = match reader.word("`uniform`, `zipf`, `latest`, `sequential` or `hot`")? {
         "uniform" => KeyDistribution::Uniform,

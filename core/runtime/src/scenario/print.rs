@@ -20,6 +20,7 @@ pub fn print(scenario: &Scenario) -> String {
 pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     let mut text = String::new();
     if let Some(first) = line.tokens.first() {
+        // `title` and `summary` take the rest of the line verbatim.
         let is_free_text = shardlab_base::text::token::RAW_KEYWORDS.contains(&first.raw);
         let starts_with_name = line.tokens.get(1).is_some_and(|token| token.raw == ":");
         // The left column holds the timing clause, or else the keyword. A line that starts with a
@@ -61,7 +62,7 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
 fn append_tokens(text: &mut String, tokens: &[Token<'_>]) {
     let mut previous = "";
     for token in tokens {
-        // Two colons in a row would become one word.
+        // Keep a space after a colon, or `: :` would print as `::` and tokenize differently.
         let omit_space =
             token.kind == TokenKind::Punct && matches!(token.raw, "," | ":") && previous != ":";
         previous = token.raw;
@@ -69,6 +70,7 @@ fn append_tokens(text: &mut String, tokens: &[Token<'_>]) {
             text.push(' ');
         }
         text.push_str(token.raw);
+        // Close an unterminated string.
         if token.kind == TokenKind::Quoted && (token.raw.len() < 2 || !token.raw.ends_with('"')) {
             text.push('"');
         }

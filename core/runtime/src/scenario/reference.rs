@@ -1,7 +1,9 @@
 //! The language reference: every keyword with a description and an example.
 //!
-//! Most examples here are only scenario text; their descriptions come from `keywords` and from the
-//! labs. A `KeywordDoc` is a (keyword, description) pair, and a `ReferenceSection` is a chapter.
+//! The tables here pair each keyword with an example line of a scenario. The descriptions come from
+//! `keywords` and from the *labs*, the simulated systems (Raft, SQL and so on) in the `Registry`.
+//! A `KeywordDoc` is a (keyword, description) pair, and a `ReferenceSection` is a chapter. The
+//! *nemesis* injects random faults, and a *planted bug* is a deliberate one that `bug` enables.
 
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NEMESIS_FAULTS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events,
@@ -177,9 +179,9 @@ const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
 /// All chapters in reading order.
 #[must_use]
 pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
-    let examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
+    let cluster_examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
     let sections =
-        [CHAPTERS_BEFORE_CLUSTERS, &[("Clusters", &examples)], CHAPTERS_AFTER_CLUSTERS].concat();
+        [CHAPTERS_BEFORE_CLUSTERS, &[("Clusters", &cluster_examples)], CHAPTERS_AFTER_CLUSTERS].concat();
     let mut chapters: Vec<ReferenceSection> =
         sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
     let mut add_chapter =
@@ -229,6 +231,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     add_chapter("Invariants", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
         format!("expect   {keyword}")
     });
+    // For a latency percentile, prefer the more detailed description in `PERCENTILES`.
     let with_percentile_description = |entry: KeywordDoc| -> KeywordDoc {
         let detailed = PERCENTILES.iter().find(|(keyword, _)| *keyword == entry.0);
         *detailed.unwrap_or(&entry)

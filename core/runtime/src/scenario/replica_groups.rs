@@ -29,7 +29,8 @@ pub fn group_of_leader<'n>(scenario: &Scenario, name: &'n str) -> Option<&'n str
     leader_qualifier(name).filter(|group| is_group(scenario, group))
 }
 
-/// Whether `name` can also refer to a client, as `g1` does given `g1: put x 1` or `traffic g:`.
+/// Whether `name` can also refer to a client, as `g1` does given `g1: put x 1`, or given
+/// `traffic g:`, whose clients are named `g1`, `g2` and so on.
 fn is_client(scenario: &Scenario, name: &str) -> bool {
     scenario.statements.iter().any(|statement| match &statement.command {
         Command::Get { client, .. }

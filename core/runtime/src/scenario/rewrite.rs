@@ -1,6 +1,9 @@
 //! Structured edits of scenario source, for UI controls. Edits work on tokens, so they respect
 //! strings, comments and continuation lines.
 //!
+//! A `load` statement preloads keys; `load these "a" "b"` lists them inline. `place` declares a
+//! cluster by its placement strategy, and `nemesis` injects random faults.
+//!
 //! Invariant: never panics, and leaves unrelated text unchanged.
 
 use super::aliases;
@@ -38,7 +41,7 @@ pub enum Edit<'e> {
         value: &'e str,
     },
     /// Replaces all clusters declared with this keyword. Commands that named an old cluster lose
-    /// that name, so they apply to every cluster. Expectations about removed ones are dropped.
+    /// that name, so they apply to every cluster. Expectations about removed clusters are dropped.
     Clusters {
         keyword: &'e str,
         /// The text after the keyword for each new cluster, such as `x: jump, 7 nodes`.
@@ -75,7 +78,7 @@ fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
 pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
     match edit {
         Edit::Seed(seed) => {
-            replace_statements(text, "seed", &[format!("seed     {seed}")], |_| true)
+            replace_statements(text, "seed", &[format!("seed     {seed}")], before_any_statement)
         }
         Edit::End(end) => {
             replace_statements(text, "end", &[format!("end      {end}")], |keyword| {
@@ -119,9 +122,14 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
             let text = strip_cluster_qualifiers(text, keyword, &retained);
             let lines: Vec<String> =
                 statements.iter().map(|statement| format!("{keyword:<8} {statement}")).collect();
-            replace_statements(&text, keyword, &lines, |_| true)
+            replace_statements(&text, keyword, &lines, before_any_statement)
         }
     }
+}
+
+/// An `insert_before` predicate that puts new statements at the top of the scenario.
+fn before_any_statement(_keyword: &str) -> bool {
+    true
 }
 
 fn replace_load(text: &str, key_source: &str) -> String {
@@ -166,7 +174,7 @@ pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {
     statements.find_map(|stmt| number_before(&stmt.line, option)?.raw.parse().ok())
 }
 
-/// The fault keywords of the first nemesis.
+/// The space-separated faults of the first `nemesis`, with aliases replaced by canonical names.
 #[must_use]
 pub fn nemesis_faults(text: &str) -> Option<String> {
     let stmt = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis")?;
@@ -200,8 +208,8 @@ fn replace_spans(text: &str, changes: impl Iterator<Item = (Range<usize>, String
     out
 }
 
-/// Replaces all `keyword` statements. If there are none, inserts at the first match of
-/// `insert_before`, or at the end.
+/// Replaces all `keyword` statements. If there are none, inserts the replacements before the first
+/// statement whose keyword satisfies `insert_before`, or else at the end.
 fn replace_statements(
     text: &str,
     keyword: &str,

@@ -117,7 +117,7 @@ fn parse_table(
         } else if parse_quantity(reader.peek_text())
             .is_some_and(|number| number.unit == Unit::Unitless)
         {
-            spec.table.rows = reader.count("a number of rows", 0, MAX_ROWS)?;
+            spec.table.rows = reader.count("a number of rows", /* min */ 0, MAX_ROWS)?;
             if !reader.accept("rows") && !reader.accept("row") {
                 return reader
                     .fail(String::from("expected `rows` after the count, as in `100000 rows`"));
@@ -204,7 +204,7 @@ fn parse_query(
     Ok(())
 }
 
-/// Warns if query shares do not sum to 100 %.
+/// Warns, at the start of the scenario, if a table's query shares do not sum to 100 %.
 pub(super) fn check_query_shares(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     for spec in &scenario.tables {
         let total_ppm: u64 = spec.queries.iter().map(|query| u64::from(query.share)).sum();

@@ -27,7 +27,8 @@ fn is_quantity(token: &Token<'_>) -> bool {
     token.raw.starts_with(|character: char| character.is_ascii_digit())
 }
 
-/// A range doubles from its first value to its last: `1..8` is 1 2 4 8.
+/// Expands a range by doubling, and always ends with its upper bound: `1..6` is 1 2 4 6. Any other
+/// word stands for itself.
 fn expand_range(word: &str) -> Vec<String> {
     let parse_range = || {
         let (low, high) = word.split_once("..")?;
@@ -35,6 +36,7 @@ fn expand_range(word: &str) -> Vec<String> {
         let first_non_digit = |word: &str| word.find(|character: char| !character.is_ascii_digit());
         let (number, unit) = low.split_at(first_non_digit(low).unwrap_or(low.len()));
         let number = number.parse::<u64>().ok().filter(|number| *number > 0)?;
+        // `millionths` is a quantity's magnitude in fixed point, so `500ms` compares with `2s`.
         (from.unit == to.unit && from.millionths < to.millionths)
             .then_some((from, to, number, unit))
     };
@@ -97,10 +99,10 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
             let next = tokens.get(index + 1).filter(|next| next.kind != TokenKind::Punct);
             let before =
                 index.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_quantity(before));
-            // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). If
-            // there is a quantity on both sides, as for `sync` in `disk write 200us sync 2ms`, the
-            // first belongs to the option before it (`write`). `index > 2` ensures that this word
-            // is an option and not the statement's keyword, like `ring` in `ring 3 nodes`.
+            // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). With
+            // a quantity on both sides, as for `sync` in `disk write 200us sync 2ms`, the first one
+            // belongs to the option two tokens back (`write`). At `index == 2`, the word two tokens
+            // back is the statement's keyword (`ring` in `ring 3 nodes`), which takes no value.
             let value_follows = index > 2
                 && tokens[index - 2].kind == TokenKind::Word
                 && next.is_some_and(is_quantity);
@@ -123,7 +125,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
              in `3 nodes` or `latency 2ms`, or `rate` for the traffic rate",
             vary.parameter
         );
-        Reader::new(line, diagnostics).error_at((token.start, token.end()), message, None);
+        Reader::new(line, diagnostics).error_at((token.start, token.end()), message, /* suggestion */ None);
     }
 }
 

@@ -8,7 +8,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 
-/// Completion time and, if answered, latency.
+/// The time when an operation ended, and its latency, or `None` if it failed.
 type CompletedOperation = (Time, Option<Duration>);
 
 fn period_stats(completed: &[CompletedOperation], span: Duration) -> PeriodStats {
@@ -16,6 +16,7 @@ fn period_stats(completed: &[CompletedOperation], span: Duration) -> PeriodStats
     completed.iter().filter_map(|(_, latency)| *latency).for_each(|latency| histogram.add(latency));
     PeriodStats {
         duration: span,
+        // `completed` counts only the successful operations.
         completed: histogram.sample_count(),
         failed: completed.len() as u64 - histogram.sample_count(),
         mean: histogram.mean(),

@@ -13,7 +13,7 @@ const EVENT_BATCH: usize = 4_096;
 /// Events per call to `Session::compute`.
 const EVENTS_PER_STEP: u32 = 50_000;
 
-/// A ring with enough traffic for over a million events.
+/// A consistent-hashing store with enough traffic for over a million events.
 pub const RING_SCENARIO: &str = "\
 title    A million events
 seed     7
@@ -41,8 +41,8 @@ pub fn run_events(labs: Registry, text: &str, events: u32) -> Session {
     session
 }
 
-/// Runs back-to-back pings around a ring for at least `events` events. Returns the event count and
-/// trace hash.
+/// Runs nodes that each ping the next one without pause, for at least `events` events. Returns the
+/// event count and trace hash.
 #[must_use]
 pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
     let nodes = nodes.clamp(2, 10_000);
@@ -51,7 +51,8 @@ pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
     let mut out = Vec::new();
     for node in 0..nodes {
         let config = PingConfig { neighbour: NodeId((node + 1) % nodes), interval: Duration::ZERO };
-        world.add_node(u64::from(node), config, DiskProfile::default());
+        let rng_stream = u64::from(node);
+        world.add_node(rng_stream, config, DiskProfile::default());
     }
     for node in 0..nodes {
         world.start(NodeId(node), &mut out);

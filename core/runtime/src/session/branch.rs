@@ -1,4 +1,7 @@
 //! Saved variants of a scenario, and the search for the event at which two runs diverge.
+//!
+//! A branch is only a scenario's source text; its run is simulated on demand. A run *halts* before
+//! an event that takes too much wall-clock time to compute, unless that time limit has been lifted.
 
 use super::{Session, TraceDivergence};
 use alloc::boxed::Box;
@@ -59,7 +62,7 @@ impl TraceDiff {
     #[must_use]
     pub fn new(session: &Session, text: &str) -> Self {
         let mut other = session.open_sibling(text);
-        // A branch shares most statements, so it would halt at the same slow event.
+        // A branch shares most statements, so it probably needs the limit lifted too.
         if session.timeline.is_time_limit_lifted() {
             other.lift_time_limit();
         }
@@ -71,6 +74,7 @@ impl TraceDiff {
         if session.text == self.other.text {
             return TraceDiffStatus::Identical;
         }
+        // `startup_progress` is `Some` while a session is still preparing its run.
         if self.other.startup_progress().is_some() || self.other.event_count() <= self.common_prefix
         {
             self.other.compute(max_events);

@@ -37,7 +37,7 @@ pub fn default_link_profile(_: &Scenario) -> LinkProfile {
 }
 
 /// Builds the world with empty disks and all nodes powered off, and applies the untimed settings of
-/// links, disks and clocks. See `startup` for the next phase.
+/// links, disks and clocks. The `startup` module takes over from there.
 pub(super) fn build(run: &mut Run, script: &Script, out: EventBuffer<'_>) {
     let scenario = &script.scenario;
     let mut cluster_states = Vec::new();
@@ -64,7 +64,7 @@ pub(super) fn execute_initial_statements(run: &mut Run, script: &Script, out: Ev
 /// The node's weight in hundredths, as set by untimed `weight` statements.
 pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &str) -> u32 {
     let qualified_name = full_name(scenario, cluster, short_name);
-    let mut weight = 100;
+    let mut weight = 100; // A weight of 1.0.
     for statement in &scenario.statements {
         if let (When::Start, Command::Weight { nodes: names, weight: new_weight }) =
             (&statement.when, &statement.command)
@@ -99,6 +99,7 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     assert!(added == node, "the world and the node table must assign the same node ID");
     run.apply_clock_overrides(node);
     let is_data_node = run.nodes.data_nodes().any(|other| other == node);
+    // `Command::Node` sets processing costs and network card bandwidth.
     for statement in &scenario.statements {
         if let (When::Start, Command::Node(names, change)) = (&statement.when, &statement.command)
             && (names.is_empty() && is_data_node
@@ -206,6 +207,7 @@ impl BuildContext for ClusterBuilder<'_> {
         self.script.key_cache.placement_input(&self.script.scenario, self.cluster)
     }
 
+    /// Assigns an ID to a new node. `install` then adds the node to the world.
     fn register_node(&mut self, short_name: &str, role: Role) -> NodeId {
         let node = self.run.nodes.add(self.cluster, short_name, role);
         let nodes = &self.run.nodes;
@@ -229,7 +231,8 @@ impl BuildContext for ClusterBuilder<'_> {
         self.run.world.request(node, request, self.out);
     }
 
-    /// Queues an expensive request, which is prepared in slices and delivered before other events.
+    /// Queues a request that needs expensive preparation. That work is done a little at a time,
+    /// and the request is then delivered before any other event.
     fn request_after_precompute(&mut self, node: NodeId, request: Request) {
         self.run.defer_request(node, request);
     }

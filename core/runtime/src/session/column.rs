@@ -43,7 +43,7 @@ pub struct QueryCostView {
     pub share: u32,
     /// Bytes read before and after the split.
     pub bytes_read: (u64, u64),
-    /// Indexes of the groups read after the split, not counting the unsplit layout.
+    /// The groups read after the split, as indexes into `ColumnLayoutView::groups[1..]`.
     pub groups: Vec<u32>,
 }
 
@@ -53,6 +53,7 @@ pub fn tables(script: &Script) -> Vec<ColumnLayoutView> {
 }
 
 fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
+    // After the split, columns that the scenario assigns to no group form one more group.
     let (before, after) = (spec.table.unpartitioned(), spec.groups_with_remainder());
     let names = |columns: &[usize]| -> Vec<String> {
         columns.iter().filter_map(|index| spec.column_names.get(*index).cloned()).collect()

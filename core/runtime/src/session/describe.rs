@@ -1,4 +1,7 @@
 //! Formats trace events for display.
+//!
+//! `SimEventKind::Traced` wraps an event that a node or the scenario reported; the simulator
+//! generates the other kinds. `Number::fraction` takes millionths and formats as a percentage.
 
 use super::view_model::{EventCategory, EventView, TimelineLane};
 use crate::client::display;
@@ -46,6 +49,7 @@ pub fn event_view(event: &Event<Process>, nodes: &NodeTable) -> EventView {
         lane,
         category: category(event),
         kind,
+        // Keeps right-to-left text, such as a Hebrew key, from reordering adjacent numbers.
         text: isolate_rtl(text),
     }
 }

@@ -13,7 +13,8 @@ const RUN_EXTENSION: Duration = Duration::seconds(5);
 
 #[must_use]
 pub fn with_seed(text: &str, seed: u64) -> String {
-    apply_edit(text, &Edit::Seed(seed), Time::ZERO)
+    let unused_run_end = Time::ZERO;
+    apply_edit(text, &Edit::Seed(seed), unused_run_end)
 }
 
 impl Session {
@@ -28,19 +29,20 @@ impl Session {
         self.edit(&text);
     }
 
-    /// The fault list of the scenario's `nemesis_faults` (random fault injection) statement, if any.
+    /// The fault list of the scenario's `nemesis` (random fault injection) statement, if any.
     #[must_use]
     pub fn nemesis_faults(&self) -> Option<String> {
         rewrite::nemesis_faults(&self.text)
     }
 
-    /// The numeric value of `option_value` in the first `keyword` statement that sets it.
+    /// The number before `option` in the first `keyword` statement that has one. In `raft 3 nodes`,
+    /// the keyword is `raft` and the option `nodes` has the value 3.
     #[must_use]
-    pub fn option_value(&self, keyword: &str, option_value: &str) -> Option<u32> {
-        rewrite::option_value(&self.text, keyword, option_value)
+    pub fn option_value(&self, keyword: &str, option: &str) -> Option<u32> {
+        rewrite::option_value(&self.text, keyword, option)
     }
 
-    /// The column that the scenario loads from `file`.
+    /// The column of the data file `file` from which a `load` statement takes its keys.
     #[must_use]
     pub fn requested_column(&self, file: &str) -> Option<String> {
         self.script.scenario.loads.iter().find_map(|load| match &load.source {

@@ -111,6 +111,7 @@ impl Session {
         let to_view = |step: ExplanationStep| {
             let event = trace_view.trace.get(step.seq)?;
             Some(EventView {
+                // Keep right-to-left text, as in a key, from reordering the numbers next to it.
                 text: isolate_rtl(step.text),
                 ..describe::event_view(event, trace_view.nodes)
             })
@@ -138,6 +139,8 @@ impl Session {
         for verdict in self.verdicts().into_iter().filter(|verdict| !verdict.is_untested()) {
             if let (Some(_), Some(at)) = (verdict.holds, verdict.at) {
                 let outcome = verdict.outcome();
+                // The marker links to the first trace event that supports the verdict.
+                // `is_recovery` applies only to fault markers, such as a restart.
                 let seq = verdict.evidence.first().copied();
                 lanes.verdicts.push((
                     MarkerView { at, seq, text: verdict.text, is_recovery: false },

@@ -3,6 +3,9 @@
 //! A node's full name may have a cluster prefix, as in `a.n1`; its *short name* is `n1`. The name
 //! `leader` stands for the current leaders, optionally of one cluster (`a.leader`) or replica group
 //! (`g1.leader`). `run.world` is the simulator, and `out` collects trace events.
+//!
+//! One name may stand for several nodes: it may name a set of nodes, a rack or a region, and a
+//! short name matches in every cluster. A *lab* is one kind of simulated system, such as Raft.
 
 mod fault;
 mod network;
@@ -48,6 +51,8 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             // counts as one.
             run.checker.record_fault(run.world.now());
         }),
+        // `Tear` makes the next crash tear in-flight writes. `Disk` and `Node` change the simulated
+        // hardware: the disk, or processing costs and network card bandwidth.
         Command::Pause(names)
         | Command::Resume(names)
         | Command::Wipe(names)
@@ -69,6 +74,8 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             };
             change_topology(run, script, names, join, out);
         }
+        // Labs differ in whether the node or its cluster handles `Leave` and `Weight`, so both are
+        // told.
         Command::Leave(names) => {
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
                 send_admin_command(run, node, &AdminCommand::Leave, out);
@@ -155,6 +162,7 @@ impl NameResolver<'_> {
     }
 
     fn nodes_named(&self, run: &Run, name: &str) -> Vec<NodeId> {
+        // The qualifier is the `a` of `a.leader`, empty for `leader`, and `None` for other names.
         let Some(cluster_name) = leader_qualifier(name) else { return run.nodes.resolve(name) };
         if group_of_leader(self.scenario, name).is_some() {
             return run
@@ -267,9 +275,9 @@ fn explain(
     }
 }
 
-/// Resolves `leader` to the highest-term leader of each cluster. `restart` and `resume` reuse the
-/// previous resolution: after `crash leader`, `restart leader` means the crashed node rather than
-/// its successor.
+/// Resolves `leader` to each cluster's node with the highest `leader_rank`: the term in which it
+/// leads or, with several Raft groups, how many it leads. `restart` and `resume` reuse the previous
+/// resolution: after `crash leader`, `restart leader` means the crashed node, not its successor.
 fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
     let is_recovery = matches!(command, Command::Restart(_) | Command::Resume(_));
     for name in
@@ -281,9 +289,9 @@ fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec
         }
         let mut best: BTreeMap<usize, (u32, NodeId)> = BTreeMap::new();
         for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
-            if let Some(term) = run.world.machine(node).and_then(|process| process.leader_rank()) {
-                let best = best.entry(entry.cluster).or_insert_with(|| (term, node));
-                *best = (*best).max((term, node));
+            if let Some(rank) = run.world.machine(node).and_then(|process| process.leader_rank()) {
+                let best = best.entry(entry.cluster).or_insert_with(|| (rank, node));
+                *best = (*best).max((rank, node));
             }
         }
         run.resolved_leaders = best.into_iter().map(|(_, (_, node))| node).collect();
@@ -419,6 +427,7 @@ pub(super) fn start_traffic(
     let mut file_keys = sample_file_keys(scenario, &script.files);
     let keys = match file_keys.is_empty() {
         true => {
+            // `with_interned` only saves memory, by sharing the preloaded keys' allocations.
             KeyGenerator::new(pattern, count, spec.distribution).with_interned(&run.loaded_keys)
         }
         false => {
@@ -426,9 +435,10 @@ pub(super) fn start_traffic(
             KeyGenerator::from_list(file_keys, pattern, spec.distribution)
         }
     };
+    // About 35 years, which is small enough to add to a time without overflow.
+    const MAX_INTERVAL_MICROS: u128 = 1 << 50;
     // Mean interval per client in microseconds. The rate is in millionths of an operation per
     // second, hence the factor of 10^6 * 10^6.
-    const MAX_INTERVAL_MICROS: u128 = 1 << 50;
     let interval = match spec.think_time {
         Some(think_time) => u128::from(think_time.0),
         None => {
@@ -441,13 +451,14 @@ pub(super) fn start_traffic(
         if targets_other_cluster || !cluster_spec.lab_spec.lab().has_clients {
             continue;
         }
-        for number in 0..spec.clients {
-            let short_name = format!("{}{}", spec.name, number + 1);
+        for client_index in 0..spec.clients {
+            let short_name = format!("{}{}", spec.name, client_index + 1);
             let Some(node) = ensure_client(run, script, cluster, &short_name, out) else {
                 continue;
             };
             let workload = Workload {
                 mean_interval: Duration(interval.min(MAX_INTERVAL_MICROS) as u64),
+                // The share of each kind of operation, in parts per million.
                 get_ppm: spec.gets,
                 put_ppm: spec.puts,
                 append_ppm: spec.appends,
@@ -458,7 +469,7 @@ pub(super) fn start_traffic(
                 value_bytes: spec.value_bytes.unwrap_or(DEFAULT_VALUE_BYTES),
                 has_explicit_value_size: spec.value_bytes.is_some(),
                 closed_loop: spec.think_time.is_some(),
-                client_slot: (number, spec.clients),
+                client_slot: (client_index, spec.clients),
             };
             send_admin_command(run, node, &AdminCommand::SetWorkload(Some(Rc::new(workload))), out);
         }

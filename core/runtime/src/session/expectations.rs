@@ -46,6 +46,8 @@ impl ResolvedInvariant {
         })
     }
 
+    /// The state to check in each targeted cluster. `source.monitors` holds each cluster's
+    /// lab-specific invariant state, and is unrelated to the temporal monitors below.
     fn inputs<'s>(&self, source: &MetricSource<'s>) -> impl Iterator<Item = ErasedCheckInput<'s>> {
         let (monitors, metrics, scenario) = (source.monitors, source.metrics, source.scenario);
         self.cluster_ids.iter().filter_map(move |index| {
@@ -131,7 +133,7 @@ impl ExpectationChecker {
         {
             if matches!(monitor.operator(), TemporalOperator::Eventually(Some(_))) {
                 let result = evaluate(&source, &expectation.assertion, resolved.as_ref());
-                monitor.observe(source.now, 0, result != Some(false));
+                monitor.observe(source.now, /* seq */ 0, result != Some(false));
             }
         }
     }
@@ -307,6 +309,7 @@ impl ExpectationChecker {
                 }
                 let (labs, assertion) = (source.scenario.labs, &expectation.assertion);
                 let description = keyword_description(labs, assertion);
+                // The reason without its leading measurement; set only for a plain decided verdict.
                 let mut short_reason = None;
                 let reason = match (monitor.operator(), decision) {
                     _ if let Some(cause) = vacuous => {
@@ -366,6 +369,7 @@ impl ExpectationChecker {
                     at: decision.map(|decision| decision.at),
                     evidence,
                     basis: match holds_now {
+                        // The metric or invariant is undefined in this scenario.
                         None if no_samples_reason.is_none() => VerdictBasis::Missing,
                         _ if vacuous.is_some() => VerdictBasis::Vacuous,
                         _ if holds.is_none() && truncated.is_some() => VerdictBasis::Truncated,
@@ -420,6 +424,7 @@ fn evaluate(
                 Comparison::NotEqual => number != other,
                 Comparison::AtLeast => number >= other,
                 Comparison::Greater => number > other,
+                // Always paired with `Expected::Range`, which is handled below.
                 Comparison::InRange => false,
             };
             Some(match expected {

@@ -17,11 +17,13 @@ pub(super) struct FaultTracker {
     /// Crashed, halted or paused nodes.
     down_nodes: Vec<NodeId>,
     partitioned: bool,
-    /// Maps `(node, is_disk)` to the baseline and current severity of its CPU or disk.
+    /// Maps `(node, is_disk)` to the `(baseline, current)` severity of the node's disk or, if
+    /// `is_disk` is false, of its CPU and NIC.
     node_severities: BTreeMap<(NodeId, bool), (u32, u32)>,
     /// Number of link rules at time zero.
     initial_rules: u32,
-    /// One representative link per later rule, with its baseline severity and current profile.
+    /// For each rule added after time zero, one `(from, to)` link that it matches, with the link's
+    /// baseline severity and current settings.
     links: BTreeMap<(NodeId, NodeId), (u32, LinkProfile)>,
     pub(super) intervals: Vec<FaultInterval>,
 }
@@ -49,6 +51,7 @@ impl FaultTracker {
             | Fault::DiskChanged { before: previous, after: current }
                 if now > Time::ZERO =>
             {
+                // `previous` and `current` wrap the severity scores before and after the change.
                 let key = (node, matches!(fault, Fault::DiskChanged { .. }));
                 let baseline =
                     self.node_severities.get(&key).map_or(previous.0, |(baseline, _)| *baseline);
@@ -76,6 +79,7 @@ impl FaultTracker {
             Some((from, nodes().find(|to| *to != from && rule.to.contains(*to))?))
         });
         if let Some((from, to)) = sample.filter(|sample| !self.links.contains_key(sample)) {
+            // The link under the initial rules, and under all rules that precede the new one.
             let [baseline, current] = [self.initial_rules, rule_index]
                 .map(|rule_count| network.profile_under_first_rules(rule_count, from, to));
             self.links.insert((from, to), (baseline.severity(), current));

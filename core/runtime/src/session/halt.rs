@@ -18,7 +18,8 @@ impl Session {
         self.halted_at().is_some_and(|halt| self.now().0 + 1 >= halt.0)
     }
 
-    /// Disables the time limit until the next edit and resumes a seek to a time beyond the halt.
+    /// Disables the time limit until the scenario is edited. If the halt cut a seek short, that
+    /// seek resumes.
     pub fn lift_time_limit(&mut self) {
         self.timeline.lift_time_limit();
         self.pending_seek = self.seek_beyond_halt.take().or(self.pending_seek);

@@ -6,7 +6,8 @@
 //!
 //! Generating and placing a million keys takes longer than a UI frame, so the cache is built
 //! incrementally, and entries unaffected by an edit are reused.
-//! Progress is counted in *work units*, each about one visit to a node, ring point or table slot.
+//! Progress is counted in *work units*, an estimate of CPU time: one unit is about the cost of
+//! examining one node, ring token or lookup table entry while placing a key.
 
 use super::build::initial_weight;
 use super::key_source::{Files, KeyCollector, loads_of};
@@ -18,12 +19,12 @@ use shardlab_placement::Strategy;
 use shardlab_placement::job::{InitialPlacement, PlacementInput, PlacementJob};
 use shardlab_placement::keys::KeySet;
 
-/// A cache that needs more work units than this is built incrementally.
+/// The most work units to spend in one blocking call; a larger cache is built incrementally.
 const MAX_BLOCKING_WORK: u64 = 1_200_000;
 /// Work units to generate one key.
 const COST_PER_KEY: u64 = 8;
 
-/// Node names and weights in hundredths.
+/// Each node's name and relative capacity, where 100 means a weight of 1.
 pub type WeightedNodes = Vec<(Rc<str>, u32)>;
 
 #[derive(Clone, Debug, Default)]
@@ -31,7 +32,9 @@ pub struct KeyCache {
     /// The input files from which the cached keys were loaded.
     files: Rc<Files>,
     complete: bool,
+    /// Each list of `load` statements with the keys that it produces.
     key_sets: Vec<(Vec<LoadSpec>, Rc<KeySet>)>,
+    /// The inputs of each placement and its result: who owns each key before any topology change.
     placements: Vec<(Strategy, WeightedNodes, Rc<KeySet>, Rc<InitialPlacement>)>,
 }
 
@@ -98,7 +101,7 @@ fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {
     match &load.source {
         LoadSource::Pattern(_) => u64::from(load.count),
         LoadSource::List(keys) => keys.len() as u64,
-        // Assume 12 bytes per row.
+        // A file has one key per row; assume 12 bytes per row.
         LoadSource::File { name, .. } => files.get(name).map_or(0, |file| file.len() as u64 / 12),
     }
 }
@@ -112,7 +115,7 @@ pub struct Progress {
     pub total: u64,
     /// Number of clusters whose keys are placed.
     pub clusters_done: usize,
-    /// Whether the next cluster's keys are generated and now being placed.
+    /// False while the current cluster's keys are being generated, true while they are placed.
     pub is_placing_keys: bool,
 }
 
@@ -121,7 +124,7 @@ pub struct KeyCacheBuilder {
     key_cache: KeyCache,
     previous: KeyCache,
     key_set_builder: KeyCollector,
-    /// Index into `precomputed_clusters`.
+    /// The cluster being built, as a position in `precomputed_clusters`.
     next_cluster: usize,
     /// The placement in progress for that cluster.
     current_job: Option<(PlacementJob, WeightedNodes)>,

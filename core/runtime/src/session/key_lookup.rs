@@ -34,6 +34,7 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
             .and_then(|it| it.locate_key(&run.world, &run.nodes, index, key));
         let Some(KeyLocation { position, steps, owners: mut names }) = found else { continue };
         let owner = if names.is_empty() { String::new() } else { names.remove(0) };
+        // An unnamed cluster is labeled with the keyword that declares it, such as `ring`.
         let keyword = spec.lab_spec.capabilities().keyword(&spec.common);
         let system = if spec.name.is_empty() { String::from(keyword) } else { spec.name.clone() };
         views.push(KeyLookupView {

@@ -23,6 +23,7 @@ pub const MAX_FILE_KEYS: usize = 2_000_000;
 /// Tells the streaming `ColumnReader` that no more input follows.
 const IS_LAST_CHUNK: bool = true;
 
+/// All keys of one load, in order. A pattern such as `user:{n}` yields one key per number.
 pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
     let (mut pattern, mut listed, mut lines) = (None, [].iter(), None);
     match &load.source {
@@ -217,7 +218,7 @@ pub fn node_location(scenario: &Scenario, short_name: &str, full_name: &str) -> 
     location
 }
 
-/// Length of the file prefix searched for a column.
+/// Length of the file prefix in which `lacks_column` looks for a first value of the column.
 const PROBE_BYTES: usize = 65_536;
 
 #[must_use]

@@ -5,7 +5,12 @@
 //! are computed into the *key cache*. A `Script` is a scenario with its schedule and input files.
 //!
 //! Startup has two phases: `cache_builder` fills the key cache, then the timeline preloads disks
-//! and boots nodes (`is_starting`). The `budget` limits the wall-clock time of a single event.
+//! and boots nodes (`is_starting`). The `budget` limits the wall-clock time of a single event; the
+//! run *halts* just before an event that exceeds it, until the user chooses to continue.
+//!
+//! A *precomputed* cluster only analyzes key placement, all of it in the first phase.
+//! `Progress::clusters_done` counts those whose keys are placed. `revision` is a change counter
+//! that tells the UI to redraw.
 
 use super::Session;
 use super::key_cache::{KeyCache, KeyCacheBuilder, Progress};
@@ -213,7 +218,8 @@ impl Session {
         // Return to where the user wanted to be, even if a halt kept the old run from getting
         // there.
         let now = self.seek_beyond_halt.unwrap_or(self.seek_target());
-        // The old run is reusable only if it had started and the new keys are ready.
+        // Keep the old run up to the time at which the two scripts start to differ. It is reusable
+        // only if it had started and the new keys are ready.
         match self
             .script
             .divergence_time(&script)

@@ -2,8 +2,8 @@
 //!
 //! In `moved(a)`, `moved` is the metric's *keyword* and `a` its *subject*: a cluster, node, table
 //! or other named object. Each cluster belongs to a *lab*, a kind of system that may define metrics
-//! of its own. A *precomputed* lab, or placement analysis, assigns keys to nodes without simulating
-//! machines. A cluster's `ledger` tracks which nodes hold each key.
+//! of its own. A *placement analysis* (`precomputes_placement`) is a lab that assigns keys to nodes
+//! without simulating machines. A cluster's `ledger` tracks which nodes hold each key.
 
 use super::view_model::Role;
 use crate::client;
@@ -131,7 +131,7 @@ impl MetricSource<'_> {
         };
         // Hot path: called on every metric change, so avoid allocating.
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
-        // A metric of reads is undefined without reads; `total` is the histogram's sample count.
+        // A metric of reads is undefined without reads.
         if client::metrics::is_read_metric(keyword)
             && per_cluster.iter().all(|m| m.client.read_latency.sample_count() == 0)
         {
@@ -179,7 +179,7 @@ impl MetricSource<'_> {
         .or_else(|| self.cluster_metric(keyword, clusters, per_cluster))
     }
 
-    /// Operations pending past the cluster's timeout, plus those queued behind them.
+    /// Number of operations pending past the client's timeout, plus those queued behind them.
     pub(super) fn overdue_op_count(&self, cluster: usize) -> u64 {
         let queued =
             |client| self.world.machine(client).map_or(0, |process| process.queued_count());
@@ -289,7 +289,7 @@ impl MetricSource<'_> {
         Some(Number::bytes(bytes))
     }
 
-    /// A metric summed over all nodes that `name` matches.
+    /// A metric over all nodes that `name` matches: the peak of queues and utilization, else the sum.
     fn node_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let nodes = self.nodes.resolve(name);
         if nodes.is_empty() {

@@ -3,6 +3,9 @@
 //! A session holds two simulation instances: `view` is at the playback position, and the frontier
 //! is at the furthest time simulated so far. A metric's subject is the cluster or table that it is
 //! restricted to, such as `b` in `moved(b)`.
+//!
+//! Metric values are fixed-point numbers, in millionths of a base unit such as a second or a byte.
+//! Times and latency sums are in microseconds.
 
 use super::metric_source;
 use super::run::Run;
@@ -35,7 +38,7 @@ impl Session {
         self.collect_metrics(&self.view)
     }
 
-    /// All metrics at the frontier.
+    /// All metrics at the frontier. They are final only once the simulation has reached its end.
     #[must_use]
     pub fn final_metrics(&self) -> Vec<MetricView> {
         self.collect_metrics(self.timeline.frontier())
@@ -47,8 +50,9 @@ impl Session {
         let is_multi_cluster = scenario.cluster_names().count() > 1;
         let mut views = Vec::new();
         for (keyword, description) in scenario::keywords::metrics(scenario.labs) {
-            // These are hidden from the list, but a scenario can still refer to them. A whole
-            // cluster's `share` is always 100%, and the queue metrics would clutter every scenario.
+            // These are hidden from the list, but a scenario can still refer to them. `share`, the
+            // fraction of a cluster's keys, is informative only for a single node, and the queue
+            // metrics would clutter every scenario.
             if matches!(keyword, "share" | "disk-queue" | "nic-queue") {
                 continue;
             }
@@ -72,7 +76,8 @@ impl Session {
                 continue;
             }
             for (index, spec) in scenario.clusters.iter().enumerate() {
-                // Labs that store no keys report only their own metrics.
+                // The generic key-value metrics do not apply to a lab (a kind of cluster) that
+                // stores no keys, so it reports only the metrics that it declares.
                 if !spec.lab_spec.lab().holds_keys && !scenario.has_metric(index, keyword) {
                     continue;
                 }
@@ -169,7 +174,7 @@ impl Session {
         Some(SeriesView { name: String::from(name), unit, bucket_width, values, expected_range })
     }
 
-    /// The range that an expectation allows for a duration metric, in microseconds.
+    /// The range that the scenario's `expect` line allows for a duration metric, in microseconds.
     #[must_use]
     pub fn expected_duration_range(
         &self,
@@ -179,7 +184,8 @@ impl Session {
         self.expected_range(keyword, subject).map(|(low, high)| (low * 1e6, high * 1e6))
     }
 
-    /// The range that an expectation allows for a metric, in the unit of its series.
+    /// The `(low, high)` range that an `expect` line allows for a metric: in MB for `moved-bytes`,
+    /// in ms for `latency`, and otherwise in the base unit, such as seconds.
     fn expected_range(&self, keyword: &str, subject: Option<&str>) -> Option<(f64, f64)> {
         // Bounds are in millionths of the base unit; these two series are in MB and ms.
         let scale = match keyword {

@@ -9,8 +9,9 @@
 //! wall-clock time for which one event may block the UI; a run *halts* before an event that exceeds
 //! it. Types named `...View` are read-only data for the UI, unrelated to the field `view`.
 //!
-//! Invariant: a session has no UI dependency and no callback except the execution budget's clock.
-//! `Session::revision` increases whenever a view model may have changed.
+//! Invariant: a session does not depend on the UI, and calls into it only to check the execution
+//! budget. The UI instead polls `Session::revision`, which increases whenever a `...View` may have
+//! changed.
 
 mod before_after;
 pub mod benchmark;
@@ -101,7 +102,7 @@ pub struct Session {
     checked_histories: Option<Rc<Vec<CheckedHistory>>>,
     /// The linearizability check in progress.
     history_checker: Option<history::HistoryChecker>,
-    /// Whether the UI has requested the check.
+    /// Whether the UI has requested the linearizability check.
     history_requested: bool,
     /// Whether long work is split up so that the UI can render in between.
     incremental: bool,
@@ -149,6 +150,7 @@ impl Session {
         &self.text
     }
 
+    /// Whether the scenario has `caption` statements, which narrate the run during playback.
     #[must_use]
     pub fn has_captions(&self) -> bool {
         self.scenario()
@@ -166,6 +168,7 @@ impl Session {
         })
     }
 
+    /// The source as reprinted from the parsed scenario, in the standard format.
     #[must_use]
     pub fn canonical_text(&self) -> String {
         scenario::print(&self.script.scenario)
@@ -251,7 +254,8 @@ impl Session {
         snapshot::snapshot(&self.view, &self.script)
     }
 
-    /// In-flight messages without payloads. Cheaper than `snapshot` when there are many.
+    /// The messages in flight at the playback position, without their payloads. Cheaper than
+    /// `snapshot` when there are many.
     #[must_use]
     pub fn message_paths(&self) -> Vec<MessagePathView> {
         snapshot::message_paths(&self.view)
@@ -307,13 +311,13 @@ impl Session {
             .map(move |cluster| ClusterView::new(world, nodes, cluster))
     }
 
-    /// Up to `limit` keys with their replicas, sampled evenly in ring order.
+    /// Up to `limit` keys with their replicas, sampled evenly in hash order.
     #[must_use]
     pub fn sample_keys(&self, cluster: u32, limit: usize) -> Vec<RingKeyView> {
         snapshot::sample_keys(&self.view, cluster as usize, limit)
     }
 
-    /// Key counts in `buckets` equal arcs of the ring.
+    /// Key counts in `buckets` equal arcs of the hash ring.
     #[must_use]
     pub fn keys_per_arc(&self, cluster: u32, buckets: usize) -> Vec<u32> {
         let metrics = self.view.metrics.clusters().get(cluster as usize);

@@ -27,14 +27,15 @@ pub(super) fn resolve_prefix<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usi
 }
 
 impl Session {
-    /// The next unused node name in one cluster or all: `n6` after `n5`. Skips nodes scheduled to
-    /// join later.
+    /// The next unused node name, such as `n6` after `n5`, in the cluster with index `target` or,
+    /// for `None`, across all clusters. Names of nodes scheduled to join later count as used.
     #[must_use]
     pub fn next_node_name(&self, target: Option<usize>) -> String {
         let scenario = self.scenario();
         let is_target = |cluster: usize| target.is_none_or(|target| target == cluster);
         let number = |short_name: &str| short_name.strip_prefix('n')?.parse::<u32>().ok();
         let mut highest = 0;
+        // `nodes` is a cluster's initial node count; those nodes are named from `n1` upward.
         for (_, spec) in scenario.clusters.iter().enumerate().filter(|(index, _)| is_target(*index))
         {
             highest = highest.max(spec.lab_spec.capabilities().nodes(&spec.common));

@@ -4,14 +4,15 @@
 //! the trace and checkpoints; `view` replays from those checkpoints to the playback position.
 //!
 //! In *incremental* mode, long computations are split up so that the UI can render in between.
-//! *Work* measures the computation within events, such as ring points examined. A `ExtendLimit`
+//! *Work* measures the computation within events, such as ring points examined. An `ExtendLimit`
 //! bounds one call, and the next call continues from there.
 //!
-//! Separately, each event has a time limit. A run *halts* before an event that exceeds it, and
-//! playback cannot pass that point until the user lifts the limit.
+//! Separately, each event has a limit on its computing time. A run *halts* before an event that
+//! exceeds it, and playback cannot pass that point until the user lifts the limit.
 //!
-//! `world.seq()` is the number of events so far. `advance_history_check` continues the
-//! linearizability check of a finished run.
+//! `world.next_event_seq()` equals the number of events so far. `is_starting` means that the
+//! clusters are still being set up. `advance_history_check` continues the linearizability check of
+//! a finished run.
 
 use super::timeline::ExtendLimit;
 use super::{Session, Truncation};
@@ -62,7 +63,7 @@ impl Session {
         self.timeline.frontier().truncation
     }
 
-    /// Increases whenever a view model may have changed.
+    /// Increases whenever the data that the UI displays may have changed.
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision
@@ -70,7 +71,7 @@ impl Session {
 
     /// Advances playback. A pending seek to a later time takes precedence.
     pub fn advance(&mut self, duration: Duration) {
-        // Playback waits until the scenario's keys are cached and the clusters are set up.
+        // Playback waits until the scenario's keys are generated and the clusters are set up.
         if self.cache_builder.is_none() && !self.is_starting() {
             self.replay_to((self.now() + duration).max(self.seek_target()));
         }
@@ -93,9 +94,9 @@ impl Session {
             self.pending_seek = Some(target);
             return;
         }
-        // Remember a target beyond the halt, so that lifting the time limit resumes the seek. Such
-        // a seek is clamped below and may stay pending; the call that continues it passes the
-        // clamped target, which must not erase the remembered one.
+        // Remember a target beyond the halt, so that lifting the time limit resumes the seek.
+        // The target is then clamped to just before the halt and may become `pending_seek`. A call
+        // that merely continues that pending seek must leave the remembered target alone.
         if self.pending_seek != Some(target) || self.halted_at().is_some_and(|halt| halt <= target)
         {
             self.seek_beyond_halt =
@@ -108,7 +109,7 @@ impl Session {
         };
         let budget = self.seek_budget();
         let is_computed = self.timeline.extend_to(&self.script, target, budget);
-        // An event over the time limit is interrupted, so its partial effects must be undone.
+        // If an event exceeded the time limit, this undoes its partial effects and seeks again.
         if self.roll_back_interrupted(target) {
             return;
         }
@@ -153,7 +154,7 @@ impl Session {
 
     /// Moves to just after the next event.
     pub fn step_event(&mut self) {
-        self.step_until(|_| true);
+        self.step_until(/* should_stop */ |_| true);
     }
 
     /// Moves to just after the next message is delivered or lost.

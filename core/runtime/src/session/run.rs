@@ -64,7 +64,7 @@ const MAX_CASCADE: u32 = 64;
 
 /// Limit on the work units that placement analyses may spend in one run. See `Run::work`.
 pub const MAX_PLACEMENT_COST: u64 = crate::scenario::MAX_PLACEMENT_COST;
-/// Work units per step, chosen to take less than a frame.
+/// Work units of request preparation per call to `Run::step`, chosen to take less than a frame.
 const WORK_PER_STEP: u64 = 250_000;
 /// Work units that take about as long as one event.
 const WORK_PER_EVENT: u64 = 64;
@@ -87,7 +87,7 @@ impl Truncation {
         match self.hit_work_limit {
             true => format!(
                 "The run was truncated at {at}, after {events} events: placement analyses are \
-                 limited to {MAX_PLACEMENT_COST} steps in total."
+                 limited to {MAX_PLACEMENT_COST} work units in total."
             ),
             false => format!(
                 "The run was truncated at {at}, after {events} events: the limit is {EVENTS_MAX} \
@@ -143,9 +143,9 @@ pub struct Run {
     /// Requests awaiting incremental preparation. The first is in progress.
     deferred_requests: VecDeque<(NodeId, Request)>,
     placement_work: u64,
-    /// Work spent on SQL rows. They are counted by `Script::budget`, the real-time limit per event
-    /// that only interactive sessions have. Affects only how the computation is sliced into frames,
-    /// never its results.
+    /// Work units spent on SQL rows. Only interactive sessions count rows, as a by-product of their
+    /// wall-clock limit per event (`Script::event_time_budget`). Affects only how the computation
+    /// is sliced into frames, never its results.
     row_work: u64,
 }
 
@@ -406,13 +406,13 @@ impl Run {
         u64::from(self.world.next_event_seq()) + self.work() / WORK_PER_EVENT
     }
 
-    /// Whether a machine is preparing a request. Simulated time does not advance meanwhile.
+    /// Whether a node is preparing a request. Simulated time does not advance meanwhile.
     #[must_use]
     pub fn is_preparing_request(&self) -> bool {
         !self.deferred_requests.is_empty()
     }
 
-    /// Returns `(done, total)` for the request being prepared.
+    /// For the request being prepared, the number of keys placed so far and the total to place.
     #[must_use]
     pub fn prepare_progress(&self) -> Option<(usize, usize)> {
         let (node, _) = self.deferred_requests.front()?;
@@ -529,7 +529,8 @@ impl Run {
         }
     }
 
-    /// Updates expectations and fires triggers for `out[index]`.
+    /// Updates expectations and fires triggers for `out[index]`. `violated` says that a monitor
+    /// found an invariant violation at that event.
     #[inline(never)]
     fn check_and_trigger(
         &mut self,
@@ -546,6 +547,8 @@ impl Run {
                 self.caption = Some((now, text.clone()));
             }
             SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Stopped)) => stop = true,
+            // A node's boot is traced as a `Fault` but is not one. The checker needs the time of
+            // the last fault because `eventually` expectations measure their deadline from it.
             SimEventKind::Fault(fault) if *fault != Fault::Started => {
                 self.checker.record_fault(now);
             }
@@ -605,6 +608,7 @@ impl Run {
     }
 
     /// Marks the triggers that match an event as fired and returns their pending executions.
+    /// `event_trigger` holds the keyword by which a `when` statement names the event, and its node.
     fn fire_triggers(
         &mut self,
         script: &Script,

@@ -19,8 +19,9 @@ pub struct ScheduledStatement {
 
 /// A triggered statement whose delay has not elapsed.
 ///
-/// A run continues after a scenario edit only if the list of triggers is unchanged. A trigger index
-/// therefore stays valid, whereas a statement index shifts when a line is added or removed.
+/// A run continues after a scenario edit only if the list of triggers is unchanged. This type holds
+/// a trigger index because that stays valid, whereas a statement index shifts when a line is added
+/// or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PendingTrigger {
     pub at: Time,
@@ -38,9 +39,9 @@ pub struct Script {
     pub end: Time,
     /// Input files for `load` statements.
     pub files: Rc<Files>,
-    /// Precomputed keys and their initial placements, for the placement lab.
+    /// Precomputed keys and their initial owners, for clusters that compare placement strategies.
     pub key_cache: Rc<KeyCache>,
-    /// Real-time limit per event, for interactive sessions.
+    /// Wall-clock limit on computing one event, so that the page cannot freeze. `None` is no limit.
     pub event_time_budget: BudgetRef,
 }
 
@@ -110,7 +111,8 @@ impl Script {
         self.statement(*self.triggers.get(trigger as usize)?)
     }
 
-    /// The time before which both scripts produce the same run; `None` if nothing can be reused.
+    /// The time before which both scripts produce the same run: `Time::NEVER` if they never differ,
+    /// and `None` if their setup differs, so that the run must restart.
     #[must_use]
     pub fn divergence_time(&self, other: &Self) -> Option<Time> {
         let (a, b) = (&self.scenario, &other.scenario);
@@ -157,8 +159,8 @@ impl Script {
     }
 }
 
-/// Whether the command configures the network, a disk, a node's speed or a clock. If untimed, it is
-/// applied before any node starts.
+/// Whether the command configures the network (`Link`), a disk, a node's speed (`Node`) or a clock.
+/// If untimed, it is applied before any node starts.
 #[must_use]
 pub fn is_environment_setting(command: &Command) -> bool {
     matches!(

@@ -31,6 +31,7 @@ pub struct Shrinker {
     best: Vec<String>,
     /// Maps each recovery line in `best` to the lines of the faults it undoes.
     recoveries: BTreeMap<usize, Vec<usize>>,
+    /// The text of the failing expectation, which identifies it among a run's verdicts.
     expectation: String,
     stage: Stage,
     attempts: u32,
@@ -38,7 +39,7 @@ pub struct Shrinker {
     failure_and_end_times: Option<(Time, Time)>,
     /// The failure to preserve; `None` before the first run.
     failure: Option<FailureSignature>,
-    /// The last fault-free variant run, and whether the expectation held in it.
+    /// Cache for `holds_without_faults`: the last scenario text that it ran, and the result.
     baseline: Option<(String, bool)>,
     /// Contents of the files from which the scenario loads keys.
     files: Rc<Files>,
@@ -52,6 +53,7 @@ enum Stage {
     Remove {
         size: usize,
         from: usize,
+        /// Whether this pass over the lines has removed any. Passes of size 1 repeat while they do.
         removed_any: bool,
     },
     /// Shorten the run. Of the time that follows both the failure and the last `at` statement, keep
@@ -80,7 +82,8 @@ impl Shrinker {
         let mut best: Vec<String> = Vec::new();
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             match best.last_mut().filter(|previous_line| !previous_line.contains('#')) {
-                // Join continuation lines so that a statement is removed as a unit.
+                // Join indented continuation lines, except onto a `#` comment, to remove statements
+                // whole.
                 Some(previous_line) if line.starts_with([' ', '\t']) => {
                     previous_line.push(' ');
                     previous_line.push_str(line.trim());
@@ -287,7 +290,7 @@ impl Shrinker {
             return false;
         }
         let mut session = session;
-        // This runs the session to its end.
+        // Runs the session to its end, noting whether a cluster ever lost its quorum or all nodes.
         let outage = OutageSeverity::worst_in_run(&mut session);
         let verdicts = session.verdicts();
         let is_target = |index: &usize| verdicts[*index].text == self.expectation;
@@ -340,7 +343,8 @@ fn run(mut session: Session) -> Session {
     session
 }
 
-/// The scenario without timed faults and `bug` statements, which enable deliberate bugs.
+/// The scenario without `bug` statements, which enable deliberate bugs, and without timed faults.
+/// Every timed command that is not listed below counts as a fault, even a membership change.
 fn without_faults(labs: Registry, lines: &[String]) -> String {
     let (scenario, _) = parse(labs, &join_lines(lines));
     let is_non_fault = |command: &Command| {

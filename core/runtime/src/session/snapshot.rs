@@ -2,8 +2,9 @@
 //!
 //! `run.world` is the simulator, and a cluster's `ledger` records which nodes hold each key.
 //! A `PlacementView` describes how a cluster assigns keys to its member nodes; not every kind of
-//! cluster has one. Its `activity` describes a change in progress, such as `joining n5`, its
-//! `streams` are data transfers between nodes, and `slot_runs` run-length encodes the slot owners.
+//! cluster has one. Its `activity` describes a change in progress, such as `joining n5`, and its
+//! `streams` are data transfers between nodes. Its `points` are the virtual nodes on a hash ring.
+//! For placement by fixed hash slots, `slot_runs` run-length encodes the owner of each slot.
 
 use super::run::Run;
 use super::script::Script;
@@ -38,6 +39,7 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
     let placements: Vec<Option<PlacementView>> = placements.collect();
     Snapshot {
         now: run.now(),
+        // Clusters that hold keys come first in the scenario, so `index` is the cluster's index.
         clusters: (0..)
             .zip(script.scenario.key_holding_clusters())
             .map(|(index, spec)| {
@@ -142,6 +144,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                 weight: member.map_or(DEFAULT_WEIGHT, |member| member.weight),
                 keys: usage.keys,
                 bytes: usage.bytes,
+                // The node's share of the key space, in millionths.
                 share: member.map_or(0, |member| member.share),
                 clock_error: run.world.clock(id).wall_error_micros(run.now()),
                 unsynced_writes: run.world.non_durable_writes(id) as u32,
@@ -169,6 +172,7 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
     let cost_label =
         (cost > 0 && fastest_peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
     let disk = run.world.disk(node);
+    // Combine an injected slowdown with the relative cost.
     let slowdown = u64::from(run.world.slowdown_percent(node)).saturating_mul(relative_cost) / 100;
     let write_error = run.world.last_write_error(node).map(|error| match error {
         WriteError::Full => String::from("disk full"),

@@ -2,7 +2,9 @@
 //! metrics. Loading a million replicated keys takes seconds, so the work is split into steps,
 //! between which the UI can render.
 //!
-//! Work units estimate real CPU cost; they bound how much one call of `step` does.
+//! Work units estimate real CPU cost; they bound how much one call of `step` does. `Script` holds
+//! the parsed scenario and its key files, `run.world` is the simulator, and `out` collects trace
+//! events. A *lab* is a kind of simulated system, such as Raft.
 
 use super::build::{EventBuffer, execute_initial_statements};
 use super::key_source::{LoadCursor, loads_of};
@@ -21,7 +23,7 @@ use shardlab_storage::{Batch, Item, Value};
 const MAX_SIMULATED_KEYS: usize = 1_000_000;
 /// Items per preloaded batch.
 const BATCH_SIZE: usize = 50_000;
-/// Work units to create, store or count one item.
+/// Work units for one pass over an item: creating it, storing it or adding it to the metrics.
 const COST_PER_ITEM: u64 = 64;
 /// Interactive sessions start incrementally above this much work.
 const MAX_BLOCKING_WORK: u64 = 10_000_000;
@@ -43,8 +45,8 @@ enum Stage {
     Assign { cluster: usize, cursor: LoadCursor, items: BTreeMap<NodeId, Vec<Item>> },
     /// Writing batches to disk, from this index on.
     Preload(usize),
-    /// Passing the startup events to the metrics and to the scenario's `when` statements, from
-    /// index `next_event` on. `cascade_len` counts the statements triggered so far.
+    /// Passing the startup events to the metrics and to the scenario's `when` statements (event
+    /// triggers), from index `next_event` on. `cascade_len` counts the statements triggered so far.
     Observe { next_event: usize, cascade_len: u32 },
 }
 
@@ -205,6 +207,7 @@ fn assign_keys(
             cursor.skip_load();
             continue;
         }
+        // A filler is a synthetic value of the given size; `stamp` tells such values apart.
         let value = Value::Filler { stamp: key_index as u32, bytes: loads[load_index].value_bytes };
         let item = Item::preloaded(&String::from_utf8_lossy(key), value);
         let owners = state.initial_replicas(&item.key);

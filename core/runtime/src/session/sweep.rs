@@ -37,7 +37,7 @@ pub struct SweepPoint {
 }
 
 impl ParameterSweep {
-    /// Sweeps the scenario's `vary` parameter. Empty if there is none.
+    /// Sweeps the values that the scenario's `vary` statement lists. Empty if there is none.
     #[must_use]
     pub fn new(labs: Registry, text: &str) -> Self {
         Self {
@@ -88,6 +88,7 @@ impl ParameterSweep {
         let session = self.running.get_or_insert_with(|| {
             Session::open_incremental_with_files(self.labs, text, self.files.clone())
         });
+        // Returns whether the run has finished. A sweep never rewinds, so it needs no checkpoints.
         if !session.compute_without_checkpoints(max_events) {
             return None;
         }

@@ -64,7 +64,7 @@ impl LeaderTerms {
         true
     }
 
-    /// Discards the effects of all events from sequence number `len` on.
+    /// Discards the effects of all events from the given sequence number on.
     pub(super) fn truncate(&mut self, len: u32) {
         self.0.retain(|term| term.began.seq < len);
         for term in &mut self.0 {

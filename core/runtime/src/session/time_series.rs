@@ -146,8 +146,9 @@ impl ClusterLatency {
         match event {
             ClientEvent::Invoked(invocation) => {
                 let scheduled_at = Time(now.0.saturating_sub(invocation.queue_time.0));
+                let retried = false;
                 self.pending
-                    .insert((client, invocation.op), (scheduled_at, invocation.kind, false));
+                    .insert((client, invocation.op), (scheduled_at, invocation.kind, retried));
                 None
             }
             ClientEvent::Completed { op, outcome } => {
@@ -160,6 +161,7 @@ impl ClusterLatency {
                     u64::from(retried && matches!(attempt, AttemptOutcome::Succeeded(_)));
                 self.record_outcome(now, bucket, attempt)
             }
+            // The client never sent the operation, for example because its queue was full.
             ClientEvent::Rejected { .. } => {
                 self.record_outcome(now, bucket, AttemptOutcome::Failed)
             }
@@ -176,7 +178,7 @@ impl ClusterLatency {
     /// Returns `timeout` if retries put p99 just above it. p99 then reflects client configuration
     /// rather than server speed.
     fn dominant_timeout(&self, timeout: Duration) -> Option<Duration> {
-        let p99 = self.overall.quantile(990);
+        let p99 = self.overall.quantile(/* per mille */ 990);
         let is_near_timeout =
             p99 >= timeout && p99.0 <= timeout.0.saturating_add(timeout.0 / TIMEOUT_MARGIN_DIVISOR);
         // Retries can determine p99 only if at least 1% of the operations needed one.
@@ -192,10 +194,10 @@ impl Session {
     /// That is the case if any of these holds:
     ///
     /// - It has a parameter sweep (`vary`).
-    /// - One of its labs asks for metrics to be shown first.
-    /// - It has several key-holding clusters (`key_holding_clusters`), and more of them than captions. They must
-    ///   also yield something to compare: either they receive traffic, or they all only compute key
-    ///   placement before the run (`precomputes_placement`).
+    /// - One of its labs (the kinds of simulated system) asks for metrics to be shown first.
+    /// - It has several key-value clusters, and more of them than captions, which are the lines of
+    ///   narration. The clusters must also yield something to compare: either they receive traffic,
+    ///   or they all only compute which node each key belongs to (`precomputes_placement`).
     #[must_use]
     pub fn is_comparison(&self) -> bool {
         let scenario = &self.script.scenario;

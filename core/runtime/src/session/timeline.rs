@@ -8,6 +8,9 @@
 //! on a single event, which keeps the page from freezing; exceeding it *halts* the run.
 //!
 //! A `Script` is the scenario being run, and a *lane* is one row of the page's timeline.
+//!
+//! A node may *prepare* an expensive request, by precomputing its result over several steps while
+//! simulated time stands still. No checkpoint is taken meanwhile.
 
 use super::describe::{event_view, format_link_rule, format_partition};
 use super::run::Run;
@@ -30,6 +33,7 @@ pub struct Timeline {
     frontier: Run,
     checkpoints: Vec<Run>,
     markers: Markers,
+    /// Events that the frontier has emitted, until `record` moves them to `trace`.
     unrecorded_events: Vec<Event<Process>>,
     /// Incremental setup of the clusters before the run; `None` once it completes.
     startup: Option<Startup>,
@@ -45,9 +49,9 @@ enum Halt {
     None,
     /// An event at this time was interrupted. The frontier is inconsistent and must be rolled back.
     Interrupted(Time),
-    /// The frontier must stay before this time.
+    /// After the rollback: the frontier must stop before this time, that of the interrupted event.
     Before(Time),
-    /// The user has lifted the limit.
+    /// The user has lifted the execution budget, so no event is interrupted.
     Disabled,
 }
 
@@ -66,6 +70,7 @@ struct Markers {
     started: Vec<(NodeId, u32)>,
     faults: Vec<MarkerView>,
     protocol_events: Vec<MarkerView>,
+    /// Narration from the scenario's `caption` statements.
     captions: Vec<MarkerView>,
     /// Rejected administrative commands.
     rejections: Vec<MarkerView>,
@@ -81,8 +86,8 @@ const MIN_CHECKPOINT_GAP: u64 = 8_192;
 pub const MAX_CHECKPOINTS: usize = 36;
 /// Higher limit for labs with expensive events, to shorten the replay on each seek.
 pub const MAX_DENSE_CHECKPOINTS: usize = 64;
-/// Beyond this much work, fewer checkpoints are kept: each may hold the placement of a million
-/// keys.
+/// Beyond this much work, `MAX_HEAVY_CHECKPOINTS` overrides both limits above to save memory: each
+/// checkpoint of such a run may hold the placement of a million keys.
 const HEAVY_WORK_THRESHOLD: u64 = 200_000_000;
 const MAX_HEAVY_CHECKPOINTS: usize = 12;
 /// Limit per lane; the timeline could not show more distinctly.
@@ -149,7 +154,7 @@ impl Timeline {
         true
     }
 
-    /// The budget that may interrupt the next event.
+    /// The budget that may interrupt the next event. Its `end` returns whether it was exceeded.
     fn active_budget(&self, script: &Script) -> BudgetRef {
         script.event_time_budget.filter(|_| self.halt == Halt::None)
     }
@@ -259,7 +264,6 @@ impl Timeline {
             return false;
         }
         self.record();
-        // Take no checkpoint while a node is preparing (precomputing) an expensive request.
         if !self.skip_checkpoints
             && !self.frontier.is_preparing_request()
             && self.should_checkpoint(script)
@@ -369,6 +373,7 @@ impl Timeline {
             && view.ended_at.is_none()
             && view.prepare_progress().is_none()
         {
+            // Use the lowest of the checkpoint limits, which is safe for any run.
             if retained >= MAX_HEAVY_CHECKPOINTS {
                 self.evict_checkpoint();
             }
@@ -383,7 +388,7 @@ impl Timeline {
         self.markers.truncate(len);
     }
 
-    /// Timeline lanes up to the frontier, without verdicts.
+    /// Timeline lanes up to the frontier. `verdicts`, the results of `expect` lines, is left empty.
     #[must_use]
     pub fn lanes(&self) -> TimelineLanes {
         let buckets = crate::metric::series::SERIES_BUCKETS as usize;
@@ -457,7 +462,7 @@ impl Markers {
                 | Fault::DiskChanged { .. }
                 | Fault::NodeCostChanged { .. },
             ) => event.at == Time::ZERO,
-            // A first start is a join, which has its own trace event.
+            // Only restarts are marked. A first start is a join, which has its own trace event.
             SimEventKind::Fault(Fault::Started) => self.record_first_start(event.node, event.seq),
             SimEventKind::Fault(_) => false,
             SimEventKind::Traced(traced) => match traced.marker() {
@@ -510,6 +515,7 @@ impl Markers {
                 Fault::NodeCostChanged { before, after } | Fault::DiskChanged { before, after },
             ) => after.0 < before.0,
             SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
+                // A slowdown of 100 % is a factor of one, so this rule ends an earlier slowdown.
                 let normal_speed =
                     shardlab_sim::LinkChange { slowdown_percent: Some(100), ..Default::default() };
                 network.rule(rule_index.0).is_some_and(|(rule, _)| rule.change == normal_speed)

@@ -15,7 +15,7 @@ use super::{OperationHistoryView, Session, Verdict, history};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// Checker work per call in incremental mode, chosen to take less than a frame.
+/// Linearizability search work per call in incremental mode, chosen to take less than a frame.
 const CHECK_WORK_PER_STEP: u64 = 200_000;
 
 impl Verdict {
@@ -88,8 +88,8 @@ impl Session {
         verdicts
     }
 
-    /// The parts of the expectation at `index` that hold only vacuously, as (invariant, reason).
-    /// Empty until the run ends.
+    /// The expectation at `index` may name an invariant that combines several. Returns those that
+    /// the run never exercised, as (invariant, reason). Empty until the run ends.
     #[must_use]
     pub fn untested_conjuncts(&self, index: usize) -> Vec<(&'static str, &'static str)> {
         let frontier = self.timeline.frontier();
@@ -115,8 +115,8 @@ impl Session {
         self.checked_histories.as_deref().map(Vec::as_slice)
     }
 
-    /// A cluster's checked history for one key. `None` until the check completes, or if the history
-    /// is empty.
+    /// A cluster's checked history for `key`, which defaults to the violated or else the busiest
+    /// key. `None` until the check completes, or if the history is empty.
     #[must_use]
     pub fn history(
         &self,
@@ -143,6 +143,7 @@ impl Session {
         if !self.history_requested {
             self.history_requested = true;
             self.advance_history_check();
+            // A new revision tells the UI to refresh.
             self.revision += 1;
         }
     }

@@ -62,7 +62,8 @@ pub struct ClusterSnapshot {
     /// Ring points sorted by position; empty without a ring. A node owns the arc that ends at its
     /// point.
     pub points: Vec<RingPointView>,
-    /// Run-length encoded owners of slots or ranges. Empty if there are none, or too many to draw.
+    /// For strategies with a table of slots or ranges: each owner and its number of consecutive
+    /// slots. Empty for other strategies, or if there are too many to draw.
     pub slot_runs: Vec<(NodeId, u32)>,
 }
 
@@ -98,7 +99,7 @@ pub struct NodeSnapshot {
     pub unsynced_writes: u32,
     /// Queued messages; `None` unless processing cost is simulated.
     pub queue: Option<u32>,
-    /// Utilization, in millionths.
+    /// Share of the elapsed time for which the CPU was busy, in millionths.
     pub utilization: u32,
     /// Labels for active hardware faults, such as `disk full` or `slow 10×`.
     pub fault_labels: Vec<String>,
@@ -260,7 +261,7 @@ pub struct OperationBar {
 pub struct Verdict {
     /// The expectation's source text.
     pub text: String,
-    /// Half-open byte range in the source.
+    /// Half-open byte range of the expectation in the scenario's text.
     pub span: (u32, u32),
     /// `None` while undecided.
     pub holds: Option<bool>,
@@ -302,9 +303,9 @@ pub enum VerdictBasis {
     Missing,
     /// The check is vacuous: nothing relevant happened.
     Vacuous,
-    /// The checker exhausted its budget.
+    /// The checker reached its limit on search work or memory.
     BudgetExhausted,
-    /// The run was truncated before a decision.
+    /// The run stopped early, before the expectation could be decided.
     Truncated,
 }
 
@@ -318,7 +319,7 @@ pub struct MetricView {
     pub subject: Option<String>,
     /// Formatted value with unit, such as `18.9 %`.
     pub formatted: String,
-    /// In millionths of the base unit.
+    /// The value times 1,000,000: a duration is thus in microseconds, and 100 % is 1,000,000.
     pub value: i64,
     /// One-sentence description.
     pub description: &'static str,
@@ -356,9 +357,10 @@ pub struct LatencyView {
     pub overdue: u64,
     /// Cumulative distribution: each latency, with the number of operations at or below it.
     pub cdf: Vec<(Duration, u64)>,
-    /// The client timeout, if it determines p99.
+    /// The client's request timeout, but only if retries put p99 just above it. p99 then reflects
+    /// that setting rather than the speed of the servers.
     pub client_timeout: Option<Duration>,
-    /// Whether the workload is closed-loop.
+    /// Whether each client waits for a response before it sends its next request.
     pub closed_loop: bool,
 }
 

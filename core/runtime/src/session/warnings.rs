@@ -26,7 +26,8 @@ use shardlab_sim::{MessageFault, SimEventKind};
 const MAX_WARNINGS: usize = 100;
 
 /// An administrative command to one cluster. `goal` is the change that it should bring about, or
-/// `None` if its target node does not exist.
+/// `None` if its target node does not exist. `CommandGoal::Lab` wraps a command that only one *lab*
+/// (kind of simulated system) defines.
 struct IssuedCommand<'s> {
     statement: &'s Statement,
     cluster: usize,
@@ -107,7 +108,8 @@ impl Session {
         let statements = &self.script.scenario.statements;
         let nemeses = self.nemesis_lines();
         let counts = self.timeline.frontier().execution_counts(&self.script);
-        // (line, keyword, executions, no-ops, representative statement)
+        // One entry per source line and keyword, with totals over its statements:
+        // (line, keyword, executions, no-ops, first statement).
         let mut kinds: Vec<(u32, &'static str, u32, u32, &Statement)> = Vec::new();
         for (statement, (executions, no_ops)) in statements.iter().zip(counts) {
             let from_nemesis = nemeses.contains(&statement.line);
@@ -146,7 +148,8 @@ impl Session {
 
     /// Warns about rejected commands. A rejection carries no source line, so the line is guessed.
     /// Of the statements executed in the preceding second, the one that shares the most node and
-    /// group names with the rejected command is blamed. If none shares any, the latest one is.
+    /// group names with the rejected command is blamed. If none shares any, the most recently
+    /// executed statement is, however old.
     fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
         let rejections = self.timeline.rejected_commands();
         if rejections.is_empty() {
@@ -236,6 +239,7 @@ impl Session {
         for statement in &scenario.statements {
             let mut add = |cluster, goal| commands.push(IssuedCommand { statement, cluster, goal });
             let mut add_per_node = |names: &[String], goal: &dyn Fn(NodeId) -> CommandGoal| {
+                // The name of a group, rack or region expands to all its nodes.
                 let names = names.iter().flat_map(|name| scenario.resolve_nodes(name));
                 for name in names {
                     // A name such as `a.n1` selects its cluster by the prefix.
@@ -385,6 +389,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
             MessageFault::Delay(_) => "delay",
             MessageFault::Duplicate => "duplicate",
         },
+        // The statement `edit` changes a field of a message in flight.
         Command::Mutate { .. } => "edit",
         Command::Crash(_) => "crash",
         Command::Pause(_) => "pause",
@@ -424,7 +429,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
 
 fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     let targets_message = matches!(command, Command::Intercept { .. } | Command::Mutate { .. });
-    // `leader_qualifier` recognizes the names `leader` and `<qualifier>.leader`.
+    // A command may name its target by role, as `leader` or `<qualifier>.leader`.
     if !targets_message && referenced_names(command).any(|name| leader_qualifier(name).is_some()) {
         return String::from("there was no leader at that time");
     }
@@ -444,6 +449,7 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         Command::Resume(_) => "the node was not paused",
         Command::Corrupt(_) => "the disk had no data to corrupt",
         Command::Heal => "the network was not partitioned",
+        // `.0` holds the node names among the command's arguments.
         Command::Lab(targeted) => match &targeted.command.referenced_nodes().0[..] {
             [] => "the target node was down or does not support the command",
             names => {
@@ -466,6 +472,7 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     })
 }
 
+/// `message_ordinal` says which of the link's in-flight messages was targeted, counting from 1.
 fn no_message_reason(from: &str, to: &str, message_ordinal: u32) -> String {
     match message_ordinal {
         0 | 1 => format!("no message was in flight from {from} to {to}"),

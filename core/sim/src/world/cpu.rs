@@ -147,7 +147,7 @@ impl<M: Machine> World<M> {
         let slot = &self.nodes[node.index()];
         let cost =
             slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.per_message + cpu.per_entry);
-        // Cost changes do not affect the rate of message faults, the score's third input.
+        // The third input, the rate of message faults, is a property of links, not of nodes.
         let message_fault_ppm = 0;
         Unhashed::severity(
             (cost + Duration(100)).scaled(slot.slowdown_percent).0,

@@ -144,6 +144,7 @@ impl<M: Machine> World<M> {
         }
     }
 
+    /// Corrupts a random part of the node's disk, if it holds anything to corrupt.
     pub fn corrupt(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         if M::corrupt(&mut slot.durable, &mut slot.rng) {
@@ -151,7 +152,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// At the node's next crash, each in-flight write may be lost, applied or torn.
+    /// At the node's next crash, each write that is not yet durable may be lost, applied or torn.
     pub fn enable_torn_writes(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.tear_on_crash = true;
@@ -206,7 +207,7 @@ impl<M: Machine> World<M> {
         self.network.name_last_partition_sides(left, right);
     }
 
-    /// Like `name_last_partition_sides`, for the latest link rule.
+    /// Like `name_last_partition_sides`, for the senders and receivers of the latest link rule.
     pub fn name_last_rule_sides(&mut self, from: &[String], to: &[String]) {
         self.network.name_last_rule_sides(from, to);
     }

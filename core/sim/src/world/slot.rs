@@ -74,7 +74,7 @@ impl<M: Machine> ScheduledEvent<M> {
 #[derive(Clone, Debug)]
 pub(super) struct PendingWrite<M: Machine> {
     pub(super) write: Option<M::Write>,
-    /// Effects waiting for completion, in reverse order.
+    /// The node's outputs, such as messages, that wait for this write. In reverse order.
     pub(super) deferred_effects: Vec<Effect<M>>,
     /// Sequence number of the trace event that caused the write.
     pub(super) cause: u32,
@@ -88,6 +88,7 @@ pub(super) struct PendingWrite<M: Machine> {
 #[derive(Clone, Debug)]
 pub(super) struct NodeSlot<M: Machine> {
     pub(super) config: M::Config,
+    /// The node's in-memory state; `None` while the node is down.
     pub(super) machine: Option<M>,
     pub(super) durable: M::Durable,
     pub(super) power: PowerState,
@@ -174,7 +175,8 @@ impl TraceWriter {
         seq
     }
 
-    /// Folds in an event's digest and returns its sequence number.
+    /// Mixes an event's digest into the trace hash and returns the event's sequence number. The
+    /// multiplier is 2^64 divided by the golden ratio, as in Fibonacci hashing.
     #[inline(always)]
     fn advance(&mut self, digest: u64) -> u32 {
         self.hash = (self.hash.rotate_left(29) ^ digest).wrapping_mul(0x9e37_79b9_7f4a_7c15);

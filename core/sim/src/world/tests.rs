@@ -2,6 +2,7 @@
 //!
 //! Each `Ping` node pings its neighbour at an interval, or after every pong if the interval is
 //! zero. Its disk holds one number: a nonzero request is written there and then echoed.
+//! `World` methods append the trace events that they cause to `out`.
 
 use super::*;
 use crate::network::{NetworkPartition, NodeSelector};
@@ -13,11 +14,11 @@ use alloc::vec;
 const FENCE_REQUEST: u32 = 0;
 
 fn two_nodes(interval: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
-    let mut world = World::new(7, LinkProfile::default());
+    let mut world = World::new(/* seed */ 7, LinkProfile::default());
     let mut out = Vec::new();
     for index in 0..2 {
         let config = PingConfig { neighbour: NodeId(1 - index), interval };
-        world.add_node(u64::from(index), config, DiskProfile::default());
+        world.add_node(/* RNG stream */ u64::from(index), config, DiskProfile::default());
     }
     world.start(NodeId(0), &mut out);
     world.start(NodeId(1), &mut out);
@@ -50,8 +51,9 @@ fn adding_a_node_does_not_perturb_other_rng_streams() {
     let event_times = |add_third_node: bool| {
         let (mut world, mut out) = two_nodes(Duration::millis(10));
         if add_third_node {
+            // The third node pings itself, so it never talks to the other two.
             let config = PingConfig { neighbour: NodeId(2), interval: Duration::millis(3) };
-            let third = world.add_node(99, config, DiskProfile::default());
+            let third = world.add_node(/* RNG stream */ 99, config, DiskProfile::default());
             world.start(third, &mut out);
         }
         run(&mut world, Time(200_000), &mut out);
@@ -130,6 +132,7 @@ fn crash_tears_in_flight_write() {
 #[test]
 fn lying_fsync_loses_acked_write() {
     let (mut world, mut out) = two_nodes(Duration::millis(500));
+    // The disk acknowledges each write a second before it is durable.
     let lag = Some(Duration::seconds(1));
     world.set_disk(
         NodeId(0),
@@ -215,7 +218,7 @@ fn messages_can_be_dropped_delayed_and_duplicated() {
     assert!(late.iter().any(|&at| at > 500_000), "{late:?}");
 }
 
-/// Only node 1 has a CPU cost.
+/// Node 1 takes `per_message` of CPU time to handle each message; node 0 takes none.
 fn two_nodes_with_cpu_cost(per_message: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
     let (mut world, out) = two_nodes(Duration::ZERO);
     let change = NodeCostChange { per_message: Some(per_message), ..NodeCostChange::default() };
@@ -259,6 +262,7 @@ fn zero_cpu_cost_preserves_trace_hash() {
 #[test]
 fn slowdown_scales_service_time_until_reset() {
     let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(2));
+    // The percentage scales service time: 100 is normal, and 1,000 is ten times as long.
     let slowdown =
         |percent| NodeCostChange { slowdown_percent: Some(percent), ..NodeCostChange::default() };
     world.set_costs(NodeId(1), slowdown(1_000), &mut out);

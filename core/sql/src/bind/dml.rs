@@ -76,7 +76,7 @@ impl Binder<'_> {
             self.bind_from(from, &Scope::default(), /* ctes */ None)?;
         scope.relations.append(&mut relations);
         check_unique_aliases(&scope.relations, from)?;
-        Ok((inner_join(vec![plan, from_plan], Vec::new()), scope))
+        Ok((inner_join(vec![plan, from_plan], /* on */ Vec::new()), scope))
     }
 
     /// Returns `None` if there is no RETURNING clause.

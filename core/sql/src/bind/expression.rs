@@ -1,4 +1,6 @@
 //! Binds scalar expressions and aggregate calls.
+//!
+//! SMALLINT and INTEGER are computed in 64 bits, so `range_checked` adds their overflow check.
 
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::SqlState;
@@ -229,7 +231,7 @@ impl Binder<'_> {
             }
             ExprKind::Exists(query) => {
                 let plan = self.bind_query(query, scope, ctes)?.plan;
-                Ok(Expr::Exists(push_down_filters(plan, Vec::new()).into()))
+                Ok(Expr::Exists(push_down_filters(plan, /* extra conditions */ Vec::new()).into()))
             }
         }
     }
@@ -248,7 +250,7 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         self.resolve_unknown_types(&plan);
-        Ok(push_down_filters(plan, Vec::new()).into())
+        Ok(push_down_filters(plan, /* extra conditions */ Vec::new()).into())
     }
 
     /// Binds a row comparison, such as `(a, b) < (1, 2)`, after its expansion into scalar ones.
@@ -422,8 +424,8 @@ impl Binder<'_> {
             }
             match (function, &mut args[..]) {
                 (Function::NullIf, [lhs, rhs]) if !self.dialect.is_sqlite() => {
-                    // NULLIF has the type of its first argument, whose cast `coerce_comparison` may
-                    // strip.
+                    // `coerce_comparison` may remove a cast around a literal. Restore it on the
+                    // first argument, which determines the type of NULLIF.
                     let original = matches!(lhs, Expr::Cast(it, _) if it.literal().is_some())
                         .then(|| lhs.clone());
                     self.coerce_comparison(lhs, rhs, span)?;

@@ -51,8 +51,8 @@ impl Binder<'_> {
         Ok((inner_join(plans, Vec::new()), visible))
     }
 
-    /// `plans` and `lateral_scope` describe the preceding FROM items. A lateral reference to them
-    /// moves `plans` into the result.
+    /// `preceding_plans` and `lateral_scope` describe the preceding FROM items. A lateral reference
+    /// to them moves `preceding_plans` into the result.
     fn bind_table_with_joins(
         &mut self,
         from: &TableWithJoins,
@@ -69,7 +69,7 @@ impl Binder<'_> {
                 inner_join(core::mem::take(preceding_plans), Vec::new()),
                 left.0,
                 Vec::new(),
-                /* outer */ false,
+                /* preserve_unmatched */ false,
             );
             includes_preceding_items = true;
         }
@@ -128,7 +128,7 @@ impl Binder<'_> {
         let mut merged = Vec::new();
         for name in &using_columns {
             let find = |sources: &[ScopeRelation]| {
-                Scope { relations: sources.to_vec(), parent: None }.resolve(None, name)
+                Scope { relations: sources.to_vec(), parent: None }.resolve(/* table */ None, name)
             };
             let (left_column, right_column) = (find(&relations)?, find(&right_relations)?);
             let (mut left, mut right) = (Expr::Column(left_column), Expr::Column(right_column));

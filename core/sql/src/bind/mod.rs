@@ -43,11 +43,13 @@ pub struct Binder<'c> {
     /// Column metadata, indexed by `ColumnId`.
     pub columns: Vec<ColumnInfo>,
     table_ref_count: usize,
+    /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
     row_comparison_count: usize,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
     next_recursive_id: u32,
-    /// How many CTEs of the enclosing INSERT, UPDATE or DELETE are in scope, from the first.
+    /// Length of the prefix of `catalog.statement_ctes` (the WITH clause of the enclosing INSERT,
+    /// UPDATE or DELETE) that is in scope. A CTE sees only those before it, and a view sees none.
     visible_statement_ctes: usize,
     /// Leaves string literals in VALUES untyped, for the target columns to coerce.
     pub is_insert_source: bool,
@@ -87,7 +89,8 @@ impl<'c> Binder<'c> {
     }
 
     pub fn bind(&mut self, query: &Query) -> SqlResult<BoundQuery> {
-        self.bind_query(query, &Scope::default(), None)
+        let outer_ctes = None;
+        self.bind_query(query, &Scope::default(), outer_ctes)
     }
 
     /// Counts a reference to a table, view or CTE against `MAX_TABLE_REFS`.
@@ -117,6 +120,7 @@ impl<'c> Binder<'c> {
         let mut columns = Vec::with_capacity(table.columns.len() + 1);
         let types = table.columns.iter().map(|it| (it.name.as_str(), it.data_type));
         for (i, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
+            // `first_column_id` tells apart several scans of the same table.
             let source = Some((Rc::clone(table), i, first_column_id));
             let name = format!("{}.{name}", table.name);
             columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
@@ -126,7 +130,8 @@ impl<'c> Binder<'c> {
 
     /// Binds an expression in which aggregates and window functions are not allowed.
     pub fn bind_scalar(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
-        self.bind_expr(expr, scope, None, &mut CallCollector::forbidden(ScalarContext::Other))
+        let ctes = None;
+        self.bind_expr(expr, scope, ctes, &mut CallCollector::forbidden(ScalarContext::Other))
     }
 
     pub fn bind_predicate(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
@@ -137,13 +142,9 @@ impl<'c> Binder<'c> {
 
     /// Binds and evaluates an expression without column references.
     pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
-        let bound = self.bind_expr(
-            expr,
-            &Scope::default(),
-            None,
-            &mut CallCollector::forbidden(ScalarContext::Other),
-        )?;
-        let value = compile_scalar(&bound, &[])
+        let bound = self.bind_scalar(expr, &Scope::default())?;
+        let input_columns = &[];
+        let value = compile_scalar(&bound, input_columns)
             .and_then(|compiled| evaluate_constant(&compiled, self.dialect));
         value.map_err(|_| {
             SqlError::at(SqlState::FeatureNotSupported, expr.span, "expected a constant expression")

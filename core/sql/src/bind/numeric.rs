@@ -1,6 +1,9 @@
 //! Numeric type promotion and implicit casts.
 //!
 //! A *chain* is a left-associative sequence of binary operations, such as `a + b - c`.
+//!
+//! A type of `None` is unknown, as for NULL or a string literal. Two types have the same
+//! *representation* if they are equal, both integers or both decimals; no cast is then needed.
 
 use super::Binder;
 use crate::error::{Span, SqlResult};

@@ -15,7 +15,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Bounds plan depth: each change of set operator adds a level.
+/// Bounds plan depth. Consecutive uses of one set operator share a level; a different one adds one.
 const MAX_SET_OP_DEPTH: u16 = 60;
 
 impl Binder<'_> {
@@ -259,7 +259,7 @@ impl Binder<'_> {
         let scope = Scope { relations: vec![source], parent: Some(outer_scope) };
         let mut keys: Vec<SortKey> = Vec::with_capacity(order.len());
         for key in order {
-            let expr = match resolve_output_ref(&key.expr, &names, names.len())? {
+            let expr = match resolve_output_ref(&key.expr, &names, /* select_list_len */ names.len())? {
                 Some(i) => Expr::Column(plan.columns[i]),
                 None => self.bind_expr(
                     &key.expr,

@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-/// Name and type, if known.
+/// A column's name, and its type if known.
 type Column = (String, Option<Type>);
 
 /// A recursive CTE while its body is being bound.
@@ -81,7 +81,7 @@ impl Binder<'_> {
         let forbidden_reference = make_reference(None);
         let base_scope =
             CteScope { ctes: &[], recursive: Some(&forbidden_reference), parent: Some(preceding) };
-        // `query.rest` holds each set operator with the term that follows it.
+        // `query.set_operations` holds each set operator with the term that follows it.
         let Some(((operator, last), rest)) = query.set_operations.split_last() else {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         };
@@ -132,7 +132,8 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         let types: Vec<_> = columns.iter().map(|(_, data_type)| *data_type).collect();
-        // Check the types from before coercion, which would hide a narrowing cast.
+        // The loop below checks the original types. After coercion they would match the base
+        // term's, which would hide a narrowing cast.
         let uncoerced_columns = recursive_term.plan.columns.clone();
         let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
         let mut ids = Vec::with_capacity(columns.len());
@@ -162,6 +163,7 @@ impl Binder<'_> {
             base_term: base.plan,
             recursive_term: recursive_plan,
             union_all: operator.all,
+            // Set only when the optimizer pushes a limit down.
             limit: None,
         };
         let mut plan =

@@ -9,7 +9,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 fn make_expr(kind: ExprKind, span: Span) -> Expr {
-    // `height` only limits nesting depth, and the parser has already counted this expansion.
+    // `height`, the depth of the expression tree, serves only the parser's nesting limit. Parsing
+    // is over and has already allowed for this expansion, so zero is safe.
     Expr { kind, span, height: 0 }
 }
 
@@ -19,7 +20,7 @@ fn compare(op: Comparison, lhs: &Expr, rhs: &Expr, span: Span) -> Expr {
     make_expr(ExprKind::Chain(lhs.clone().into(), rest), span)
 }
 
-/// Ordering comparisons are lexicographic.
+/// Ordering is lexicographic: `(a, b) <= (x, y)` becomes `a < x OR (a = x AND b <= y)`.
 pub(super) fn expand_comparison(
     op: Comparison,
     left: &Expr,

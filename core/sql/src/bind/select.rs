@@ -71,8 +71,8 @@ impl Binder<'_> {
                 &mut calls,
             )?);
         }
-        // Unless ORDER BY consists only of DISTINCT ON expressions, all of those must precede its
-        // first other key.
+        // Rows with equal DISTINCT ON values must sort together, so ORDER BY may use another
+        // expression only after it has listed all DISTINCT ON expressions.
         let leading_distinct_keys = sort_positions
             .iter()
             .position(|position| !distinct_positions.contains(position))
@@ -88,7 +88,7 @@ impl Binder<'_> {
                 message,
             ));
         }
-        // Taking `windows` forbids window calls in HAVING.
+        // Leaving `calls.windows` as `None` makes the collector reject window calls in HAVING.
         let mut windows = calls.windows.take().unwrap_or_default();
         let mut having = Vec::new();
         if let Some(condition) = &select.having {
@@ -160,6 +160,7 @@ impl Binder<'_> {
                 operation: LogicalOp::DistinctOn(plan.into(), keys),
             };
         }
+        // Drop the extra outputs. Without DISTINCT ON, the caller drops them later.
         if !distinct_positions.is_empty() && columns.len() > select_list_len {
             let columns = columns[..select_list_len].to_vec();
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
@@ -201,8 +202,8 @@ impl Binder<'_> {
     }
 
     /// Gives each output a column ID. An input column keeps its ID; any other expression gets a new
-    /// one. That includes a column of an enclosing query: an outer join may set this query's copy
-    /// to NULL, which must not affect the original.
+    /// one. A correlated reference to an enclosing query's column also gets a new ID, because an
+    /// outer join may set this query's copy to NULL, which must not affect the original.
     fn assign_output_columns(
         &mut self,
         outputs: Vec<(PlanExpr, Span)>,
@@ -292,7 +293,7 @@ impl Binder<'_> {
             // In GROUP BY, an input column takes precedence over an output of the same name.
             let is_column = match &expr.kind {
                 ExprKind::Column { table: None, name } => {
-                    scope.resolve_local(None, name)?.is_some()
+                    scope.resolve_local(/* table */ None, name)?.is_some()
                 }
                 _ => false,
             };
@@ -314,6 +315,8 @@ impl Binder<'_> {
         Ok(keys)
     }
 }
+
+/// Rejects GROUP BY keys that refer, by ordinal or alias, to an aggregate or window result.
 
 fn reject_aggregate_keys(
     keys: &[PlanExpr],

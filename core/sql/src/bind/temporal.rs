@@ -44,6 +44,7 @@ impl Binder<'_> {
                 self.coerce_literal(value, literal_type(data_type), span)?;
             }
             let operand_type = self.infer_type(value);
+            // `first` is the left operand of the first operator only.
             if let (Some(data_type), Expr::Literal(Value::Text(_)), 0) = (operand_type, &first, i) {
                 self.coerce_literal(&mut first, literal_type(data_type), span)?;
                 result_type = self.infer_type(&first);

@@ -1,4 +1,8 @@
 //! Type inference, implicit coercion and SQLite's type affinity.
+//!
+//! `Type::Decimal` is PostgreSQL's NUMERIC, with an optional precision and scale; its values are
+//! `Value::Numeric`. `Expr::Cast` is an explicit cast, whereas the binder inserts `Expr::Coerce`,
+//! for example to apply an affinity at run time.
 
 use super::Binder;
 use crate::SqlState;
@@ -84,7 +88,8 @@ impl Binder<'_> {
                     Some(Type::Date | Type::TimestampTz) => Some(Type::TimestampTz),
                     _ => Some(Type::Timestamp),
                 },
-                // The first argument of these sampling functions is a seed.
+                // These draw random values for data generation. The first argument, a seed, has no
+                // say in the type.
                 Function::Uniform => self.common_type(args.iter().skip(1)),
                 Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
                 Function::MakeDate => Some(Type::Date),
@@ -145,6 +150,7 @@ impl Binder<'_> {
                 Some(data_type) if data_type.is_integer() => Some(Type::BigInt),
                 data_type => data_type.map(Type::without_precision),
             },
+            // `First` passes through a selected column that is neither grouped nor aggregated.
             Aggregate::First => argument.and_then(|it| self.infer_type(it)),
             _ => argument.and_then(|it| self.infer_type(it)).map(Type::without_precision),
         }
@@ -155,6 +161,7 @@ impl Binder<'_> {
         match expr {
             Expr::Column(id) => {
                 let info = self.columns.get(*id as usize)?;
+                // `source` is set only for a column that is read directly from a table.
                 info.source.as_ref().and(info.data_type)
             }
             Expr::Cast(_, data_type) => Some(*data_type),

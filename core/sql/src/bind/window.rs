@@ -14,6 +14,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 impl Binder<'_> {
+    /// Adds the call to `calls.windows` and returns a reference to a new column for its result.
     pub(super) fn bind_window_call(
         &mut self,
         call: &FunctionCall,
@@ -50,7 +51,7 @@ impl Binder<'_> {
                 };
                 let max_args = if function == Aggregate::StringAgg { 2 } else { 1 };
                 if arg_count > max_args || arg_count == 0 && function != Aggregate::Count {
-                    return Err(argument_count_error(name, 1, max_args, arg_count, span));
+                    return Err(argument_count_error(name, /* min_args */ 1, max_args, arg_count, span));
                 }
                 (WindowFunction::Aggregate, Some((function, call.distinct)))
             }
@@ -93,7 +94,7 @@ impl Binder<'_> {
         for key in &over.order_by {
             let sort_expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
             // Only the direction and NULL order are used, so the column ID is a placeholder.
-            let sort = self.sort_key(key, 0);
+            let sort = self.sort_key(key, /* column */ 0);
             order_by.push((sort_expr, sort.descending, sort.nulls_first));
         }
         let frame = match &over.frame {
@@ -113,6 +114,7 @@ impl Binder<'_> {
                 None,
             ) => args.first().and_then(|it| self.infer_type(it)),
             (WindowFunction::PercentRank | WindowFunction::CumeDist, None) => Some(Type::Real),
+            // The remaining functions number or rank rows.
             _ => Some(Type::BigInt),
         };
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });

@@ -24,7 +24,7 @@ fn call_exprs(call: &AggregateCall) -> impl Iterator<Item = &PlanExpr> {
     call.argument.iter().chain(&call.separator).chain(&call.filter)
 }
 
-/// The hidden row ID, which a scan outputs last, if `plan` is a possibly filtered scan.
+/// If `plan` is a scan, possibly under filters, its last column, which is the hidden row ID.
 fn row_id_column(plan: &LogicalPlan) -> Option<u32> {
     match &plan.operation {
         LogicalOp::Scan(_) => plan.columns.last().copied(),
@@ -67,13 +67,14 @@ impl Planner<'_> {
         }
         let is_decomposable =
             aggregation.calls.iter().all(|it| it.function.is_decomposable() && !it.distinct);
-        // The join planner weighs the cost of sending its result to the gateway. If shards first
-        // aggregate that result, they each send at most one row per group. `u64::MAX` is no bound.
+        // The join planner needs a bound on the rows that will be sent to the gateway. With partial
+        // aggregation, that is shards × groups, where the number of groups is at most the product
+        // of the keys' distinct values. `u64::MAX` means unbounded.
         let mut max_gathered_rows =
             if is_decomposable { self.shard_count as u64 } else { u64::MAX };
         for key in &aggregation.keys {
             let distinct_values = if let Expr::Column(id) = key {
-                self.estimate_distinct(*id, u64::MAX)
+                self.estimate_distinct(*id, /* input rows */ u64::MAX)
             } else {
                 u64::MAX
             };
@@ -112,7 +113,7 @@ impl Planner<'_> {
             input = self.gather(input, &required);
             if let Some(column) = row_id {
                 let key = SortKey { column, descending: false, nulls_first: false };
-                input = self.add_sort(input, &[key], None)?;
+                input = self.add_sort(input, &[key], /* limit */ None)?;
             }
         }
         if input.is_single_node() || groups_are_shard_local {

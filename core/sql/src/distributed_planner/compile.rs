@@ -3,7 +3,9 @@
 //! A `Fragment` is a physical subplan with the location of its output: the gateway (the
 //! coordinating node), some shards, every shard (`Replicated`), or `Anywhere` if not yet decided. A
 //! `Stage` is a plan step whose output later steps read, and an `Exchange` sends that output to
-//! shards. A subquery is *local* if the outer row's shard holds all the rows that it reads.
+//! shards. A subquery is *co-located* if the outer row's shard holds all the rows that it reads.
+//! `gather` moves a fragment's output to the gateway. `in_shard_subquery` is set while planning a
+//! correlated subquery that runs entirely on a shard.
 
 use super::prune::prune_shards;
 use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
@@ -30,6 +32,7 @@ struct ExprCompiler<'a, 'p> {
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompiler<'_, '_> {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
         if let Some(pos) = self.columns.iter().position(|it| it == column) {
+            // `Local` means a column of the current row, as opposed to an enclosing query's.
             return Ok(Expr::Column(ColumnSlot::Local(pos)));
         }
         for (depth, scope) in self.planner.outer_scopes.iter().rev().enumerate() {
@@ -56,6 +59,7 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
             // Uncorrelated: run once, as an earlier stage.
             let stage = planner.plan_uncorrelated(query, builds_hash_set)?;
             if self.on_shards {
+                // Without repartitioning, every shard receives the whole result.
                 self.exchanges.push(Exchange { stage, repartition: None });
             }
             return Ok(SubPlan::Materialized(stage));
@@ -185,16 +189,16 @@ impl Planner<'_> {
     }
 
     fn are_correlated_subqueries_local(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
-        let mut is_local = true;
+        let mut is_colocated = true;
         if let Some(query) = expr.subquery()
             && ColumnSet::from_plan(query).contains_any(&fragment.columns)
         {
-            is_local = self.is_subquery_local(query, &[], fragment);
+            is_colocated = self.is_subquery_local(query, &[], fragment);
         }
         expr.for_each_child(&mut |child| {
-            is_local = is_local && self.are_correlated_subqueries_local(child, fragment);
+            is_colocated = is_colocated && self.are_correlated_subqueries_local(child, fragment);
         });
-        is_local
+        is_colocated
     }
 
     /// Whether the outer row's shard has all rows that `query` reads. `fragment` produces the outer
@@ -205,7 +209,7 @@ impl Planner<'_> {
         conditions: &[PlanExpr],
         fragment: &Fragment,
     ) -> bool {
-        let mut is_local = true;
+        let mut is_colocated = true;
         match &query.operation {
             LogicalOp::Scan(table) => {
                 let rule = &table.sharding.rule;
@@ -216,11 +220,13 @@ impl Planner<'_> {
                     return false;
                 };
                 let key = table.sharding.key_column_ids(&query.columns);
+                // If all outer rows are on one shard, the scan must be pruned to that same shard.
                 if let (1, Some(pruned_shards)) =
                     (shards.len(), prune_shards(rule, &key, self.shard_count, conditions))
                 {
                     return pruned_shards == *shards;
                 }
+                // Otherwise, the conditions must equate the scan's shard key with the outer rows'.
                 let mut equi_keys = Vec::new();
                 for condition in conditions {
                     if let Expr::Compare(Comparison::Equal, operands) = condition {
@@ -233,27 +239,27 @@ impl Planner<'_> {
                 });
             }
             LogicalOp::Filter(input, conditions) => {
-                is_local = self.is_subquery_local(input, conditions, fragment);
+                is_colocated = self.is_subquery_local(input, conditions, fragment);
             }
             _ => {
                 query.for_each_input(&mut |input| {
-                    is_local = is_local && self.is_subquery_local(input, &[], fragment);
+                    is_colocated = is_colocated && self.is_subquery_local(input, &[], fragment);
                 });
             }
         }
-        // Nested subqueries must be local too.
+        // Nested subqueries must be co-located too.
         query.for_each_expr(&mut |expr| {
-            is_local = is_local && self.are_all_subqueries_local(expr, fragment);
+            is_colocated = is_colocated && self.are_all_subqueries_local(expr, fragment);
         });
-        is_local
+        is_colocated
     }
 
     fn are_all_subqueries_local(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
-        let mut is_local =
+        let mut is_colocated =
             expr.subquery().is_none_or(|query| self.is_subquery_local(query, &[], fragment));
         expr.for_each_child(&mut |child| {
-            is_local = is_local && self.are_all_subqueries_local(child, fragment);
+            is_colocated = is_colocated && self.are_all_subqueries_local(child, fragment);
         });
-        is_local
+        is_colocated
     }
 }

@@ -65,6 +65,7 @@ impl Planner<'_> {
             |id: &ColumnId| match self.column_info.get(*id as usize).and_then(|it| it.data_type) {
                 _ if !required.contains(*id) => 0,
                 Some(Type::Text | Type::Bytes) => 20,
+                // A UUID is held as text.
                 Some(Type::Uuid) => 40,
                 _ => 8,
             };

@@ -1,8 +1,8 @@
 //! Eager aggregation (Yan and Larson, 1995): `SET eager_aggregate = on`.
 //!
-//! If all aggregates read one join input, it is partially aggregated by its join and grouping
-//! columns. A partial state with two matches is merged twice, just as its rows would have counted
-//! twice.
+//! If all aggregates read one join input, that input is partially aggregated by its join and
+//! grouping columns before the join. If a partial state joins with two rows, the final aggregation
+//! merges it twice, just as it would have counted each of the original rows twice.
 
 use super::cost::DEFAULT_ROWS_PER_VALUE;
 use super::{Fragment, Location, Planner};
@@ -79,6 +79,7 @@ impl Planner<'_> {
         sources.push((
             input_bit,
             Fragment {
+                // Each group is assumed to collapse the default number of rows per distinct key.
                 columns: partial_columns,
                 estimated_rows: (partial.estimated_rows / DEFAULT_ROWS_PER_VALUE).max(1),
                 ..partial

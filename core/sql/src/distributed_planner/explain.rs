@@ -15,7 +15,7 @@ pub struct ExplainNode {
     /// Index of the stage (a plan fragment that runs on the shards) that produces these rows.
     pub stage: Option<usize>,
     pub estimated_rows: u64,
-    /// If the node shows a join plan that the planner rejected, the strategy that would force it.
+    /// If the node shows a join alternative that the planner rejected, that alternative's strategy.
     pub rejected_strategy: Option<JoinStrategy>,
 }
 

@@ -7,7 +7,8 @@
 //!
 //! The *gateway* is the node that coordinates the query. `Location::Shards` holds the shards that
 //! remain after pruning and, if known, how rows are partitioned among them. A *stage* is a subplan
-//! whose result is materialized at the gateway.
+//! whose result is materialized at the gateway. `in_shard_subquery` is set while planning a
+//! correlated subquery that runs entirely on one shard.
 
 use super::cost::{Cost, INEQUALITY_REDUCTION};
 use super::join_order::equi_key;
@@ -342,6 +343,8 @@ impl Planner<'_> {
                 let mut shards = left_shards.clone();
                 match join_type {
                     JoinType::Inner => {
+                        // The key columns of both inputs are equal in every output row, so either
+                        // set describes the partitioning.
                         partitioning.columns.extend(&right_partitioning.columns);
                         shards.retain(|it| right_shards.contains(it));
                         // The result is empty, and any shard can produce it.
@@ -358,6 +361,8 @@ impl Planner<'_> {
                         }
                     }
                 }
+                // A full join pads the key columns with NULLs, so they no longer determine the
+                // shard.
                 let partitioning = (join_type != JoinType::Full).then_some(partitioning);
                 Some(Location::Shards(shards, partitioning))
             }
@@ -405,7 +410,7 @@ impl Planner<'_> {
     ) -> JoinMovement {
         let gather_cost = |side: &Fragment, transfer: Cost| match &side.location {
             Location::Gateway | Location::Anywhere => Cost::default(),
-            Location::Replicated => transfer.with_round_trip_to(1),
+            Location::Replicated => transfer.with_round_trip_to(/* shards */ 1),
             Location::Shards(shards, _) => transfer.with_round_trip_to(shards.len()),
         };
         let (gather_left, gather_right) =
@@ -445,7 +450,7 @@ impl Planner<'_> {
             if keeps_preserved_rows && can_repartition(partitioning) {
                 candidates.push((
                     JoinMovement::RepartitionRight,
-                    cost_on_shards(gather_right, right_transfer, 1, shards.len()),
+                    cost_on_shards(gather_right, right_transfer, /* copies */ 1, shards.len()),
                 ));
             }
         }
@@ -463,7 +468,7 @@ impl Planner<'_> {
             if keeps_preserved_rows && can_repartition(partitioning) {
                 candidates.push((
                     JoinMovement::RepartitionLeft,
-                    cost_on_shards(gather_left, left_transfer, 1, shards.len()),
+                    cost_on_shards(gather_left, left_transfer, /* copies */ 1, shards.len()),
                 ));
             }
         }
@@ -480,7 +485,7 @@ impl Planner<'_> {
             let cost = cost_on_shards(
                 gather_left.in_parallel(gather_right),
                 left_transfer.in_parallel(right_transfer),
-                1,
+                /* copies */ 1,
                 self.shard_count,
             );
             candidates.push((movement, cost));
@@ -539,11 +544,11 @@ impl Planner<'_> {
             JoinMovement::Gather => (self.gather(left, required), self.gather(right, required)),
             JoinMovement::BroadcastRight => {
                 let right = self.gather(right, required);
-                (left, self.add_exchange(right, None))
+                (left, self.add_exchange(right, /* repartition */ None))
             }
             JoinMovement::BroadcastLeft => {
                 let left = self.gather(left, required);
-                (self.add_exchange(left, None), right)
+                (self.add_exchange(left, /* repartition */ None), right)
             }
             JoinMovement::RepartitionRight => {
                 let Location::Shards(shards, Some(partitioning)) = &left.location else {

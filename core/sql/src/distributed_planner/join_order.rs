@@ -1,9 +1,10 @@
 //! Greedy left-deep join ordering, starting from the smallest input.
 //!
-//! A `Fragment` is a physical subplan with the location of its output. `needed` holds the columns
-//! that the parent operator reads; `required` adds those of the join conditions. `sources` pairs
-//! each planned input with a one-bit mask that identifies it.
-//! `max_output_rows` caps the estimated size of the final join's output in the cost model.
+//! A `Fragment` is a physical subplan with the location of its output (the shards or the gateway).
+//! `needed` holds the columns that the parent operator reads; `needed_with_conditions` adds those
+//! of the join conditions. `sources` pairs each planned input with a one-bit mask that identifies
+//! it. `max_output_rows` caps the cost model's estimate of the rows that the final join sends to
+//! the gateway; it does not limit the result.
 
 use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
 use super::{Fragment, Planner};
@@ -37,11 +38,11 @@ impl Planner<'_> {
     pub(super) fn plan_join_inputs(
         &mut self,
         inputs: &[LogicalPlan],
-        required: &ColumnSet,
+        needed_with_conditions: &ColumnSet,
     ) -> SqlResult<Vec<(u128, Fragment)>> {
         let mut sources = Vec::with_capacity(inputs.len());
         for (pos, input) in inputs.iter().enumerate() {
-            sources.push((1_u128 << pos, self.plan_node(input, required)?));
+            sources.push((1_u128 << pos, self.plan_node(input, needed_with_conditions)?));
         }
         Ok(sources)
     }
@@ -54,7 +55,7 @@ impl Planner<'_> {
         needed: &ColumnSet,
         max_output_rows: u64,
     ) -> SqlResult<Fragment> {
-        let required = Self::required_columns(needed, on);
+        let needed_with_conditions = Self::required_columns(needed, on);
         let mut predicates: Vec<JoinPredicate<'_>> =
             on.iter().map(|it| join_predicate(it, inputs)).collect();
         let smallest =
@@ -87,7 +88,7 @@ impl Planner<'_> {
         if predicates.is_empty() {
             return Ok(result);
         }
-        self.add_filter(result, predicates.iter().map(|it| it.condition).collect(), &required)
+        self.add_filter(result, predicates.iter().map(|it| it.condition).collect(), &needed_with_conditions)
     }
 
     /// Prefers inputs connected by an equality, then the smallest estimated result.
@@ -124,6 +125,8 @@ impl Planner<'_> {
         (0..sources.len()).min_by_key(rank).unwrap_or(0)
     }
 
+    /// Divides the cross product by the larger distinct count of an equality's operands, as in
+    /// System R. Any other condition is assumed to keep one pair in `INEQUALITY_REDUCTION`.
     pub(super) fn estimate_join_rows(
         &self,
         left_rows: u64,

@@ -77,7 +77,7 @@ impl Planner<'_> {
                 continue;
             }
             if !order.is_empty() {
-                fragment = self.add_sort(fragment, order, None)?;
+                fragment = self.add_sort(fragment, order, /* limit */ None)?;
             }
             let pos = |id: &ColumnId| fragment.columns.iter().position(|it| it == id);
             let Some(positions) = keys.iter().map(pos).collect::<Option<Vec<usize>>>() else {
@@ -121,7 +121,7 @@ impl Planner<'_> {
         };
         let explain = self.explain_node(label, Vec::new());
         let mut exchanges = Vec::new();
-        let compiled = self.compile_exprs(args, &[], self.in_shard_subquery, &mut exchanges)?;
+        let compiled = self.compile_exprs(args, /* input columns */ &[], self.in_shard_subquery, &mut exchanges)?;
         // `in_shard_subquery` is set while planning a subquery that the shards evaluate locally.
         let location = if is_constant || self.in_shard_subquery {
             Location::Anywhere

@@ -32,9 +32,8 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
                 && is_empty_without_keys(&aggregate.input, key_stage)
         }
         PhysicalPlan::Join(join) if join.join_type != JoinType::Full => {
-            // A join is empty if its left input is. An inner join is also empty if its right one
-            // is. If the left input is the key stage itself, it is empty here whatever the join
-            // type.
+            // A join is empty if its left input is. An empty right input also suffices for an inner
+            // join, or if the left input is the key stage, of which this shard received no rows.
             let is_empty_if_right_is = join.join_type == JoinType::Inner
                 || join.left == PhysicalPlan::StageOutput(key_stage);
             is_empty_without_keys(&join.left, key_stage)
@@ -120,6 +119,7 @@ impl Planner<'_> {
                 Self::project_columns(index_scan, &required),
                 &ColumnSet::from_columns(&required),
             );
+            // `gather` has just added the stage that outputs these entries.
             let stage = self.stages.len() - 1;
             let (columns, rule) = ((1..required.len()).collect(), table.sharding.rule.clone());
             let repartition = Some((Sharding { columns, rule }, self.shard_count));

@@ -104,6 +104,7 @@ struct Fragment {
     columns: Vec<ColumnId>,
     location: Location,
     estimated_rows: u64,
+    /// Outputs of earlier stages that must be sent to the shards along with this subplan.
     exchanges: Vec<Exchange>,
     explain: ExplainNode,
 }
@@ -139,6 +140,7 @@ pub struct Planner<'p> {
     stages: Vec<Stage>,
     /// EXPLAIN trees of the subqueries planned so far.
     subquery_explains: Vec<ExplainNode>,
+    /// One scope for each correlated subquery that encloses the operator being planned.
     outer_scopes: Vec<OuterScope>,
     /// Set while planning a correlated subquery that runs entirely on a shard.
     in_shard_subquery: bool,
@@ -189,7 +191,7 @@ impl<'p> Planner<'p> {
         const NO_ROW_LIMIT: u64 = u64::MAX;
         match &plan.operation {
             LogicalOp::Values(rows) => self.plan_values(plan, rows),
-            LogicalOp::Scan(table) => self.plan_scan(table, &plan.columns, &[], needed),
+            LogicalOp::Scan(table) => self.plan_scan(table, &plan.columns, /* conditions */ &[], needed),
             LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
             LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
             LogicalOp::InnerJoin(inputs, on) => {
@@ -223,7 +225,7 @@ impl<'p> Planner<'p> {
         let mut exchanges = Vec::new();
         let mut compiled = Vec::with_capacity(rows.len());
         for row in rows {
-            compiled.push(self.compile_exprs(row, &[], self.in_shard_subquery, &mut exchanges)?);
+            compiled.push(self.compile_exprs(row, /* input columns */ &[], self.in_shard_subquery, &mut exchanges)?);
         }
         let location = if is_constant || self.in_shard_subquery {
             Location::Anywhere
@@ -382,6 +384,7 @@ impl<'p> Planner<'p> {
             fragment.columns.iter().copied().filter(|it| needed.contains(*it)).collect();
         let fragment = Self::project_columns(fragment, &retained);
         let label = || {
+            // In a repartitioned lookup join, shards that receive no keys are skipped at run time.
             if fragment.exchanges.iter().any(|it| it.prunes_shards(&fragment.physical_plan)) {
                 return format!(
                     "Gather (rows={}) from the shards that own a lookup key",

@@ -34,7 +34,8 @@ impl Partitioning {
         self.any_key_column(key_pos, &|id| *expr == Expr::Column(id))
     }
 
-    /// Whether `includes_column` accepts the whole key, so that equal rows share a shard.
+    /// Whether `includes_column` accepts the whole key, so that rows that agree on the accepted
+    /// columns are on the same shard.
     pub(super) fn is_covered_by(&self, includes_column: &dyn Fn(ColumnId) -> bool) -> bool {
         (0..self.width).all(|key_pos| self.any_key_column(key_pos, includes_column))
     }

@@ -14,7 +14,8 @@ use core::cell::Cell;
 /// Sorted shard indexes; `None` means all shards.
 type ShardSet = Option<Vec<usize>>;
 
-/// The number of key prefixes to expand. Further prefixes are not narrowed by later key columns.
+/// Bounds the work, since IN lists on several key columns multiply the prefixes. Beyond this many,
+/// a prefix keeps all of its shards, whatever the predicates on later key columns.
 const MAX_PREFIXES: u32 = 256;
 
 /// Values of the `high_exclusive` argument of `shards_in_range`.
@@ -73,13 +74,15 @@ impl Pruner<'_> {
         let prefix_budget = self.prefix_budget.replace(self.prefix_budget.get().saturating_sub(1));
         let narrowed =
             if prefix_budget > 0 { self.prune_conjunction(prefix, conditions) } else { None };
+        // The inclusive range from `prefix` to itself covers every key that starts with it.
         intersect(
             narrowed,
             Some(self.rule.shards_in_range(prefix, prefix, INCLUDE_HIGH, self.shard_count)),
         )
     }
 
-    /// Prunes on the key column after `prefix`. `conjuncts` are known to hold as well.
+    /// Prunes by `condition` on the key column after `prefix`. If it fixes that column's value,
+    /// `conjuncts`, the terms of the enclosing AND, are examined for the next key column.
     fn prune_predicate(
         &self,
         prefix: &[Value],

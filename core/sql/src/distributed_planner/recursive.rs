@@ -2,7 +2,8 @@
 //!
 //! A stage is a step of the distributed plan whose rows later stages can read. A `Local` stage runs
 //! at the gateway and a `Remote` one on shards. A `Fragment` is a physical subplan together with
-//! the location of its output.
+//! the location of its output. An `Exchange` sends a stage's rows to the shards. `builds_hash_set`
+//! is for stages that serve `IN (subquery)` lookups.
 
 use super::{Exchange, Fragment, Location, Planner, Stage, StageKind};
 use crate::SqlState;
@@ -30,6 +31,7 @@ impl Planner<'_> {
         cte: &RecursiveCte,
     ) -> SqlResult<Fragment> {
         // The CTE is uncorrelated, so it is computed up front.
+        // Plan it as a top-level query, even if it appears in a subquery that runs on the shards.
         let outer_scopes = core::mem::take(&mut self.outer_scopes);
         let was_in_shard_subquery = core::mem::replace(&mut self.in_shard_subquery, false);
         let mut base = self.plan_at_gateway(&cte.base_term)?;
@@ -86,7 +88,7 @@ impl Planner<'_> {
         estimated_rows: u64,
         explain: super::ExplainNode,
     ) -> Fragment {
-        // A subquery on a shard needs the rows broadcast.
+        // A subquery on a shard needs the rows broadcast: an exchange without repartitioning.
         let (location, exchanges) = if self.in_shard_subquery {
             (Location::Anywhere, vec![Exchange { stage, repartition: None }])
         } else {
@@ -124,7 +126,8 @@ impl Planner<'_> {
     }
 }
 
-/// Returns `None` unless `plan` is a recursive CTE, possibly under projections.
+/// Lets a recursive CTE stop iterating once it has produced `limit` rows. Returns `None` unless
+/// `plan` is such a CTE, possibly under projections.
 pub(super) fn push_limit_into_cte(plan: &LogicalPlan, limit: u64) -> Option<LogicalPlan> {
     let operation = match &plan.operation {
         LogicalOp::Project(input, exprs) => {

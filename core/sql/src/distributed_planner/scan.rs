@@ -25,7 +25,8 @@ pub const SEQ_SCAN_MAX_ROWS: u64 = 12;
 const MAX_CONTRADICTION_CONJUNCTS: usize = 64;
 /// A longer IN list can use an index only if all its items are literals.
 const MAX_NON_LITERAL_IN_LIST: usize = 64;
-/// The highest-scoring index is used. A key column fixed to one value scores this; a bound, 1.
+/// The highest-scoring index is used. Each key column fixed to one value adds this to the score;
+/// a lower or upper bound on the next column adds 1.
 const EQUALITY_SCORE: u32 = 4;
 /// Index score of a key column restricted to a list of values.
 const IN_LIST_SCORE: u32 = 3;
@@ -69,6 +70,7 @@ fn is_contradictory(conditions: &[PlanExpr]) -> bool {
 
 impl Planner<'_> {
     /// `conditions` only select shards and indexes; the caller must still apply them.
+    /// `columns` are the IDs of all the table's columns, and `needed` those that the query uses.
     pub(super) fn plan_scan(
         &mut self,
         table: &Rc<Table>,
@@ -141,7 +143,10 @@ impl Planner<'_> {
     }
 
     pub(super) fn has_equality_bounds(&self, column: ColumnId, conditions: &[PlanExpr]) -> bool {
-        conditions.iter().any(|it| matches!(self.bounds(column, &[], it), Some(Bounds::Equal(_))))
+        let scanned_columns = &[];
+        conditions
+            .iter()
+            .any(|it| matches!(self.bounds(column, scanned_columns, it), Some(Bounds::Equal(_))))
     }
 
     fn choose_access_path(
@@ -165,7 +170,9 @@ impl Planner<'_> {
         let mut compiled = Vec::with_capacity(best_ranges.len());
         for (equality_prefix, low, high) in best_ranges {
             let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
-                self.compile_exprs(exprs, &[], self.in_shard_subquery, &mut Vec::new())
+                // Bounds are constant during the scan: they read no input row and move no data.
+                let (input_columns, mut exchanges) = (&[], Vec::new());
+                self.compile_exprs(exprs, input_columns, self.in_shard_subquery, &mut exchanges)
             };
             compiled.push(IndexRange {
                 prefix: compile(&equality_prefix)?,
@@ -224,6 +231,7 @@ impl Planner<'_> {
                 }
             }
         }
+        // Every key column is fixed. A unique index then yields at most one row, so it wins ties.
         (
             EQUALITY_SCORE * index.columns.len() as u32 + u32::from(index.unique),
             vec![(equality_prefix, Vec::new(), Vec::new())],
@@ -302,8 +310,8 @@ impl Planner<'_> {
     }
 
     pub(super) fn estimate_filtered_rows(&self, rows: u64, condition: &PlanExpr) -> u64 {
-        // Without statistics, the divisors follow System R (Selinger et al., 1979).
-        // `DEFAULT_ROWS_PER_VALUE` is 10, and doubles here as its selectivity of 1/10 for equality.
+        // Without statistics, selectivities follow System R (Selinger et al., 1979): 1/10 for
+        // equality (reusing `DEFAULT_ROWS_PER_VALUE`), 1/3 for an inequality and 1/4 for BETWEEN.
         let remaining = match condition {
             Expr::Literal(_) => rows,
             Expr::Compare(Comparison::Equal, operands) => {

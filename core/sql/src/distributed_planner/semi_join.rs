@@ -17,6 +17,7 @@ use alloc::vec::Vec;
 pub(super) struct SemiJoin<'e> {
     /// The subquery without those equalities, projecting their columns.
     keys: LogicalPlan,
+    /// The correlating equalities, which become the join condition.
     on: Vec<&'e PlanExpr>,
     is_anti: bool,
 }
@@ -62,6 +63,7 @@ impl Planner<'_> {
             true => (JoinType::Left, "Anti Join"),
             false => (JoinType::Inner, "Semi Join"),
         };
+        // Leaves the cost model's estimate of the join's output uncapped.
         let max_output_rows = u64::MAX;
         let mut fragment =
             self.plan_join(left, keys, &semi_join.on, join_type, required, max_output_rows)?;

@@ -3,6 +3,8 @@
 //! A `Fragment` is a physical subplan with the location of its output; `gather` moves that output
 //! to the gateway, the node that coordinates the query. `needed` holds the columns that the parent
 //! operator reads.
+//!
+//! `Location::Shards` holds the shards and, if known, how the rows are partitioned among them.
 
 use super::recursive::push_limit_into_cte;
 use super::{Fragment, Location, Planner};
@@ -29,7 +31,7 @@ impl Planner<'_> {
         if !fragment.is_single_node() {
             fragment = self.gather(fragment, &needed_with_sort_keys);
         }
-        self.add_sort(fragment, keys, None)
+        self.add_sort(fragment, keys, /* limit */ None)
     }
 
     pub(super) fn add_sort(
@@ -83,6 +85,7 @@ impl Planner<'_> {
     ) -> SqlResult<Fragment> {
         // No shard contributes more than offset plus count rows.
         let fetch = count.map(|it| it.saturating_add(offset));
+        // If the input is a recursive CTE, it can stop iterating once it has that many rows.
         let limited_cte = fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
         let input = limited_cte.as_ref().unwrap_or(input);
         let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {

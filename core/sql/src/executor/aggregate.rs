@@ -2,7 +2,13 @@
 //!
 //! In two phases, each shard emits a *partial state* per group and aggregate call, and the final
 //! phase merges them. A state has `state_width` columns: (count, value) for `Avg`, `Total` and
-//! `First`, three for a variance, and otherwise only the value. Memory is charged in values.
+//! `First`, three for a variance, and otherwise only the value.
+//!
+//! `Total` is SQLite's floating-point sum. `BigIntSum` sums BIGINTs into a NUMERIC. `First` keeps
+//! the first value seen, for selected columns that are neither grouped nor aggregated.
+//!
+//! The query's memory limit counts buffered `Value`s rather than bytes, and so does `charge_memory`.
+//! A key column or an accumulator counts as one, and a HyperLogLog sketch adds `MEMORY_CHARGE`.
 
 use super::sketch::{self, Sketch};
 use super::variance::Moments;
@@ -54,6 +60,7 @@ pub struct PhysicalAggregate {
     pub function: Aggregate,
     /// `None` for `count(*)`.
     pub argument: Option<PhysicalExpr>,
+    /// The delimiter of `string_agg`; a comma if `None`.
     pub separator: Option<PhysicalExpr>,
     pub distinct: bool,
     pub filter: Option<PhysicalExpr>,
@@ -308,6 +315,7 @@ impl Executor<'_> {
         }
         let value = match &call.argument {
             Some(argument) => self.evaluate(argument, row)?,
+            // `count(*)` counts every row, so any non-NULL value will do.
             None => Value::Integer(1),
         };
         Ok(match (state, value) {
@@ -460,6 +468,7 @@ impl Accumulator {
         let is_sum =
             matches!(self, Self::Sum { .. } | Self::IntervalSum { .. } | Self::DecimalSum { .. });
         if is_sum && matches!(last, Value::Interval(_) | Value::Numeric(_)) {
+            // Adding the partial sum as a value also switches the accumulator to its type.
             self.add(function, last.clone(), Dialect::Postgres)?;
             if let (
                 Self::IntervalSum { count, .. } | Self::DecimalSum { count, .. },

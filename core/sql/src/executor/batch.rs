@@ -119,7 +119,8 @@ impl<'b> Batch<'b> {
         }
     }
 
-    /// The column as a vector of primitive values; `None` if it has another representation.
+    /// The column as a vector of primitive values; `None` if it has another representation. A
+    /// dictionary column is rejected first, which saves applying the selection to it.
     pub(super) fn primitives(&self, batch_column: usize) -> Option<PrimitiveVector<'_>> {
         let (input, column) = self.locate_column(batch_column)?;
         if let Some(ColumnVector::Dictionary(..)) = input.chunk.column(column) {
@@ -132,13 +133,13 @@ impl<'b> Batch<'b> {
         }
     }
 
-    /// `selection` may repeat rows.
+    /// The rows at the batch positions in `selection`, which may repeat.
     pub(super) fn select(&self, selection: &[u32]) -> Self {
         let inputs = self.inputs.iter().map(|input| {
             let existing = input.selection.as_deref();
-            // `gather(items, positions)` picks `items` at `positions`, or all of them for `None`.
-            // The result is thus `existing[selection[i]]`, or `selection` if there is no
-            // `existing`.
+            // Compose the two selections: the result is `existing[selection[i]]`, or `selection`
+            // itself if there is no `existing`. `gather(items, positions)` picks `items` at
+            // `positions`, or all of them for `None`.
             let selection = gather(existing.unwrap_or(selection), existing.and(Some(selection)));
             ChunkSelection { selection: Some(selection.into_owned()), ..*input }
         });
@@ -152,7 +153,7 @@ pub(super) fn has_correlated_subquery(expr: &PhysicalExpr) -> bool {
     found
 }
 
-/// Collects referenced columns, including those used by correlated subqueries.
+/// Collects the input columns that `expr` reads, directly or from within a correlated subquery.
 pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
     let referenced = match (expr, expr.subquery()) {
         (Expr::Column(ColumnSlot::Local(pos)), _) => core::slice::from_ref(pos),
@@ -215,6 +216,7 @@ pub fn visit_scanned_columns(
             required.iter().for_each(|required| visit(table, required));
         }
         PhysicalPlan::Filter(input, exprs) => {
+            // A filter reads batches even if its parent does not, except from an index scan.
             if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index { .. })) {
                 visit_scanned_columns(
                     input,
@@ -274,9 +276,12 @@ fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
 }
 
 impl Executor<'_> {
-    /// Runs `operation`. On failure, restores the meter (the query's resource accounting), disables
-    /// vectorization from then on and returns false.
-    /// The meter also holds the lookup tables built for correlated subqueries (`probe_tables`).
+    /// Runs `operation`, unless vectorization is disabled. Returns false if the caller must use the
+    /// row-at-a-time path instead.
+    ///
+    /// A failure disables vectorization from then on. It also rolls back the meter, so that the
+    /// rerun is not charged twice. The meter tracks how many more rows the query may process, how
+    /// many values it buffers, and the lookup tables of its correlated subqueries (`probe_tables`).
     pub(super) fn try_vectorized(&self, operation: &mut dyn FnMut() -> SqlResult<()>) -> bool {
         let meter = self.meter;
         let (remaining_rows, buffered, probe_table_count) = (
@@ -379,6 +384,7 @@ impl Executor<'_> {
                 break;
             }
             let truths = self.evaluate_predicate_batch(condition, &batch)?;
+            // Branch-free: every position is written, but only a true one advances `count`.
             let (mut selection, mut count) = (vec![0; batch.len], 0);
             let out = &mut selection[..];
             for (pos, truth) in truths.iter().enumerate() {

@@ -126,6 +126,7 @@ impl Level {
     }
 
     /// Extends each row's prefix ID by one column.
+    /// `nulls` flags the NULL rows. It is empty if there are none or the codes already encode NULL.
     fn extend_prefixes(
         &mut self,
         ids: &mut [u32],
@@ -185,6 +186,8 @@ impl BatchInterner {
         Self(vectors.iter().map(level).collect())
     }
 
+    /// Whether the columns have the number and types that this interner was built for.
+
     pub(super) fn accepts(&self, vectors: &[ColumnVector<'_>]) -> bool {
         let accepts = |(level, vector): (&Level, _)| {
             level.primitive_type.is_none() || level.primitive_type == primitive_type(vector)
@@ -202,7 +205,7 @@ impl BatchInterner {
             let mut id = [0];
             for (level, value) in self.0.iter_mut().zip(key) {
                 let code = level.encode(value.clone(), /* insert_missing */ true);
-                level.extend_prefixes(&mut id, &[code], &[], /* insert_missing */ true);
+                level.extend_prefixes(&mut id, &[code], /* nulls */ &[], /* insert_missing */ true);
             }
         }
     }
@@ -242,7 +245,7 @@ impl BatchInterner {
             level.extend_prefixes(
                 &mut ids,
                 &gather(&codes, dictionary.map(|(indexes, _)| indexes)),
-                &[],
+                /* nulls */ &[],
                 insert_missing,
             );
         }

@@ -15,7 +15,7 @@ const ROWS_PER_DICTIONARY_ENTRY: usize = 8;
 pub(super) enum PrimitiveType {
     #[default]
     Integer,
-    /// A mantissa with this scale.
+    /// A decimal with this many digits after the point; the raw value is its mantissa.
     Decimal(u16),
     Date,
     Timestamp,
@@ -134,7 +134,8 @@ impl ColumnVector<'static> {
         Self::Dictionary((0..values.len() as u32).collect(), values.into())
     }
 
-    /// Deduplicates low-cardinality text and booleans, for repeated scans.
+    /// Like `from_values`, but stores each distinct text or boolean once if there are few of them.
+    /// The extra hashing pays off for a column that is scanned repeatedly.
     #[must_use]
     pub fn dictionary_encode(values: Vec<Value>) -> Self {
         let (mut keys, mut codes) = (KeyInterner::default(), Vec::new());
@@ -174,6 +175,7 @@ impl ColumnVector<'static> {
                 return;
             }
         }
+        // The vectors share no primitive type, so the result is a dictionary.
         if let Self::Primitive(this) = &*self {
             *self = Self::identity_dictionary(
                 (0..this.values.len()).map(|pos| self.value(pos)).collect(),

@@ -1,11 +1,12 @@
-//! Rejects cross joins certain to exceed the row limit.
+//! Rejects cross joins that are certain to exceed the limit on the rows a statement may process.
 
 use super::{Executor, PhysicalPlan};
 use crate::error::SqlResult;
 use crate::shard::AccessPath;
 
 impl Executor<'_> {
-    /// Valid only if all rows of `plan` will be consumed.
+    /// Call only if all rows of `plan` will be consumed: under a LIMIT, for example, the join may
+    /// stop before it reaches the row limit.
     pub(super) fn reject_oversized_cross_join(&self, plan: &PhysicalPlan) -> SqlResult<()> {
         match plan {
             PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
@@ -35,6 +36,7 @@ impl Executor<'_> {
                     _ => None,
                 }
             }
+            // The rows that an earlier stage of the distributed plan has already produced.
             PhysicalPlan::StageOutput(stage) => {
                 self.stage_output(*stage).ok().map(|it| it.rows().len())
             }

@@ -2,8 +2,10 @@
 //!
 //! A `Materialized` subquery was computed once by an earlier stage of the plan, whereas a
 //! `Correlated` one runs for each outer row. A `Chain` is a run of left-associative operators, such
-//! as `a + b - c`. Work is measured in rows and memory in values, so long strings are converted to
-//! those units.
+//! as `a + b - c`.
+//!
+//! The executor counts work as a number of rows processed, and memory as a number of `Value`s held.
+//! A long string costs far more than a typical row or value, so it is charged as several.
 
 use super::{ColumnSlot, Executor, OuterRow, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
 use crate::SqlState;
@@ -91,6 +93,7 @@ impl Executor<'_> {
             Expr::IsNull { operand, negated } => {
                 Some(self.evaluate_ref(operand, row, &mut scratch1)?.is_null() != *negated)
             }
+            // `IS [NOT] TRUE` or `IS [NOT] FALSE`.
             Expr::IsTruth { operand, truth, negated } => {
                 Some((self.evaluate_predicate(operand, row)? == Some(*truth)) != *negated)
             }
@@ -143,9 +146,10 @@ impl Executor<'_> {
                 negate_if(self.evaluate_in_subquery(value, query, row)?, *negated)
             }
             Expr::Like(operands, options) => {
-                let text = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
-                let pattern = self.evaluate_ref(&operands.1, row, &mut scratch2)?;
-                let escape = match &operands.2 {
+                let (text, pattern, escape) = (&operands.0, &operands.1, &operands.2);
+                let text = self.evaluate_ref(text, row, &mut scratch1)?;
+                let pattern = self.evaluate_ref(pattern, row, &mut scratch2)?;
+                let escape = match escape {
                     Some(escape) => match self.evaluate_ref(escape, row, &mut scratch3)? {
                         Value::Null => return Ok(None),
                         escape => escape.to_text(self.dialect).chars().next(),
@@ -156,8 +160,8 @@ impl Executor<'_> {
                 let is_match = match (text, pattern) {
                     (Value::Null, _) | (_, Value::Null) => None,
                     (Value::Text(text), Value::Text(pattern)) => {
-                        // Charge long strings to the work budget, which also checks for
-                        // cancellation.
+                        // Report a long string as several rows, so that `budget`, the wall-clock
+                        // limit, gets a chance to cancel the statement.
                         if text.len() >= LONG_STRING_BYTES {
                             super::report_progress(
                                 self.meter.budget,
@@ -243,6 +247,7 @@ impl Executor<'_> {
                 Ok(row.get(*pos).cloned().unwrap_or(Value::Null))
             }
             Expr::Column(ColumnSlot::Outer { depth, offset: pos }) => {
+                // Depth 0 is the nearest enclosing query.
                 let mut outer = self.outer;
                 for _ in 0..*depth {
                     outer = outer.and_then(|it| it.parent);
@@ -343,7 +348,8 @@ impl Executor<'_> {
         Ok(value)
     }
 
-    /// Checks each intermediate integer against the range of `data_type`.
+    /// Checks each intermediate integer against the range of `data_type`, which is SMALLINT or
+    /// INTEGER. Their arithmetic runs in 64 bits and so does not detect overflow by itself.
     fn evaluate_range_checked(
         &self,
         expr: &PhysicalExpr,

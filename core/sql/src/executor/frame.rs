@@ -94,6 +94,7 @@ impl<'p> WindowPartition<'p> {
         };
         let count = match offset {
             Value::Integer(offset) => usize::try_from(*offset).unwrap_or(usize::MAX),
+            // Only RANGE frames have other offsets, and they do not use this count.
             _ => 0,
         };
         let shift = |start: usize| {

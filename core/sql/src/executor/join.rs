@@ -1,4 +1,7 @@
 //! Hash join; a nested-loop join if there are no equi-join keys.
+//!
+//! Output rows are pushed to a `RowSink`. A `RowRef::transient` borrows a buffer that is reused for
+//! the next row.
 
 use super::{Executor, KeyInterner, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink};
 use crate::error::SqlResult;
@@ -119,6 +122,7 @@ impl Executor<'_> {
             chain_heads: Vec::new(),
         };
         if keys.is_empty() {
+            // Every row is a candidate for every probe, so all rows form one chain.
             for pos in 1..table.rows.len() {
                 table.next[pos - 1] = pos as u32;
             }

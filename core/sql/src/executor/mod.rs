@@ -123,6 +123,7 @@ pub enum RowFlow {
 #[derive(Clone, Copy, Debug)]
 pub struct RowRef<'r> {
     pub values: &'r [Value],
+    /// The reference-counted row that holds `values`; `None` if they are in a temporary buffer.
     shared: Option<&'r Row>,
 }
 
@@ -159,7 +160,8 @@ pub struct Executor<'r> {
 /// Progress is reported, and cancellation checked, once every 2^12 rows.
 const PROGRESS_INTERVAL_LOG2: u32 = 12;
 
-/// Reports `rows` more processed rows to `budget`. Fails if it cancels the statement.
+/// Reports `rows` more processed rows to `budget`, the caller's optional wall-clock limit. Fails if
+/// the budget cancels the statement.
 pub fn report_progress(budget: BudgetRef, rows: u64) -> SqlResult<()> {
     match budget.is_none_or(|budget| budget.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
         true => Ok(()),
@@ -468,11 +470,12 @@ impl Executor<'_> {
         // A batched lookup probes the index once per distinct key from an earlier stage.
         if let AccessPath::Batch { index, stage, key_positions: positions } = access {
             let mut seen = KeyInterner::default();
+            let (low_bound, high_bound) = (None, None);
             for row in self.stage_output(*stage)?.rows() {
                 let key: Vec<Value> = positions.iter().map(|pos| row[*pos].clone()).collect();
                 let (_, is_new) = seen.intern(&key);
                 if is_new
-                    && partition.scan_index(*index, &key, None, None, &mut emit)? == RowFlow::Stop
+                    && partition.scan_index(*index, &key, low_bound, high_bound, &mut emit)? == RowFlow::Stop
                 {
                     return Ok(RowFlow::Stop);
                 }

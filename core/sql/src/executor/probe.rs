@@ -28,12 +28,15 @@ pub(super) type ProbeTables = Vec<(Rc<SubqueryProbe>, ProbeTable)>;
 #[derive(Clone, Debug)]
 pub(super) enum ProbeTable {
     Rows(Rc<JoinHashTable>),
-    /// Rows stay in their chunks; the vector holds each chunk's starting offset.
+    /// An index over a table's chunks (batches of rows), which avoids copying the rows. It numbers
+    /// rows across all chunks; the vector holds the number of each chunk's first row.
     Chunks(JoinIndex, Vec<usize>),
 }
 
 impl SubqueryProbe {
-    /// The probe yields a superset of the matches; the caller must still filter.
+    /// Builds a probe from the conditions of the form `outer column = inner column`, if `input` is
+    /// a full scan or the result of an earlier query stage. Other conditions are ignored, so the
+    /// caller must still apply them.
     #[must_use]
     pub fn from_predicates(input: &PhysicalPlan, conditions: &[PhysicalExpr]) -> Option<Self> {
         let key = |condition: &PhysicalExpr| {
@@ -60,6 +63,7 @@ impl SubqueryProbe {
 }
 
 impl Executor<'_> {
+    /// Emits the input rows whose key equals that of the current outer row.
     pub(super) fn probe(
         &self,
         probe: &Rc<SubqueryProbe>,
@@ -67,8 +71,10 @@ impl Executor<'_> {
     ) -> SqlResult<RowFlow> {
         // The resource meter also caches the hash tables.
         let (table_index, tables) = (self.ensure_probe_table(probe)?, &self.meter.probe_tables);
+        // The outer expressions read only the enclosing query's row, so the local row is empty.
         let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
+        // Rows with equal keys form a list, linked through `next` and ended by `NO_ENTRY`.
         let mut pos = match &mut tables.borrow_mut()[table_index].1 {
             ProbeTable::Rows(table) => {
                 table.keys.find(&key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
@@ -115,12 +121,13 @@ impl Executor<'_> {
         }
         let mut table = None;
         if let Some(chunks) = self.full_scan_chunks(&probe.input) {
+            // If vectorized execution fails or is disabled, `table` stays `None`.
             self.try_vectorized(&mut || {
                 let mut offsets = vec![0];
                 chunks
                     .iter()
                     .for_each(|it| offsets.push(offsets[offsets.len() - 1] + it.rows.len()));
-                let (_, index) = self.build_join_index(&probe.input, &[], &probe.keys)?;
+                let (_, index) = self.build_join_index(&probe.input, /* columns to copy */ &[], &probe.keys)?;
                 table = Some(ProbeTable::Chunks(index, offsets));
                 Ok(())
             });

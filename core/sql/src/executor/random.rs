@@ -1,6 +1,7 @@
 //! Data generators: `uniform(i, 1, 100)`, `zipf(i, 1000, 1.1)`.
 //!
-//! The arguments seed the RNG, so equal arguments give equal results on every node.
+//! The arguments seed the RNG, so equal arguments give equal results on every node. The first,
+//! typically a row number, serves no other purpose.
 
 use crate::SqlState;
 use crate::dialect::Dialect;
@@ -11,7 +12,9 @@ use shardlab_base::fixed::{ONE, exp2, log2};
 use shardlab_base::hash::StableHasher;
 
 fn rng(args: &[Value]) -> Rng {
-    Rng::derive(args.iter().fold(0_u64, |seed, it| StableHasher::of(&(seed, it))), 0)
+    let seed = args.iter().fold(0_u64, |seed, it| StableHasher::of(&(seed, it)));
+    let stream = 0;
+    Rng::derive(seed, stream)
 }
 
 /// An integer in an inclusive range.
@@ -44,6 +47,7 @@ pub(super) fn zipf(args: &[Value]) -> SqlResult<Value> {
         ));
     };
     let (mut rng, fixed_point_scale) = (rng(args), ONE as f64);
+    // Each bucket has twice the ranks of the previous one, at 2^-skew times the envelope's height.
     let bucket_weight_ratio =
         exp2(((1.0 - skew) * fixed_point_scale) as i64) as f64 / fixed_point_scale;
     let bucket_weights = core::iter::successors(Some(1.0), |it| Some(it * bucket_weight_ratio));
@@ -57,6 +61,7 @@ pub(super) fn zipf(args: &[Value]) -> SqlResult<Value> {
             });
         let bucket_start = 1_u64 << skipped_buckets.count();
         let rank = bucket_start + rng.below(bucket_start);
+        // Accept with probability (bucket_start / rank)^skew, where `ONE` is fixed-point 1.0.
         let acceptance = exp2((-skew * (log2(rank) - log2(bucket_start)) as f64) as i64);
         if rank <= count as u64 && rng.below(ONE) < acceptance {
             return Ok(Value::Integer(rank as i64));

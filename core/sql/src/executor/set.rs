@@ -1,4 +1,7 @@
 //! UNION, EXCEPT and INTERSECT.
+//!
+//! A `KeyInterner` numbers distinct rows consecutively. `charge_memory` counts the values that it
+//! retains towards the statement's limit on buffered values.
 
 use super::{Executor, KeyInterner, PhysicalPlan, RowFlow, RowSink};
 use crate::error::SqlResult;

@@ -104,7 +104,7 @@ pub(super) struct TopK<'k> {
     /// Each row with its arrival sequence number, which breaks ties.
     rows: Vec<(u32, Row)>,
     next_sequence: u32,
-    /// Rows that do not sort before this one are discarded.
+    /// The last row that survived the latest truncation. Rows not sorting before it are discarded.
     cutoff: Option<Row>,
 }
 
@@ -149,6 +149,7 @@ impl Executor<'_> {
         limit: Option<usize>,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
+        // A sort consumes all of its input, so fail early if that must exceed the row limit.
         self.reject_oversized_cross_join(input)?;
         // An earlier plan stage concatenates the shards' results. If each shard sorted its rows,
         // merging them is enough.

@@ -44,6 +44,7 @@ impl PrimitiveVector<'_> {
     /// Raises the decimal scale to `other`'s if lower. `None` on overflow or unsupported types.
     fn align_scale(&mut self, other: &PrimitiveVector<'_>) -> Option<()> {
         if self.data_type == other.data_type {
+            // Floats cannot be added or compared as `i64`s.
             return (self.data_type != PrimitiveType::Real).then_some(());
         }
         let (scale, other_scale) = (self.scale()?, other.scale()?);
@@ -96,6 +97,7 @@ impl PrimitiveVector<'_> {
                 out[pos] = lhs[pos & lhs_mask].wrapping_add(rhs[pos & rhs_mask].wrapping_mul(sign));
             }
         }
+        // A vector without NULLs has an empty null mask.
         let len = self.nulls.len().max(other.nulls.len());
         let nulls = (0..len).map(|pos| is_null(&self.nulls, pos) || is_null(&other.nulls, pos));
         Some(PrimitiveVector { data_type, max_abs, values: values.into(), nulls: nulls.collect() })
@@ -142,7 +144,7 @@ impl PrimitiveVector<'_> {
 /// Replaces each truth value by its minimum with `other`'s for AND, or the maximum for OR.
 fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
     for (truth, other) in truths.iter_mut().zip(other) {
-        *truth = if is_and == (*other < *truth) { *other } else { *truth };
+        *truth = if is_and { (*truth).min(*other) } else { (*truth).max(*other) };
     }
 }
 
@@ -167,7 +169,8 @@ impl Executor<'_> {
         })?;
         let (vector, mut owned) = (ColumnVector::from_values(values), ColumnVector::default());
         let Some(codes) = codes else { return Ok(vector) };
-        // Expand the results from one per dictionary entry to one per row. `append` copies them.
+        // Expand the results from one per dictionary entry to one per row. The selection borrows
+        // from the local `vector`, so it is copied into `owned`.
         owned.append(&vector.select(Some(&codes)));
         Ok(owned)
     }
@@ -309,6 +312,7 @@ impl Executor<'_> {
             truths.push(encode_truth(self.evaluate_predicate(expr, row)?));
             Ok(())
         })?;
+        // With `codes`, expand the results from one per dictionary entry to one per row.
         Ok(gather(&truths, codes.as_deref()).into_owned())
     }
 }

@@ -56,7 +56,7 @@ impl JoinIndex {
     pub(super) fn first_matches(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Vec<u32> {
         if !self.interner.accepts(vectors) {
             // The probe keys have other types than the build keys, so rebuild the index untyped.
-            *self = Self::new(core::mem::take(&mut self.keys), self.next.len(), true);
+            *self = Self::new(core::mem::take(&mut self.keys), self.next.len(), /* untyped */ true);
         }
         let insert_missing = false;
         let mut ids = self.interner.key_ids(vectors, len, insert_missing);
@@ -166,7 +166,9 @@ impl Executor<'_> {
             let vectors = self.evaluate_vectors(&mut join.keys.iter().map(|it| &it.0), batch)?;
             let first_matches = index.first_matches(&vectors, batch.len);
             let matched = positions_except(&first_matches, NO_ENTRY);
+            // `matched` lists the probe rows that have a match.
             self.charge_rows(matched.len())?;
+            // With unique build keys, a probe row has at most one match and no chain to follow.
             if index.is_unique && matched.len() == batch.len {
                 return emit(batch.clone(), first_matches);
             } else if index.is_unique && !is_outer {

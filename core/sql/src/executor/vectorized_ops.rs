@@ -86,6 +86,7 @@ impl Executor<'_> {
                 // The interner maps grouping keys to group IDs. The first batch specializes it to
                 // raw values of its key types. If a later batch has other types, equal keys such as
                 // 1 and 1.0 have different raw values, so the interner must compare `Value`s.
+                // Groups exist only if this is such a later batch.
                 let untyped = !state_offsets.is_empty();
                 interner = BatchInterner::new(&vectors, untyped);
                 interner.insert(&groups.keys);
@@ -271,6 +272,8 @@ impl Executor<'_> {
         self.for_each_batch(input, &columns_for_whole_rows(input), &mut |batch| {
             let sort_keys = key.and_then(|key| batch.primitives(key.position)).unwrap_or_default();
             let (values, nulls) = (&sort_keys.values[..], &sort_keys.nulls[..]);
+            // The raw values that can still qualify. Floats get no range, because their bit
+            // patterns do not sort as the numbers do.
             let candidate_range = |top_k: &TopK<'_>| {
                 let bound = top_k
                     .cutoff_key()

@@ -18,6 +18,7 @@ use core::ops::Range;
 pub struct PhysicalWindow {
     pub function: WindowFunction,
     pub args: Vec<PhysicalExpr>,
+    /// Set if `function` is `WindowFunction::Aggregate`.
     pub aggregate: Option<PhysicalAggregate>,
     pub partition_by: Vec<PhysicalExpr>,
     /// ORDER BY: expression, descending, nulls first.
@@ -33,6 +34,7 @@ pub(super) struct KeyedRow {
 }
 
 impl Executor<'_> {
+    /// Emits the input rows in their original order, each with one more column per window.
     pub(super) fn execute_windows(
         &self,
         input: &PhysicalPlan,
@@ -42,6 +44,7 @@ impl Executor<'_> {
         let rows = self.collect_rows(input)?;
         let mut columns = Vec::with_capacity(windows.len());
         for window in windows {
+            // The memory limit counts buffered SQL values, and a window adds one per row.
             self.charge_memory(rows.len())?;
             columns.push(self.evaluate_window(&rows, window)?);
         }
@@ -92,6 +95,8 @@ impl Executor<'_> {
         Ok(values)
     }
 
+    /// `keyed_rows` is one sorted partition, and `pos` below is a position in it. `rows` and the
+    /// results in `values` cover all partitions and are indexed by `KeyedRow::row_index`.
     fn evaluate_partition(
         &self,
         rows: &[Row],
@@ -149,6 +154,7 @@ impl Executor<'_> {
                     let offset = match arg_at(1, pos)? {
                         Value::Integer(offset) => offset,
                         _ if window.args.len() < 2 => 1,
+                        // A NULL offset leaves the result NULL.
                         Value::Null => continue,
                         _ => {
                             return Err(SqlError::new(

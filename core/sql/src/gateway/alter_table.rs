@@ -38,7 +38,7 @@ pub(super) struct PendingAlter {
     catalog: Catalog,
 }
 
-/// Renumbers column references after the column at this position is dropped.
+/// The position of a dropped column. Used to renumber references to the columns after it.
 struct DroppedColumn(usize);
 
 impl DroppedColumn {
@@ -53,6 +53,7 @@ impl DroppedColumn {
 impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
     fn column(&mut self, column: &ColumnSlot) -> SqlResult<PhysicalExpr> {
         match *column {
+            // `Local` is a column of the current row, as opposed to that of an enclosing query.
             ColumnSlot::Local(position) if position != self.0 => {
                 Ok(Expr::Column(ColumnSlot::Local(position - usize::from(position > self.0))))
             }
@@ -120,7 +121,7 @@ impl Gateway {
     /// Plans a scan of all columns and the row ID.
     pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-        let (plan, _) = binder.bind_dml_target(table, None, &[])?;
+        let (plan, _) = binder.bind_dml_target(table, /* alias */ None, /* from */ &[])?;
         let is_explain = false;
         self.plan_read(plan, &binder.columns, is_explain)
     }
@@ -203,7 +204,7 @@ impl Gateway {
     ) -> SqlResult<JobState> {
         let PendingAlter { old, new, catalog } = alter_table;
         let rewrites_table = old.columns.len() != new.columns.len();
-        // For each new column: its position in the old table, and its default in case it has none.
+        // For each column of `new`: its position in `old`, and the default to use if it was added.
         let sources: Vec<_> =
             new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
         let mut shard_writes = vec![ShardWrite::default(); self.settings.shards];
@@ -248,8 +249,8 @@ impl Gateway {
         ]);
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill_rounds(&new, it, &rows)));
         if new.rowid_alias.is_none() {
-            // The alias column may just have been dropped. An earlier UPDATE of it may have set a
-            // row ID ahead of the sequence, which must skip that ID to avoid a collision.
+            // The `rowid_alias` column may just have been dropped. An earlier UPDATE of it may have
+            // set a row ID ahead of the table's row ID sequence, which must not reuse that ID.
             let next_row_id = self.sequences.entry(new.name.clone()).or_default();
             for row in &rows {
                 *next_row_id = row.last().map_or(0, as_row_id).saturating_add(1).max(*next_row_id);
@@ -259,6 +260,6 @@ impl Gateway {
         self.statistics.remove(&new.name);
         self.statistics.entry(new.name.clone()).or_default().observe(&rows);
         self.catalog = catalog;
-        Ok(send_rounds(rounds, "ALTER TABLE"))
+        Ok(send_rounds(rounds, /* command_tag */ "ALTER TABLE"))
     }
 }

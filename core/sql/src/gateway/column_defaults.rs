@@ -19,7 +19,7 @@ pub(super) fn expand_values<'q>(
     positions: &[usize],
 ) -> Cow<'q, Query> {
     let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
-    // `set_operations` holds further operands of UNION and other set operations; only plain VALUES qualifies.
+    // Only a plain VALUES list qualifies, not one combined with UNION or another set operation.
     let (QueryTerm::Values(rows, span), true) = (&query.first, query.set_operations.is_empty())
     else {
         return Cow::Borrowed(query);

@@ -75,13 +75,15 @@ impl Gateway {
         let state = if is_commit {
             JobState::Decide(Reply { command_tag: "COMMIT PREPARED".into(), ..Reply::default() })
         } else {
-            // A shard discards the write intents that a prepare request does not list.
+            // A shard discards the write intents that a prepare request does not list, so an empty
+            // list rolls the transaction back.
             let request = |shard| (shard, ShardRequest::Prepare { txn_id, write_ids: Vec::new() });
             JobState::Send {
                 requests: txn.participants().into_iter().map(request).collect(),
                 next: JobState::RolledBack.into(),
             }
         };
+        // Like an autocommit transaction, this one ends with the current statement.
         Ok((state, Some(StatementTxn { txn_id, autocommit: true })))
     }
 

@@ -92,7 +92,8 @@ impl Gateway {
                 command_complete("SET")
             }
             (TransactionControl::Commit, Some(txn_id)) if !failed => {
-                // `autocommit` means that the transaction ends with this statement.
+                // The caller performs the commit. Here `autocommit` does not mean an implicit
+                // transaction, only that the transaction ends with this statement.
                 let txn = StatementTxn { txn_id, autocommit: true };
                 return Ok((command_complete("COMMIT"), Some(txn)));
             }
@@ -179,7 +180,9 @@ impl Gateway {
     /// Appends the row IDs of the locked tables to the select list, and defers OFFSET and LIMIT
     /// until after locking.
     pub(super) fn plan_locking_select(&mut self, query: &Query) -> SqlResult<JobState> {
-        let Some(first_clause) = query.locks.first() else { return self.plan_query(query, None) };
+        let Some(first_clause) = query.locks.first() else {
+            return self.plan_query(query, /* explain */ None);
+        };
         let QueryTerm::Select(select) = &query.first else {
             return Err(SqlError::at(
                 SqlState::FeatureNotSupported,
@@ -223,7 +226,8 @@ impl Gateway {
             let column = Ident { text: "rowid".into(), span: name.span };
             let kind = ExprKind::Column { table: Some(name.clone()), name: column };
             // `height` is that of the expression tree, here a single leaf.
-            row_id_items.push(SelectItem::Expr(Expr { kind, span: name.span, height: 1 }, None));
+            let row_id = Expr { kind, span: name.span, height: 1 };
+            row_id_items.push(SelectItem::Expr(row_id, /* alias */ None));
             targets.push(RowLockTarget {
                 table: table.as_str().into(),
                 // Set below, after binding.

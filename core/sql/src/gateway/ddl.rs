@@ -57,7 +57,8 @@ impl Gateway {
         (0..self.settings.shards).map(|shard| (shard, request.clone())).collect()
     }
 
-    /// Fails if the name is in use, or returns true instead under IF NOT EXISTS.
+    /// Returns false if the name is free. If it is taken, returns true under IF NOT EXISTS, so that
+    /// the caller skips the statement, and fails otherwise.
     fn check_name_conflict(&self, name: &Ident, if_not_exists: bool) -> SqlResult<bool> {
         let object_kind = if self.catalog.tables.contains_key(&name.text) {
             "table"
@@ -149,7 +150,7 @@ impl Gateway {
             checks: Vec::new(),
             foreign_keys: Vec::new(),
             // This placeholder is replaced below, once the keys are known.
-            sharding: Sharding::by_column(0, ShardingRule::Hash),
+            sharding: Sharding::by_column(/* column */ 0, ShardingRule::Hash),
             rowid_alias: None,
         };
         for (names, primary) in &create.unique_constraints {
@@ -159,7 +160,7 @@ impl Gateway {
         table.sharding = self.resolve_sharding(&table, create.sharding.as_ref())?;
         let table = self.with_checks(table, create)?;
         self.row_counts.insert(table.name.clone(), vec![0; self.settings.shards]);
-        // Row IDs start at 1.
+        // The sequence named after the table generates its row IDs, starting at 1.
         self.sequences.insert(table.name.clone(), 1);
         self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
         let next_state = match source_query {
@@ -282,7 +283,10 @@ impl Gateway {
         let table_without_checks = Rc::new(table.clone());
         for check in &create.checks {
             let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-            let (plan, scope) = binder.bind_dml_target(&table_without_checks, None, &[])?;
+            // The scan plan is never run; it only supplies column IDs and a scope for names.
+            let (alias, joined_tables) = (None, &[]);
+            let (plan, scope) =
+                binder.bind_dml_target(&table_without_checks, alias, joined_tables)?;
             let columns = plan.columns;
             let condition = binder.bind_predicate(check, &scope)?;
             let compiled = compile_scalar(&condition, &columns);
@@ -301,7 +305,8 @@ impl Gateway {
     ) -> SqlResult<Option<IndexPredicate>> {
         let Some(filter) = filter else { return Ok(None) };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-        let (plan, scope) = binder.bind_dml_target(table, alias, &[])?;
+        let (plan, scope) = binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
+        // The scan's last column is the hidden row ID, which is left out.
         let (condition, ids) =
             (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
         IndexPredicate::new(&condition, ids, self.settings.dialect)
@@ -331,7 +336,7 @@ impl Gateway {
             primary: false,
             scope: create.scope,
             backing_table: None,
-            predicate: self.bind_index_predicate(&table, None, create.filter.as_ref())?,
+            predicate: self.bind_index_predicate(&table, /* alias */ None, create.filter.as_ref())?,
         };
         if create.scope != IndexScope::Local {
             // A global index is stored as a table of the same name.
@@ -351,6 +356,8 @@ impl Gateway {
             }
         }
         index.backing_table = self.global_index_table(&table, &index);
+        // The gateway reads the whole table to fill a global index or to check a partial index's
+        // predicate. Shards build any other index from their own rows.
         let needs_rows = index.backing_table.is_some() || index.predicate.is_some();
         new_table.indexes.push(index);
         if needs_rows {
@@ -360,7 +367,7 @@ impl Gateway {
             ));
         }
         if !create.unique {
-            return self.finish_create_index(Rc::new(new_table), &name, &[]);
+            return self.finish_create_index(Rc::new(new_table), &name, /* rows */ &[]);
         }
         // Duplicates may be on different shards, so finding them takes a distributed query.
         let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
@@ -441,7 +448,7 @@ impl Gateway {
                 if let Some(table) = self.catalog.tables.remove(name) {
                     self.row_counts.remove(name);
                     self.statistics.remove(name);
-                    // Sequences are keyed by "{table}" or "{table}\0{column}".
+                    // The row ID sequence is keyed by "{table}", and a column's by "{table}\0{column}".
                     self.sequences.retain(|it, _| it.split('\0').next() != Some(name));
                     let mut rounds =
                         vec![self.requests_for_all_shards(&ShardRequest::DropTable(name.clone()))];

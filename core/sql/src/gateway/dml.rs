@@ -81,7 +81,7 @@ impl Gateway {
         column_info: &[ColumnInfo],
         is_explain: bool,
     ) -> SqlResult<QueryExecution> {
-        let plan = push_down_filters(plan, Vec::new());
+        let plan = push_down_filters(plan, /* extra conditions */ Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
         let keep_plan = is_explain || self.settings.keep_explain_trees;
         let mut planner = Planner::new(
@@ -106,6 +106,7 @@ impl Gateway {
         query: &Query,
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
+        // `locks` holds clauses such as FOR UPDATE. EXPLAIN ignores them.
         if !query.locks.is_empty() {
             if explain.is_none() {
                 return self.plan_locking_select(query);
@@ -129,7 +130,7 @@ impl Gateway {
             Some(explain) if explain.analyze => {
                 JobState::Read(read.with_stats().into(), Continuation::ExplainAnalyze(explain))
             }
-            Some(explain) => JobState::Done(read.explain_output(explain, None)),
+            Some(explain) => JobState::Done(read.explain_output(explain, /* actual measurements */ None)),
         })
     }
 
@@ -158,7 +159,7 @@ impl Gateway {
         let on_conflict = insert.on_conflict.as_ref();
         let alias = insert.alias.as_ref();
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-        let (plan, scope) = binder.bind_dml_target(&table, alias, &[])?;
+        let (plan, scope) = binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
         let options = WriteOptions {
             default_resolution: insert.default_resolution,
             on_conflict: on_conflict
@@ -194,6 +195,8 @@ impl Gateway {
             ));
         };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        // Leave string literals in VALUES untyped, so that the target columns determine their
+        // types.
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
         let bound = binder.bind(&column_defaults::expand_values(rows, &table, &positions))?;
         let (value_count, column_count) = (bound.names.len(), positions.len());
@@ -259,6 +262,7 @@ impl Gateway {
             }
             Continuation::AlterTable(alteration) => return self.alter_table(*alteration, rows),
             Continuation::LockingSelect(lock) => {
+                // Columns after `output_width` were read only for locking.
                 let (output_width, offset) = (lock.names.len(), lock.offset as usize);
                 let limit = lock.limit.map_or(usize::MAX, |limit| limit as usize);
                 let rows = rows.into_iter().skip(offset).take(limit);
@@ -290,6 +294,7 @@ impl Gateway {
                 let needs_old_rows = self.is_serializable()
                     || self.catalog.has_foreign_key_links(&table.name)
                     || table.has_index_tables();
+                // An update deletes the old row, located by shard and row ID, and inserts the new.
                 for row in &rows {
                     change.writes_unique_keys |= changes_unique_key(&table, &positions, row);
                     change
@@ -348,6 +353,8 @@ impl Gateway {
         for (position, column) in table.columns.iter().enumerate() {
             if column.is_identity && row[position].is_null() && table.rowid_alias != Some(position)
             {
+                // Each identity column has its own sequence. The NUL keeps its name distinct from
+                // the table names, which identify the row ID sequences.
                 let name = format!("{}\0{}", table.name, column.name);
                 let sequence = self.sequences.entry(name.clone()).or_default();
                 *sequence += 1;
@@ -407,6 +414,7 @@ impl Gateway {
         if let (Some(position), Some(last)) = (table.rowid_alias, row.len().checked_sub(1)) {
             row[last] = row[position].clone();
         }
+        // `work_limit` caps the rows processed; `budget` lets the host cancel a slow statement.
         let meter = ResourceMeter::new(self.settings.work_limit).with_budget(self.settings.budget);
         let executor =
             Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };

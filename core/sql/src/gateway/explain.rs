@@ -45,8 +45,8 @@ impl QueryExecution {
         explain_reply(lines)
     }
 
-    /// Sums a node's statistics per shard over all rounds. `None` if the node is not a stage or the
-    /// query was not analyzed.
+    /// Sums a plan node's statistics per shard over all round trips to the shards. `None` if the
+    /// node is not a stage or the query ran without ANALYZE.
     fn stats_for(&self, node: &ExplainNode) -> Option<Vec<StageStats>> {
         let (stage, mut sums) = (node.stage?, Vec::<StageStats>::new());
         for stats in self.stage_stats.as_ref()?.iter().filter(|it| it.stage == stage) {
@@ -59,6 +59,7 @@ impl QueryExecution {
         }
         Some(sums)
     }
+    /// Appends actual row counts to each stage's text. Shards are shown by host: shard 0 is `n1`.
 
     fn annotate(&self, node: &mut ExplainNode) {
         if let Some(shard_stats) = self.stats_for(node) {

@@ -31,7 +31,6 @@ pub(super) struct ForeignKeyAction {
 
 impl Catalog {
     /// Returns the foreign keys that reference `table`, with their child tables.
-    /// A foreign key's own `table` field names its parent.
     fn referencing<'c>(
         &'c self,
         table: &'c str,
@@ -196,7 +195,7 @@ impl Gateway {
                     SqlError::new(SqlState::ForeignKeyViolation, message).hint(hint),
                 ));
                 let statement =
-                    select_for_key_share(parent, &foreign_key.referenced_columns, &new_keys, None);
+                    select_for_key_share(parent, &foreign_key.referenced_columns, &new_keys, /* limit */ None);
                 actions.push(ForeignKeyAction { statement, row_count_check });
             }
         }
@@ -226,6 +225,7 @@ impl Gateway {
                         "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
                         table.name, foreign_key.name, child.name
                     );
+                    // No child row may reference a removed key, so finding one is enough.
                     let statement =
                         select_for_key_share(child, &foreign_key.columns, &removed_keys, Some(1));
                     actions.push(ForeignKeyAction {
@@ -260,8 +260,8 @@ impl Gateway {
                 }
                 ReferentialAction::Cascade => {
                     for row in removed_rows {
-                        // The row ID is a hidden last column. An update can change it, so look the
-                        // row up among the old images.
+                        // `row` is an old image. Find its position in `before_update` by its row
+                        // ID, the hidden last column; the new image is at the same position.
                         let mut images = change.before_update.iter().zip(&change.after_update);
                         let Some((_, new)) = images.find(|(old, _)| old.last() == row.last())
                         else {

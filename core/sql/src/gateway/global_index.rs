@@ -28,7 +28,7 @@ use alloc::vec::Vec;
 /// Requests sent in parallel, each with its destination shard.
 pub(super) type RequestRound = Vec<(usize, ShardRequest)>;
 
-/// The old and new index entry for each row ID.
+/// The old and new index entry for each row ID; `None` if the row had or has no entry.
 pub(super) type IndexDelta = BTreeMap<i64, (Option<Row>, Option<Row>)>;
 
 /// Pending changes by index name.
@@ -42,8 +42,8 @@ pub(super) struct ShardWrite {
     pub(super) inserted: Vec<Row>,
 }
 
-/// Returns `None` for a row outside a partial index or with a NULL leading key, which no lookup can
-/// match.
+/// The index entry for `row`. `None` if the row fails a partial index's predicate, or if its first
+/// indexed column is NULL, since no lookup could match it then.
 fn index_entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
     let value = |(position, value): (usize, &Value)| {
         let is_stored =
@@ -56,6 +56,7 @@ fn index_entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
 
 pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> IndexDelta {
     let mut delta = IndexDelta::new();
+    // Old entries come from rows that were updated, deleted or displaced by REPLACE.
     for row in change.before_update.iter().chain(&change.deleted_rows).chain(&change.replaced) {
         // The row ID need not be last: DELETE ... USING appends the joined columns after it.
         let row_id = as_row_id(&row[table.columns.len()]);
@@ -63,6 +64,7 @@ pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> 
         *old_entry = index_entry(table, index, row);
     }
     for row in &change.inserted {
+        // `inserted` includes the new versions of updated rows. Here the row ID is always last.
         let (_, new_entry) = delta.entry(row.last().map_or(0, as_row_id)).or_default();
         *new_entry = index_entry(table, index, row);
     }
@@ -92,6 +94,7 @@ pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestR
 /// per round.
 pub(super) fn send_rounds(rounds: Vec<RequestRound>, command_tag: &str) -> JobState {
     let rounds = rounds.into_iter().rev().filter(|it| !it.is_empty());
+    // Each state holds its successor, so the chain is built from the last round backwards.
     rounds.fold(command_complete(command_tag), |next_state, round| JobState::Send {
         requests: round,
         next: next_state.into(),
@@ -99,14 +102,15 @@ pub(super) fn send_rounds(rounds: Vec<RequestRound>, command_tag: &str) -> JobSt
 }
 
 impl Gateway {
-    /// Defines the backing table of a global index. `None` if a local index suffices because one
-    /// shard has all rows.
+    /// Defines the backing table of a global index. `None` for an index declared local, or if one
+    /// shard has all rows: there is only one, or the table is copied to each (`Reference`).
     pub(super) fn global_index_table(&self, table: &Table, index: &Index) -> Option<Rc<Table>> {
         let is_unsharded =
             self.settings.shards == 1 || table.sharding.rule == ShardingRule::Reference;
         if is_unsharded || index.scope == IndexScope::Local {
             return None;
         }
+        // Each shard searches its part of the backing table through a local index.
         let local =
             Index { unique: false, scope: IndexScope::Local, backing_table: None, ..index.clone() };
         let sharding = Sharding::by_column(*index.columns.first()?, ShardingRule::Hash);
@@ -179,6 +183,7 @@ impl Gateway {
         for (index, delta) in deltas {
             let outbox = self.outbox.entry(index).or_default();
             for (row_id, (old, new)) in delta.iter() {
+                // The index still holds the entry from before the row's first queued change.
                 let old = outbox.get(row_id).map_or(old, |(oldest, _)| oldest).clone();
                 outbox.insert(*row_id, (old, new.clone()));
             }

@@ -2,7 +2,8 @@
 //! yields the next round of requests.
 //!
 //! Jobs run on the `Gateway`, the node that plans statements and coordinates transactions. A
-//! statement *scatters* if it reads from all shards; `check_scatter` enforces `SET scatter = off`.
+//! statement *scatters* if it reads from all shards; `check_scatter` rejects such a statement
+//! after `SET scatter = off`.
 
 use super::ddl::command_complete;
 use super::dml::Continuation;
@@ -251,6 +252,7 @@ impl StatementJob {
                             return Ok(JobStep::Wait);
                         }
                         LockProgress::Recheck(recheck_rows) => {
+                            // A row may have changed shards; reread its global index entries too.
                             self.recheck_rows = gateway.include_index_entries(recheck_rows);
                             self.state = JobState::Read(
                                 locker.recheck_query(),
@@ -344,6 +346,8 @@ impl StatementJob {
                         (self.pending_reply, self.expected_rows) =
                             (Some(reply), action.row_count_check);
                         // A check that requires rows is looking for the referenced parent rows.
+                        // Above READ COMMITTED, it reads the transaction's snapshot; all other
+                        // actions read the latest one.
                         let checks_parent =
                             self.expected_rows.as_ref().is_some_and(|(count, _)| *count > 0);
                         gateway.transactions.use_foreign_key_snapshot(txn.txn_id, checks_parent);
@@ -396,7 +400,7 @@ fn is_ddl(statement: &Statement) -> bool {
 impl Gateway {
     fn plan_statement(&mut self, statement: &Statement) -> SqlResult<JobState> {
         match statement {
-            Statement::Query(query) => self.plan_query(query, None),
+            Statement::Query(query) => self.plan_query(query, /* explain */ None),
             Statement::Explain(explain, statement) => match &**statement {
                 Statement::Query(query) => self.plan_query(query, Some(*explain)),
                 _ if explain.analyze => Err(SqlError::new(
@@ -420,10 +424,10 @@ impl Gateway {
                 self.with_ctes(&insert.with, |gateway| gateway.plan_insert(insert))
             }
             Statement::Update(update) => {
-                self.with_ctes(&update.with, |gateway| gateway.plan_update(update, None))
+                self.with_ctes(&update.with, |gateway| gateway.plan_update(update, /* explain */ None))
             }
             Statement::Delete(delete) => {
-                self.with_ctes(&delete.with, |gateway| gateway.plan_delete(delete, None))
+                self.with_ctes(&delete.with, |gateway| gateway.plan_delete(delete, /* explain */ None))
             }
             Statement::Reindex(name) => self.reindex(name.as_ref()),
             Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),

@@ -6,6 +6,8 @@
 //!
 //! The gateway, which coordinates statements, holds all locks. A *probe* looks up the new rows'
 //! keys in one index on one shard. *Conflict handling* means ON CONFLICT, OR IGNORE or OR REPLACE.
+//! `on_conflict` is an ON CONFLICT clause with a conflict target; `default_resolution` covers the
+//! other forms, and is `Ignore` for an untargeted DO NOTHING.
 
 use super::Gateway;
 use super::lock::LockTarget;
@@ -21,7 +23,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Row IDs by index position and key.
+/// IDs of the stored rows that have a key, by the index's position in the table and that key.
 type ExistingRows = BTreeMap<(usize, Vec<Value>), Vec<i64>>;
 /// Tells `try_acquire` that the lock is for a write, as opposed to a locking read.
 const MODIFIES_ROW: bool = true;
@@ -159,6 +161,7 @@ impl WriteExecution {
     }
 
     /// Returns the transactions to wait for, and the positions of the first blocked row and index.
+    /// If nothing blocks the write, the list is empty and the position is meaningless.
     fn find_blockers(
         &self,
         gateway: &mut Gateway,

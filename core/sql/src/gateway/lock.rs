@@ -22,6 +22,7 @@ pub(super) enum LockTarget {
     /// A key of a unique index.
     Key {
         table: Rc<str>,
+        /// Which of the table's indexes the key belongs to.
         index_position: usize,
         key: Vec<Value>,
     },
@@ -85,7 +86,8 @@ impl LockTable {
         Ok(())
     }
 
-    /// Makes the next `try_wait` queue for a lock without first trying to acquire it.
+    /// Records a request as if `try_acquire` had denied it, so that the next `try_wait` queues for
+    /// that lock. Used by a caller that found its blocker through `other_writer`.
     pub(super) fn record_denied(
         &mut self,
         txn_id: TxnId,
@@ -145,7 +147,8 @@ impl LockTable {
         });
     }
 
-    /// Adds waits-for edges. Returns false if they would form a cycle.
+    /// Adds waits-for edges and queues the transaction for the lock that it was last denied.
+    /// Returns false, changing nothing, if the edges would form a cycle.
     pub(super) fn try_wait(&mut self, txn_id: TxnId, blockers: Vec<TxnId>) -> bool {
         let (mut stack, mut seen) = (blockers.clone(), Vec::new());
         while let Some(next) = stack.pop() {
@@ -166,6 +169,7 @@ impl LockTable {
         true
     }
 
+    /// Forgets an earlier statement's denied request, so that `try_wait` cannot queue for it.
     pub(super) fn begin_statement(&mut self) {
         self.last_denied = None;
     }

@@ -1,5 +1,6 @@
 //! The gateway (coordinator): owns the catalog, plans statements and runs them as rounds of shard
-//! requests. It does no I/O; `Cluster` delivers requests in process.
+//! requests. It does no I/O: its caller delivers the requests. `Cluster` is such a caller, which
+//! holds all shards in memory.
 //!
 //! While no transaction is open, statements that involve no foreign keys bypass the transaction
 //! layer. Otherwise every statement runs in an explicit or autocommit transaction.
@@ -66,7 +67,7 @@ pub struct Gateway {
     /// The session of the executing statement.
     session: u32,
     options_by_session: BTreeMap<u32, options::SessionOptions>,
-    /// Committed changes that ASYNC indexes do not have yet, by index.
+    /// Committed changes not yet applied to asynchronous global indexes, by index name.
     outbox: BTreeMap<String, global_index::IndexDelta>,
 }
 

@@ -40,7 +40,8 @@ pub(super) struct RowConflict {
 pub(super) struct BoundOnConflict {
     /// Positions of the unique indexes checked for conflicts.
     pub(super) arbiters: Vec<usize>,
-    /// Assigned columns and their expressions; `None` for DO NOTHING.
+    /// The positions of the SET columns, and a projection that computes their new values followed
+    /// by the WHERE condition, if any. `None` for DO NOTHING.
     update: Option<(Vec<usize>, RowProjection)>,
 }
 
@@ -75,6 +76,7 @@ impl Gateway {
                 ));
             }
             positions.push(position);
+            // The keyword DEFAULT stands for the column's default value.
             values.push(column_defaults::expand_expr(expr, table, position));
         }
         let binder = Binder::new(&self.catalog, self.settings.dialect);
@@ -82,7 +84,7 @@ impl Gateway {
         Ok(Rc::new(BoundOnConflict { arbiters, update: Some((positions, projection)) }))
     }
 
-    /// Plans the evaluation of expressions over materialized rows.
+    /// Plans a query that evaluates `projection` over `rows`, which the gateway already holds.
     pub(super) fn plan_projection(
         &self,
         projection: &RowProjection,
@@ -244,7 +246,8 @@ impl WriteExecution {
                     .hint("ensure that the inserted rows have distinct conflict keys"));
             }
             let row_id_of = |row: &Row| [Value::Integer(row.last().map_or(0, as_row_id))];
-            // The old key of an already updated row no longer conflicts.
+            // If this statement already updated the existing row, it must have changed that row's
+            // key, or the check above would have failed. The conflict is therefore gone.
             let conflict = conflict.filter(|(conflict, _)| {
                 updated_row_ids.find(&row_id_of(&conflict.existing)).is_none()
             });
@@ -283,7 +286,8 @@ impl WriteExecution {
             self.changes.inserted.push(row);
         }
         self.affected_rows = self.changes.inserted.len();
-        // `on_conflict` was taken above, so the write starts over as an ordinary one.
+        // Conflicts are now resolved into plain inserts and deletes. `options.on_conflict` was
+        // cleared above, so restarting the write applies them without coming back here.
         self.phase = WritePhase::Begin;
         Ok(())
     }

@@ -17,6 +17,7 @@ pub(super) struct SessionOptions {
     /// Reject statements that read from all shards.
     rejects_scatter: bool,
     pub(super) forced_join: Option<JoinStrategy>,
+    /// The optional query rewrites that the planner applies.
     pub(super) rewrites: Rewrites,
 }
 

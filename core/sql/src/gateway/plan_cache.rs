@@ -2,6 +2,10 @@
 //!
 //! Only single-table queries of the form `indexed_column = integer` are cached. Reusing a plan
 //! replaces the literal and recomputes the target shard.
+//!
+//! A distributed plan consists of *stages*, which run on shards, and a `root`, which combines their
+//! output on the gateway. An *exchange* moves rows between nodes. A *reference* table has a full
+//! copy on every shard.
 
 use super::Gateway;
 use super::dml::Continuation;
@@ -154,6 +158,7 @@ impl CachedPlan {
         else {
             return None;
         };
+        // The parameter occurs twice: in the filter, and as the index key to look up (`prefix`).
         let (
             (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(filter_literal)),
             [Expr::Literal(index_literal)],
@@ -183,9 +188,9 @@ impl CachedPlan {
 }
 
 impl Gateway {
-    /// Starts `query` from a cached plan, if there is one. The cache is bypassed if `keep_explain_trees`
-    /// asks for EXPLAIN trees, under SERIALIZABLE (planning derives the predicate locks), and if
-    /// the enclosing statement has CTEs, which could shadow the table.
+    /// Starts `query` from a cached plan, if there is one. The cache is bypassed if planning must
+    /// also produce an EXPLAIN tree or, under SERIALIZABLE, the predicate locks, and if the
+    /// enclosing statement has CTEs, which could shadow the table.
     pub(super) fn start_from_cached_plan(&mut self, query: &Query) -> Option<JobState> {
         if self.settings.keep_explain_trees
             || self.is_serializable()

@@ -33,8 +33,10 @@ struct FastPath {
 }
 
 impl Cluster {
-    /// Prepares a query for the default session (number 0).
+    /// Prepares a query, which `execute` runs in the cluster's default SQL session.
     pub fn prepare(&mut self, text: &str) -> SqlResult<PreparedQuery> {
+        // Parse with a dummy value for the parameter. The fast path requires the text to end in
+        // `= $1`, so that the looked-up value is the parameter and not some other literal.
         let mut statements = parse(&text.replace("$1", "0"), self.gateway.settings.dialect)?;
         let (Some((Statement::Query(query), _)), true) = (statements.pop(), statements.is_empty())
         else {
@@ -59,6 +61,7 @@ impl Cluster {
                 let mut projection = Vec::new();
                 for item in &lookup.select.items {
                     match item {
+                        // `*` without a table qualifier.
                         SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
                         SelectItem::Expr(expr, _) => match &expr.kind {
                             ExprKind::Column { table: None, name } => {
@@ -70,6 +73,7 @@ impl Cluster {
                     }
                 }
                 let is_shard_key = table.sharding.columns == [column];
+                // As in `FROM t AS u (a, b)`, which would change what the column names refer to.
                 let has_column_aliases = !lookup.select.from[0].first.column_aliases.is_empty();
                 let is_eligible =
                     table.columns[column].data_type.is_integer() && !has_column_aliases;

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use smallvec::SmallVec;
 
-/// Tells `StageOutput::new` not to hash the rows, which only `IN` subqueries need.
+/// Tells `StageOutput::new` not to build a hash set of the rows. Only `IN` subqueries need one.
 const NO_HASH_SET: bool = false;
 
 #[derive(Clone, Debug)]
@@ -67,7 +67,7 @@ impl QueryExecution {
         &self.distributed_plan
     }
 
-    /// The EXPLAIN tree; populated only if the planner kept it.
+    /// The EXPLAIN tree; populated only if the planner was asked to build it.
     pub(super) fn explain_tree(&self) -> &ExplainNode {
         &self.distributed_plan.explain
     }

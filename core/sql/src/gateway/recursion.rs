@@ -16,7 +16,7 @@ pub(super) struct RecursionState {
     iterations: u64,
     /// Total over all iterations.
     rows_processed: u64,
-    /// Values materialized over all iterations.
+    /// Column values materialized over all iterations, as a measure of memory use.
     buffered_values: u64,
 }
 
@@ -37,7 +37,8 @@ impl RecursionState {
         ResourceMeter::with_prior_usage(work_limit, self.rows_processed, self.buffered_values)
     }
 
-    /// Records an iteration's output and cost, leaving only the new rows in `rows`.
+    /// Records an iteration's output and cost. Unless `union_all` is set, removes the rows that
+    /// were already seen from the argument, which is the next iteration's input.
     pub(super) fn add_iteration(
         &mut self,
         rows: &mut Vec<Row>,

@@ -169,6 +169,7 @@ impl RowLocker {
     pub(super) fn recheck_query(&self) -> Box<QueryExecution> {
         self.recheck_query.clone()
     }
+    /// The IDs of the rows that await a recheck, grouped by table.
 
     fn recheck_rows(&self) -> RecheckRows {
         let rows = |(target_index, target): (usize, &RowLockTarget)| {
@@ -231,6 +232,7 @@ impl RowLocker {
                         }
                     }
                 }
+                // With the lock held, note whether READ COMMITTED must recheck or drop the row.
                 if let Some(is_deleted) =
                     gateway.transactions.changed_since_snapshot(txn_id, &target.table, row_id)
                 {

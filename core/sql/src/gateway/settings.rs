@@ -13,7 +13,7 @@ pub struct Settings {
     pub work_limit: u64,
     /// Keep the EXPLAIN tree of every query for display.
     pub keep_explain_trees: bool,
-    /// Execution budget: a callback that is told of a statement's progress and may cancel it.
+    /// An optional callback that is told of a statement's progress and may cancel the statement.
     pub budget: BudgetRef,
 }
 

@@ -2,6 +2,8 @@
 //!
 //! A `Reference` table is copied to every shard, so its key column is a placeholder. A vendor hash,
 //! selected with `USING`, reproduces the hash function of another database.
+//! `Ring` is consistent hashing. With subpartitioning, the *outer* rule selects a partition, and
+//! the *inner* rule one of that partition's shards.
 
 use super::ddl::parse_choice;
 use super::dml::column_position;
@@ -32,6 +34,7 @@ impl Gateway {
             return self.bind_shard_by(table, clause);
         }
         let primary = table.indexes.iter().find(|it| it.primary);
+        // A table without a primary key is sharded by its first column.
         let key_column = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
         let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
         // The range bounds and list values are arbitrary; they spread small test data over shards.
@@ -44,6 +47,7 @@ impl Gateway {
                 Sharding::by_column(key_column, ShardingRule::ring(self.settings.shards))
             }
             DefaultSharding::Range => {
+                // A bound has one value per key column, so each number becomes its own list.
                 let bounds = [3, 10, 40, 75, 110, 150, 200, 500, 5_000, 50_000]
                     .chunks(1)
                     .map(numbers)
@@ -58,7 +62,7 @@ impl Gateway {
                 ];
                 Sharding::by_column(key_column, ShardingRule::List(lists))
             }
-            DefaultSharding::Reference => Sharding::by_column(0, ShardingRule::Reference),
+            DefaultSharding::Reference => Sharding::by_column(/* unused column */ 0, ShardingRule::Reference),
         })
     }
 
@@ -114,7 +118,7 @@ impl Gateway {
         }
         let rule = match (&clause.method, &*types) {
             (ShardMethod::Reference, _) => {
-                return Ok(Sharding::by_column(0, ShardingRule::Reference));
+                return Ok(Sharding::by_column(/* unused column */ 0, ShardingRule::Reference));
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
             (ShardMethod::Ring, _) => ShardingRule::ring(self.settings.shards),

@@ -51,7 +51,7 @@ struct SsiTxn {
     doomed: bool,
     /// A prepared transaction cannot be a victim and may commit at any time.
     prepared: bool,
-    /// Declared READ ONLY.
+    /// Declared READ ONLY, which excludes it from `active_writers`.
     read_only: bool,
 }
 
@@ -73,7 +73,8 @@ fn collect_locks(plan: &LogicalPlan, locks: &mut Vec<PredicateLock>) {
         LogicalOp::Scan(table) => locks.push(lock(&table.name, Vec::new())),
         LogicalOp::Filter(input, conditions) => match &input.operation {
             LogicalOp::Scan(table) => {
-                // Dropping a predicate with a subquery is safe: it only widens the lock.
+                // A condition with a subquery does not compile. Dropping it is safe: it only widens
+                // the lock.
                 let predicates =
                     conditions.iter().filter_map(|it| compile_scalar(it, &input.columns).ok());
                 locks.push(lock(&table.name, predicates.collect()));
@@ -98,6 +99,7 @@ impl PredicateLock {
             return false;
         }
         let Some(row) = row else { return true };
+        // The conditions read only `row`, so the executor needs no tables or other query results.
         let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
         let dialect = Dialect::Postgres;
         let executor =
@@ -115,6 +117,7 @@ impl SsiTracker {
         let txn = || SsiTxn { snapshot: snapshot.clone(), read_only, ..SsiTxn::default() };
         self.0.entry(txn_id).or_insert_with(txn);
     }
+    /// Returns the uncommitted transactions that are allowed to write, even if they have not yet.
 
     pub(super) fn active_writers(&self) -> Vec<TxnId> {
         self.0
@@ -233,13 +236,14 @@ impl SsiTracker {
                     let commits_after_out = in_txn.commit_seq.is_none_or(|it| it >= out_commit);
                     // A read-only transaction is safe unless `out_txn` committed before its
                     // snapshot.
-                    let is_read_only = in_txn.commit_seq.is_some() && in_txn.writes.is_empty();
-                    if !commits_after_out || is_read_only && !in_txn.snapshot.sees(out_commit) {
+                    let committed_without_writes = in_txn.commit_seq.is_some() && in_txn.writes.is_empty();
+                    if !commits_after_out || committed_without_writes && !in_txn.snapshot.sees(out_commit) {
                         continue;
                     }
                     if is_abortable(out_txn) {
                         // The structure is harmless until `out_txn` commits, so normally wait. But
-                        // if the others are prepared, no victim would be left by then.
+                        // prepared transactions cannot be aborted. If the pivot is prepared, and
+                        // `in_txn` is too or is `out_txn` itself, no victim would be left by then.
                         if pivot.prepared && (in_txn.prepared || in_id == out_id) {
                             return Some(*out_id);
                         }

@@ -225,7 +225,8 @@ impl TransactionManager {
         };
         let writers = self.ssi.active_writers();
         txn.awaited_writers.retain(|it| writers.contains(it));
-        // The transaction holds no locks, so this wait cannot deadlock.
+        // Record the waits-for edges. `try_wait` fails only on a deadlock, which is impossible
+        // because this transaction holds no locks.
         self.locks.try_wait(txn_id, txn.awaited_writers.clone());
         !txn.awaited_writers.is_empty()
     }
@@ -395,7 +396,7 @@ impl TransactionManager {
 
     pub(super) fn commit_read_only(&mut self, txn_id: TxnId) {
         self.ssi.commit(txn_id, self.last_commit);
-        // After a commit, `abort` only removes the transaction and releases its locks.
+        // SSI has recorded the commit, so `abort` only removes the transaction and its locks.
         self.abort(txn_id);
     }
 

@@ -57,6 +57,8 @@ impl Gateway {
         // The input has the table's columns, then the row ID, then the columns joined by FROM.
         let row_id_position = table.columns.len();
         plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
+    // The output has the old row, its row ID and the assigned values, then any joined columns for
+    // RETURNING.
         let mut columns = input_columns[..=row_id_position].to_vec();
         let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
         let mut positions = Vec::with_capacity(update.assignments.len());
@@ -67,6 +69,7 @@ impl Gateway {
                 return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
             }
             positions.push(position);
+            // `expand_expr` replaces the keyword DEFAULT with the column's default value.
             exprs.push(
                 binder
                     .bind_scalar(&column_defaults::expand_expr(expr, &table, position), &scope)?,
@@ -86,7 +89,7 @@ impl Gateway {
         let plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         let read = self.plan_read(plan, &binder.columns, explain.is_some())?;
         if let Some(explain) = explain {
-            return Ok(JobState::Done(read.explain_output(explain, None)));
+            return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
         }
         Ok(JobState::Read(read.into(), Continuation::Update { table, positions, options }))
     }
@@ -121,7 +124,7 @@ impl Gateway {
         }
         let read = self.plan_read(plan, &binder.columns, explain.is_some())?;
         if let Some(explain) = explain {
-            return Ok(JobState::Done(read.explain_output(explain, None)));
+            return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
         }
         Ok(JobState::Read(read.into(), Continuation::Delete(table, options)))
     }

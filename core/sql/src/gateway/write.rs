@@ -46,7 +46,8 @@ pub(super) struct RowChanges {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct WriteOptions {
-    /// The default handling of a unique violation.
+    /// Whether a unique violation fails, skips the new row or replaces the old one, unless
+    /// `on_conflict` handles it.
     pub(super) default_resolution: ConflictResolution,
     /// An ON CONFLICT clause with a conflict target.
     pub(super) on_conflict: Option<Rc<BoundOnConflict>>,
@@ -142,7 +143,7 @@ impl WriteExecution {
         Reply { columns, rows, command_tag, ..Reply::default() }
     }
 
-    /// Advances with the responses to the last round.
+    /// Advances with the shards' responses to the last *round*: the requests of one `Send` step.
     pub(super) fn advance(
         &mut self,
         gateway: &mut Gateway,
@@ -186,6 +187,7 @@ impl WriteExecution {
                 Ok(WriteStep::Send(requests))
             }
             WritePhase::ProbeUnique(probes) => {
+                // Another transaction may hold a probed key. The write then restarts after waiting.
                 if !self.can_proceed_after_probes(gateway, &probes, &responses)? {
                     return Ok(WriteStep::Wait);
                 }
@@ -433,7 +435,7 @@ impl WriteExecution {
                     ConflictResolution::Fail => {
                         return Err(table.unique_violation(&table.indexes[*index_position], key));
                     }
-                    // Keeping the old row could conflict with new rows that were already accepted.
+                    // A skipped row would keep its old key, which an accepted row may have taken.
                     ConflictResolution::Ignore if self.command == "UPDATE" => {
                         let message = "UPDATE OR IGNORE cannot skip a conflicting row";
                         return Err(SqlError::new(SqlState::FeatureNotSupported, message));

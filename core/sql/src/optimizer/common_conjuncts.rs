@@ -12,7 +12,8 @@ fn conjuncts(branch: &PlanExpr) -> &[PlanExpr] {
     if let Expr::And(conjuncts) = branch { conjuncts } else { core::slice::from_ref(branch) }
 }
 
-/// Only infallible terms may be evaluated ahead of the terms that guard them.
+/// Whether `term` cannot raise an error. An extracted term is evaluated without the rest of its
+/// branch, which may have guarded it, as in `b <> 0 AND a / b > 1`.
 fn is_infallible(term: &PlanExpr) -> bool {
     let mut is_infallible =
         matches!(term, Expr::Compare(..) | Expr::In { .. } | Expr::Between { .. });

@@ -14,13 +14,15 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
         return expr;
     }
     let mut is_constant = true;
-    // An arithmetic chain is folded together with the `Coerce` that checks its integer range.
+    // `Coerce` checks that each intermediate result of integer arithmetic, such as `a + b - c`,
+    // fits its type. Look through it at the operands, so that arithmetic and check are folded
+    // together.
     let unwrapped = if let Expr::Coerce(unwrapped, _) = &expr { unwrapped } else { &expr };
     unwrapped.for_each_child(&mut |child| is_constant &= child.literal().is_some());
     if !is_constant {
         return expr;
     }
-    match compile_scalar(&expr, &[]).and_then(|compiled| evaluate_constant(&compiled, dialect)) {
+    match compile_scalar(&expr, /* columns */ &[]).and_then(|compiled| evaluate_constant(&compiled, dialect)) {
         // Keep the cast: the literal would have a different integer type.
         Ok(Value::Integer(number))
             if matches!(expr, Expr::Cast(_, data_type) if data_type.is_integer() && data_type != Type::of_integer_literal(number))

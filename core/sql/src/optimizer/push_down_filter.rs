@@ -75,6 +75,7 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         LogicalOp::Window(input, calls) => {
             (LogicalOp::Window(push_down_filters(*input, Vec::new()).into(), calls), conditions)
         }
+        // UNION, INTERSECT or EXCEPT: every input gets a copy of the predicates.
         LogicalOp::Set(operator, inputs) => {
             let is_pushable = |it: &PlanExpr| !has_subquery(it);
             let (pushed, retained): (Vec<_>, Vec<_>) =
@@ -177,6 +178,8 @@ fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> (Logical
     }
     let (mut to_left, mut to_right, mut retained, mut join_filters) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    // In a LEFT join, a filter from above may move only to the left input, and an ON predicate only
+    // to the right one. Any other move would change which rows are padded with NULLs.
     for condition in conditions {
         let target = if !full && references_only(&condition, &left, &right) {
             &mut to_left
@@ -249,6 +252,7 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
     }
 }
 
+/// Replaces each listed column by its defining expression. Subqueries are left unchanged.
 struct ColumnSubstitution<'p>(&'p [(ColumnId, &'p PlanExpr)]);
 
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>>
@@ -280,7 +284,8 @@ fn substitute_columns(
         let referenced = ColumnSet::from_expr(&condition);
         let mut definitions = substitutions.iter().filter(|(id, _)| referenced.contains(*id));
         let needs_rewrite = definitions.clone().any(|(id, expr)| **expr != Expr::Column(*id));
-        // Never duplicate a subquery.
+        // Inlining a definition with a subquery would run that subquery twice. A predicate with a
+        // subquery of its own is retained too, because substitution does not reach into it.
         let is_expensive = definitions.any(|(_, expr)| has_subquery(expr));
         if !needs_rewrite {
             pushed.push(condition);

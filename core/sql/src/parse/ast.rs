@@ -71,7 +71,7 @@ pub enum ExprKind {
         query: Box<Query>,
         negated: bool,
     },
-    /// `[NOT]` LIKE: text, pattern, escape.
+    /// `[NOT] LIKE`. The operands are the tested text, the pattern and the ESCAPE character.
     Like(Box<(Expr, Expr, Option<Expr>)>, LikeOptions),
     /// `arms` are the (WHEN, THEN) pairs.
     Case {
@@ -206,7 +206,7 @@ pub enum LockWaitPolicy {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cte {
     pub name: Ident,
-    /// Column aliases; may be empty.
+    /// The `(a, b)` of `WITH name (a, b) AS …`; may be empty.
     pub column_aliases: Vec<Ident>,
     pub query: Query,
     /// Declared under WITH RECURSIVE.
@@ -294,7 +294,7 @@ pub enum JoinConstraint {
 pub struct TableRef {
     pub kind: TableRefKind,
     pub alias: Option<Ident>,
-    /// Column aliases.
+    /// The `(a, b)` of `AS alias (a, b)`; may be empty.
     pub column_aliases: Vec<Ident>,
     pub lateral: bool,
     pub span: Span,

@@ -290,6 +290,7 @@ impl Parser<'_> {
         if self.at_keyword("subpartition") {
             let inner = self.parse_shard_level()?;
             self.expect_keyword("subpartitions")?;
+            // The expression is the number of subpartitions.
             clause.subpartition = Some(Box::new((inner, self.parse_primary()?)));
         }
         Ok(clause)

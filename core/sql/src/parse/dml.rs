@@ -1,4 +1,8 @@
-//! INSERT, UPDATE and DELETE.
+//! Parses INSERT, UPDATE and DELETE.
+//!
+//! Each statement's `with` list is left empty; the caller fills it from a leading WITH clause. The
+//! string passed to `parse_ident`, `parse_ident_list` or `unexpected` tells the user what was
+//! expected.
 
 use super::Parser;
 use super::ast::{Ident, SelectItem};
@@ -47,7 +51,7 @@ impl Parser<'_> {
         }
         let returning = self.parse_returning()?;
         Ok(Statement::Insert(Insert {
-            csv: None,
+            csv: None, // Only COPY, which is also an `Insert`, carries CSV data.
             with: Vec::new(),
             table,
             alias,

@@ -72,7 +72,7 @@ const SQLITE_PRECEDENCES: Precedences = Precedences {
 
 impl Parser<'_> {
     pub(super) fn parse_expr(&mut self) -> SqlResult<Expr> {
-        self.parse_subexpr(0)
+        self.parse_subexpr(/* min_precedence */ 0)
     }
 
     /// Parses an expression that stops before AND and OR.
@@ -94,6 +94,7 @@ impl Parser<'_> {
             if precedence < min_precedence {
                 break;
             }
+            // Consume the operator and any NOT before it.
             self.pos += 1 + usize::from(negated);
             left = self.parse_infix(left, operator, negated, precedence, &mut chain_precedence)?;
         }
@@ -201,7 +202,8 @@ impl Parser<'_> {
         (may_be_negated || !negated).then_some((operator, negated, precedence))
     }
 
-    /// Parses the remaining operands of an operator that has just been consumed.
+    /// Parses the remaining operands of an operator that has just been consumed. Sets
+    /// `chain_precedence` to that of the result if it is a chain, and otherwise to 0.
     fn parse_infix(
         &mut self,
         left: Expr,

@@ -97,7 +97,7 @@ impl Parser<'_> {
             let is_query = self.at_derived_table();
             self.pos += 1;
             if is_query {
-                let (query, _) = self.parse_subquery()?;
+                let (query, _expr_height) = self.parse_subquery()?;
                 self.expect_symbol(")")?;
                 TableRefKind::Subquery(query)
             } else {

@@ -42,7 +42,8 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
         return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
     }
     let mut lexer = Lexer { text, pos: 0, dialect };
-    let mut tokens = Vec::with_capacity(text.len() / 4 + 1);
+    let estimated_bytes_per_token = 4;
+    let mut tokens = Vec::with_capacity(text.len() / estimated_bytes_per_token + 1);
     loop {
         lexer.skip_trivia()?;
         let start = lexer.pos;

@@ -55,6 +55,7 @@ pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> 
 struct Parser<'t> {
     text: &'t str,
     tokens: Vec<Token>,
+    /// Index of the next token.
     pos: usize,
     dialect: Dialect,
     /// Current nesting depth of expressions and joins.
@@ -126,7 +127,8 @@ pub const RESERVED_KEYWORDS: [&str; 56] = [
     "with",
 ];
 
-/// Keywords that start a statement, except `set`, `end`, `prepare` and `truncate`.
+/// Keywords that start a statement, for completion and spelling suggestions. The parser also
+/// accepts `set`, `end`, `prepare` and `truncate`.
 pub const STATEMENT_KEYWORDS: [&str; 23] = [
     "select",
     "values",
@@ -175,6 +177,7 @@ impl<'t> Parser<'t> {
             "copy" => self.parse_copy(),
             "set" | "reset" if !self.is_keyword_at(1, "transaction") => self.parse_set_option(),
             "refresh" => {
+                // REFRESH INDEX brings an asynchronously maintained global index up to date.
                 self.pos += 1;
                 self.expect_keyword("index")?;
                 Ok(Statement::RefreshIndex(self.parse_ident("an index")?))

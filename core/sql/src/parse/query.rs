@@ -1,4 +1,7 @@
 //! Queries: WITH, SELECT, VALUES, set operations, ORDER BY and LIMIT.
+//!
+//! `enter_query` increments `query_depth`, which limits subquery nesting. Arguments such as
+//! `"a column"` describe the expected name in syntax errors.
 
 use super::Parser;
 use super::ast::{
@@ -30,6 +33,7 @@ impl Parser<'_> {
         let Some(keyword) = ["insert", "replace", "update", "delete"].iter().find(is_next) else {
             return self.parse_query_body(with).map(Statement::Query);
         };
+        // A DML statement does not count as a nesting level, so undo `enter_query`.
         self.query_depth -= 1;
         let mut statement = match *keyword {
             "update" => self.parse_update()?,
@@ -76,7 +80,7 @@ impl Parser<'_> {
                     continue;
                 }
                 let first_operand = self.parse_expr()?;
-                // SQLite's LIMIT offset, count.
+                // SQLite also accepts `LIMIT <offset>, <count>`.
                 if self.dialect.is_sqlite() && self.eat_symbol(",") {
                     offset = Some(first_operand);
                     limit = Some(self.parse_expr()?);
@@ -118,6 +122,7 @@ impl Parser<'_> {
                 Vec::new()
             };
             parser.expect_keyword("as")?;
+            // `[NOT] MATERIALIZED` is accepted and ignored.
             if !parser.eat_keyword("materialized") {
                 parser.eat_keywords(&["not", "materialized"]);
             }
@@ -187,7 +192,7 @@ impl Parser<'_> {
             && self.at_keyword("on")
             && matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
         {
-            self.pos += 2;
+            self.pos += 2; // Skips `ON (`.
             distinct_on = self.parse_comma_separated(Self::parse_expr)?;
             self.expect_symbol(")")?;
             // `distinct` stands for plain DISTINCT only.
@@ -227,7 +232,7 @@ impl Parser<'_> {
         let is_dotted = matches!(self.peek_nth(1).kind, TokenKind::Symbol("."));
         if is_dotted && matches!(self.peek_nth(2).kind, TokenKind::Symbol("*")) {
             let table = self.parse_table_name()?;
-            self.pos += 2;
+            self.pos += 2; // Skips `.*`.
             return Ok(SelectItem::Star(Some(table), span.through(self.prev_span())));
         }
         let expr = self.parse_expr()?;

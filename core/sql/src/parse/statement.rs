@@ -16,7 +16,7 @@ pub enum Statement {
     CreateIndex(CreateIndex),
     CreateView(CreateView),
     Drop(DropStatement),
-    /// INSERT or REPLACE.
+    /// INSERT, REPLACE or COPY.
     Insert(Insert),
     Update(Update),
     Delete(Delete),
@@ -117,7 +117,7 @@ pub struct CreateTable {
     pub checks: Vec<Expr>,
     pub foreign_keys: Vec<ForeignKey>,
     pub sharding: Option<ShardBy>,
-    /// AS SELECT.
+    /// The query of CREATE TABLE ... AS SELECT.
     pub query: Option<Box<Query>>,
 }
 
@@ -248,9 +248,11 @@ pub struct Insert {
     pub rows: Option<Query>,
     /// Set for COPY.
     pub csv: Option<CopyData>,
-    /// Applies to unique violations that `on_conflict` does not handle. REPLACE sets it too.
+    /// Applies to unique violations that `on_conflict` does not handle. Set by SQLite's `INSERT OR
+    /// IGNORE`, `INSERT OR REPLACE` and `REPLACE INTO`.
     pub default_resolution: ConflictResolution,
-    /// ON CONFLICT with a target. ON CONFLICT without a target sets `conflict` to `Ignore` instead.
+    /// ON CONFLICT with a target. Without a target, it sets `default_resolution` to `Ignore`
+    /// instead.
     pub on_conflict: Option<Box<OnConflictClause>>,
     pub returning: Vec<SelectItem>,
 }
@@ -313,6 +315,7 @@ pub struct Update {
     pub from: Vec<TableWithJoins>,
     /// WHERE.
     pub filter: Option<Expr>,
+    /// Set by SQLite's `UPDATE OR IGNORE` and `UPDATE OR REPLACE`.
     pub conflict: ConflictResolution,
     pub returning: Vec<SelectItem>,
 }

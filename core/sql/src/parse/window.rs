@@ -36,6 +36,7 @@ impl Parser<'_> {
             return Ok(None);
         }
         self.pos += 1;
+        // A bare `OVER w` uses the named window as is, whereas `OVER (w …)` copies and extends it.
         let is_bare_name = true;
         let base = Some((self.parse_ident("a window")?, is_bare_name));
         Ok(Some(WindowSpec { base, ..WindowSpec::default() }))

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 pub enum Expr<C, Q> {
     Literal(Value),
     Column(C),
-    /// Left-associative operators of equal precedence.
+    /// Left-associative operators of equal precedence, such as `a + b - c`, stored flat.
     Chain {
         first: Box<Self>,
         rest: Vec<(BinaryOp, Self)>,

@@ -137,7 +137,7 @@ pub enum Aggregate {
     Sum,
     /// Sum of BIGINT values, returned as NUMERIC.
     BigIntSum,
-    /// SQLite's `total`: 0 for empty input.
+    /// SQLite's `total`: a floating-point sum that is 0.0 rather than NULL for empty input.
     Total,
     Avg,
     Min,
@@ -233,6 +233,7 @@ impl Aggregate {
     #[must_use]
     pub fn name(self) -> &'static str {
         let canonical = if self == Self::BigIntSum { Self::Sum } else { self };
+        // Only `First` is missing from the table, because SQL cannot call it by name.
         AGGREGATES
             .iter()
             .find(|(_, function, _)| *function == canonical)
@@ -249,7 +250,9 @@ impl Aggregate {
     #[must_use]
     pub fn state_width(self) -> usize {
         match self {
+            // The count and two moments.
             Self::Variance { .. } => 3,
+            // A count and a value.
             Self::Avg | Self::First | Self::Total => 2,
             _ => 1,
         }

@@ -23,6 +23,7 @@ use alloc::vec::Vec;
 
 pub type ColumnId = u32;
 
+/// An expression that refers to columns by ID and whose subqueries are logical plans.
 pub type PlanExpr = Expr<ColumnId, Box<LogicalPlan>>;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -57,6 +58,7 @@ pub enum LogicalOp {
     Distinct(Box<LogicalPlan>),
     DistinctOn(Box<LogicalPlan>, Vec<ColumnId>),
     Lateral(Box<LateralJoin>),
+    /// UNION, INTERSECT or EXCEPT of the inputs.
     Set(SetOperator, Vec<LogicalPlan>),
     Recursive(Box<RecursiveCte>),
     /// Rows of the previous iteration of the recursive CTE with this ID.

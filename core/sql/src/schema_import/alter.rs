@@ -1,5 +1,6 @@
 //! Applies the ALTER statements of an imported schema dump to *drafts*: the table definitions
-//! collected so far. Also records database regions and table distributions.
+//! collected so far. Also records CockroachDB's geographic regions, and each table's
+//! *distribution*, which is how it is sharded.
 //!
 //! `reader.at` tests for a sequence of tokens, and `reader.eat` also consumes it.
 
@@ -37,6 +38,7 @@ impl SchemaImporter {
             }
             return;
         };
+        // Take the draft out so that `self` can be borrowed mutably; it is put back below.
         let mut draft = core::mem::take(&mut self.drafts[index]);
         if reader.at(&["partition", "by"])
             || reader.at(&["shard", "by"])
@@ -113,7 +115,8 @@ impl SchemaImporter {
                 );
             }
         } else if !action_start.at(&["owner"]) && !action_start.at(&["auto_increment"]) {
-            // Warn about the unsupported action, naming it by its first three words.
+            // OWNER and AUTO_INCREMENT are skipped silently. Any other action gets a warning that
+            // names it by its first three words.
             let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
             let keywords: alloc::vec::Vec<String> = keywords.collect();
             let changes_columns = action_start.at(&["drop"]) || action_start.at(&["rename"]);
@@ -136,6 +139,7 @@ impl SchemaImporter {
             }
             reader.eat_any(&["region", "regions"]);
             reader.eat(&["="]);
+            // Read comma-separated names, stopping if a REGIONS clause begins.
             while let Some(region) = reader.peek().filter(|it| it.text != "regions") {
                 reader.next();
                 if !self.regions.contains(&region.text) {

@@ -22,7 +22,7 @@ pub(super) struct TableDraft {
     pub(super) indexes: Vec<IndexDraft>,
     pub(super) distribution: TableDistribution,
     pub(super) partitions: Vec<PartitionBound>,
-    /// Partitions are not emitted as tables.
+    /// This table is a partition of another, so the import creates no table for it.
     pub(super) is_partition: bool,
 }
 

@@ -3,7 +3,7 @@
 //!
 //! A *draft* is a table definition collected from the imported schema. *Deferred* statements, such
 //! as views and queries, run after all tables exist. `translate` turns source tokens into this
-//! engine's SQL.
+//! engine's SQL. An `object` is the name by which a warning refers to a table, column or the like.
 
 use super::draft::{ColumnDraft, ForeignKeyDraft, PartitionBound, TableDistribution, TableDraft};
 use super::expression::{identifier_list, quote_identifier, strip_parens};
@@ -51,6 +51,7 @@ impl SchemaImporter {
     }
 
     /// Sorts tables topologically by foreign key. On a cycle, the first blocked table goes next.
+    /// Returns indexes into `drafts`. Partitions of another table are omitted.
     fn creation_order(&self) -> Vec<usize> {
         let dependencies = |draft: &TableDraft| -> Vec<usize> {
             draft
@@ -143,6 +144,7 @@ impl SchemaImporter {
         }
         for index in &draft.indexes {
             let unique = if index.unique { "unique " } else { "" };
+            // GLOBAL or GLOBAL ASYNC for an index that spans all shards; empty for a local one.
             let scope = index.scope_sql;
             let included = match &*index.included {
                 [] => String::new(),
@@ -263,13 +265,14 @@ impl SchemaImporter {
             TableDistribution::Unspecified => String::new(),
             // The source already has this engine's SHARD BY clause.
             TableDistribution::Native(rule) => format!(" shard by {rule}"),
+            // A reference table is copied to every shard.
             TableDistribution::Reference => " shard by reference".to_string(),
             TableDistribution::Hash(column) => {
                 format!(" shard by hash ({})", quote_identifier(column))
             }
             TableDistribution::VendorHash(column, vendor_hash) => {
                 // The source database's hash function applies only if the key's type was imported
-                // unchanged.
+                // unchanged: not lossily, which sets `warning`, and not from an enum.
                 let mapped =
                     draft.columns.iter().find(|it| it.name == *column).map(|it| &it.data_type);
                 let mapped = mapped.filter(|it| it.warning.is_none() && it.enum_values.is_empty());

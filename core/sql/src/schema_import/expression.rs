@@ -108,6 +108,7 @@ impl SchemaImporter {
             reader.bracketed().and_then(array_elements).map(|it| self.translate(it))
         };
         let start = *reader;
+        // `pg_dump` writes `IN (…)` as `= ANY (ARRAY[…])` and `NOT IN (…)` as `<> ALL (ARRAY[…])`.
         if reader.at(&["=", "any"]) || reader.at(&["<>", "all"]) {
             let operator = if reader.at(&["="]) { "in" } else { "not in" };
             if let Some(items) = translate_array(reader) {
@@ -120,6 +121,7 @@ impl SchemaImporter {
             TokenKind::StringLiteral => format!("'{}'", token.text.replace('\'', "''")),
             TokenKind::Number => token.text.clone(),
             TokenKind::Symbol => match token.text.as_str() {
+                // PostgreSQL's operator spellings of LIKE and ILIKE.
                 "~~" => "like".into(),
                 "!~~" => "not like".into(),
                 "~~*" => "ilike".into(),
@@ -139,6 +141,7 @@ impl SchemaImporter {
                 String::new()
             }
             TokenKind::Word | TokenKind::QuotedIdent => {
+                // `a.b` may also be a table and column, so drop `a` only if it is a known schema.
                 let mut lookahead = start;
                 let qualified = lookahead.qualified_name();
                 if let Some(qualified) = qualified.filter(|it| it.schema.is_some()) {
@@ -170,7 +173,8 @@ impl SchemaImporter {
         items.join(", ")
     }
 
-    /// Translates a default or partition bound, dropping a redundant cast on a string literal.
+    /// Translates a column default or partition bound. If it starts with a cast string literal, as
+    /// in `'a'::text`, only the literal is kept.
     pub(super) fn translate_default_or_bound(&self, tokens: &[Token]) -> String {
         let tokens = strip_parens(tokens);
         match tokens {

@@ -108,9 +108,9 @@ impl<'t> Lexer<'t> {
             // PostgreSQL's `E'...'` strings always use backslash escapes.
             'e' | 'E' if rest[1..].starts_with('\'') => {
                 self.pos += 1;
-                return self.scan_quoted('\'', TokenKind::StringLiteral, true);
+                return self.scan_quoted('\'', TokenKind::StringLiteral, /* backslash_escapes */ true);
             }
-            '"' | '`' => return self.scan_quoted(first, TokenKind::QuotedIdent, false),
+            '"' | '`' => return self.scan_quoted(first, TokenKind::QuotedIdent, /* backslash_escapes */ false),
             '$' if self.scan_dollar_quoted() => return,
             '0'..='9' => {
                 let is_token_char = |it: char| it.is_ascii_alphanumeric() || it == '.';

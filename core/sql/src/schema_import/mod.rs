@@ -272,10 +272,13 @@ impl SchemaImporter {
             || self.deferred.iter().any(|it| creates_target(&it.tokens))
     }
 
-    /// Whether DDL must keep its position instead of being folded into CREATE TABLE. True for
-    /// CREATE TABLE AS, for CREATE INDEX and native ALTER TABLE after a query or DML, and for every
-    /// later ALTER TABLE of that table.
-    /// *Native* actions are those that this engine can execute itself.
+    /// Whether DDL must run in input order, as a deferred statement, instead of being folded into a
+    /// draft. This applies to:
+    ///
+    /// - CREATE TABLE AS;
+    /// - CREATE INDEX or a native ALTER TABLE (one that this engine can execute) after any deferred
+    ///   statement other than a view, typically a query or DML;
+    /// - any ALTER TABLE of a table that already has a deferred one.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
         let follows_query_or_dml = || self.deferred.iter().any(|it| it.view_name.is_none());
@@ -296,6 +299,7 @@ impl SchemaImporter {
             (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
                 && follows_query_or_dml()
         };
+        // A deferred statement must parse once it is translated into this engine's SQL.
         is_order_dependent && parse(&self.translate(statement), Dialect::Postgres).is_ok()
     }
 
@@ -325,7 +329,7 @@ impl SchemaImporter {
                     return;
                 }
                 "type" | "domain" => {
-                    self.create_type(&mut reader, keyword == "domain", line);
+                    self.create_type(&mut reader, /* is_domain */ keyword == "domain", line);
                     return;
                 }
                 "database" => {

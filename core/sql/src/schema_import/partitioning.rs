@@ -3,6 +3,9 @@
 //!
 //! A *draft* is a table definition that later statements may still amend. `VendorHash` shards by
 //! the source database's own hash function.
+//!
+//! `TokenReader::at` and `eat` match a sequence of words, whereas `eat_any` and `skip_to` match any
+//! one of them. `bracketed` consumes a pair of brackets and returns the tokens between them.
 
 use super::SchemaImporter;
 use super::draft::{ColumnDraft, PartitionBound, TableDistribution, TableDraft};
@@ -37,7 +40,7 @@ impl SchemaImporter {
             if reader.eat(&["partition", "by"]) {
                 self.read_partition_by(draft, &mut reader, line);
             } else if reader.eat(&["shard", "by"]) {
-                // SHARD BY is Shardlab's own clause, so its text is passed through.
+                // SHARD BY is Shardlab's own clause, so the remaining tokens are kept as SQL text.
                 draft.distribution = TableDistribution::Native(self.translate(reader.tokens));
                 draft.partitions.clear();
                 return;

@@ -152,6 +152,7 @@ fn key_column(tokens: &[Token]) -> Option<String> {
             |it: &[Token]| matches!(it, [token] if token.kind == TokenKind::Number);
         reader.bracketed().filter(|it| is_prefix_length(it))?;
     }
+    // Only words such as `DESC` may follow. Anything else makes the element an expression.
     if reader.at(&["."]) || reader.peek().is_some_and(|it| it.kind != TokenKind::Word) {
         return None;
     }

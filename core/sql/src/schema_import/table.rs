@@ -15,7 +15,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Keywords that end a DEFAULT expression.
+/// Keywords that start a column option, and so end the previous one, such as a DEFAULT expression.
 const DEFAULT_TERMINATORS: [&str; 14] = [
     "not",
     "null",
@@ -69,6 +69,7 @@ pub(super) fn is_other_dialect_keyword(word: &str) -> bool {
 /// number.
 fn at_index_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
+    // Skip the keyword, and then the index name or column type, if there is one.
     rest.next();
     if rest.peek().is_some_and(|it| it.kind != TokenKind::Symbol) {
         rest.next();
@@ -304,6 +305,7 @@ impl SchemaImporter {
                 reader.take_until(&DEFAULT_TERMINATORS);
                 self.warn(line, &object, "ON UPDATE is not supported on columns");
             } else if reader.eat(&["comment"]) || reader.eat(&["collate"]) {
+                // Skip the collation's name or the comment's string.
                 reader.qualified_name();
                 reader
                     .peek()
@@ -376,8 +378,8 @@ impl SchemaImporter {
             return;
         };
         // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is Shardlab's own syntax for whether the index
-        // spans all shards; `scope` keeps it as SQL text. INCLUDE is kept only for global indexes,
-        // because a local index is on the same shard as the full row.
+        // spans all shards; `scope` keeps it as SQL text. INCLUDE saves a global index from
+        // fetching the row from another shard. A local index never has to, so INCLUDE is dropped.
         let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
         let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
@@ -390,6 +392,7 @@ impl SchemaImporter {
                 filter.push(token.clone());
             }
         }
+        // From here on, `object` is the index's name, generated as in PostgreSQL if it has none.
         if name.is_none() {
             object = format!("{}_{}_idx", draft.name, columns.join("_"));
         }

@@ -1,8 +1,8 @@
 //! Tests the translation of other databases' schemas into our own ("native") SQL dialect.
 //!
 //! In that dialect, `shard by reference` copies a table to every shard, and a `global` index spans
-//! all shards. Some tests start with the unsupported `create extension` only so that their input
-//! counts as foreign.
+//! all shards. `needs_import` detects text in another dialect. Some tests start with the
+//! unsupported `create extension` only so that it returns true.
 
 use super::{import_schema, needs_import};
 use crate::{Cluster, Settings};
@@ -147,6 +147,7 @@ fn partitions_determine_sharding() {
             "shard by hash (id)",
         ],
     );
+    // Partitions such as `b1` become shards of their parent, not tables of their own.
     assert!(!text.contains("b1") && warnings.is_empty(), "{text}{warnings:?}");
 }
 
@@ -335,6 +336,7 @@ fn terminates_on_cycles_and_truncated_input() {
         let _ = import_schema(&format!("create table t (a int default {}", part.repeat(3_000)));
         let _ = import_schema(&part.repeat(3_000));
     }
+    // Every seventh prefix of the dump is enough, and keeps the test fast.
     for length in 0..DUMP.len() {
         if let Some(text) = DUMP.get(..length).filter(|_| length % 7 == 0) {
             let _ = import_schema(text);

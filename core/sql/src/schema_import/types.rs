@@ -14,6 +14,7 @@ pub(super) struct MappedType {
     /// Set if the mapping is lossy.
     pub(super) warning: Option<String>,
     pub(super) enum_values: Vec<String>,
+    /// Whether the source type auto-increments, as SERIAL does.
     pub(super) is_serial: bool,
 }
 
@@ -23,6 +24,7 @@ impl MappedType {
     }
 }
 
+/// Words that may follow a type name, as in `double precision`, without changing its mapping.
 const IGNORED_MODIFIERS: [&str; 6] =
     ["precision", "varying", "zerofill", "signed", "binary", "local"];
 
@@ -105,6 +107,7 @@ impl SchemaImporter {
                 || reader.eat(&["charset"])
                 || reader.eat(&["collate"])
             {
+                // Skip the name of the character set or collation.
                 reader.qualified_name();
             } else if reader.at(&["("]) {
                 type_args = reader.bracketed();

@@ -123,6 +123,8 @@ impl SchemaImporter {
                 self.warn(line, &format!("{name}.{column}"), reason);
                 continue;
             }
+            // `VendorHash` reimplements other databases' hash functions, so that rows are placed as
+            // they are there. Those of Vitess are named `vitess_<vindex type>`.
             let matches_type = |(hash_name, _): &&(&str, VendorHash)| {
                 hash_name.strip_prefix("vitess_") == Some(vindex_type)
             };

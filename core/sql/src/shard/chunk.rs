@@ -18,7 +18,7 @@ const MIN_TABLE_ROWS: usize = 512;
 /// A batch of consecutive rows with their column vectors.
 #[derive(Clone, Debug)]
 pub struct Chunk {
-    /// Empty in an intermediate chunk that has only columns.
+    /// Empty if the chunk holds an intermediate query result that exists only as column vectors.
     pub rows: Rc<[Row]>,
     /// `None` for columns that are not materialized.
     columns: Vec<Option<Rc<ColumnVector<'static>>>>,
@@ -96,6 +96,7 @@ impl ChunkCache {
             Rc::make_mut(chunk).materialize(columns);
         }
     }
+    /// Builds chunks for the rows before, between and after the chunks that are still valid.
 
     fn fill_gaps(&mut self, rows: &BTreeMap<i64, Row>) {
         if rows.len() < MIN_TABLE_ROWS {
@@ -104,6 +105,7 @@ impl ChunkCache {
         let old_chunks = core::mem::take(&mut self.chunks);
         let mut gap_start = Some(i64::MIN);
         let mut new_chunks = Vec::new();
+        // Each iteration fills the gap before `chunk`. The final `None` stands for the table's end.
         for chunk in old_chunks.into_iter().map(Some).chain([None]) {
             let row_id_range = chunk.as_ref().map(|chunk| chunk.row_id_range());
             let gap = gap_start

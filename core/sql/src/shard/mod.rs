@@ -27,12 +27,13 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, PartialEq)]
 pub enum AccessPath {
     FullScan,
-    /// Scans ranges of the index at this position.
+    /// Scans ranges of an index. `index` is its position among the table's indexes.
     Index {
         index: usize,
         ranges: Vec<IndexRange>,
     },
-    /// Probes an index with the keys produced by an earlier stage.
+    /// Probes an index with the keys produced by a stage: a part of the distributed plan that ran
+    /// earlier and whose rows were materialized.
     Batch {
         index: usize,
         stage: usize,
@@ -46,8 +47,8 @@ pub enum AccessPath {
 pub struct IndexRange {
     /// Values of the leading columns.
     pub prefix: Vec<PhysicalExpr>,
-    /// Inclusive lower bound; empty if unbounded.
+    /// Inclusive lower bound: one expression, or none if unbounded.
     pub low: Vec<PhysicalExpr>,
-    /// Inclusive upper bound; empty if unbounded.
+    /// Inclusive upper bound: one expression, or none if unbounded.
     pub high: Vec<PhysicalExpr>,
 }

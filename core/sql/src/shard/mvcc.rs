@@ -75,6 +75,8 @@ impl Snapshot {
 }
 
 impl MvccState {
+    /// Drops finished transactions, and the undo records that no snapshot needs any more: those of
+    /// commits up to `commit_horizon`.
     fn collect_garbage(&mut self, watermark: GcWatermark) {
         self.min_active_txn = self.min_active_txn.max(watermark.min_active_txn);
         let min_active_txn = self.min_active_txn;

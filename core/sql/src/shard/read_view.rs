@@ -94,7 +94,8 @@ fn merge_scan<'r, K: Ord + 'r>(
 }
 
 impl<'s> TableReadView<'s> {
-    /// Returns the columnar chunks if they are complete and no overlay applies.
+    /// The columnar copy of the rows, for vectorized scans, if it covers all and no overlay
+    /// applies.
     #[must_use]
     pub fn chunks(&self) -> Option<&'s [Rc<Chunk>]> {
         self.partition.chunks().filter(|_| self.overlay.is_none())

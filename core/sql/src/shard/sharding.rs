@@ -20,7 +20,7 @@ pub struct Sharding {
 #[derive(Clone, Debug, PartialEq)]
 pub enum ShardingRule {
     Hash,
-    /// A database product's hash function for keys of this type.
+    /// The hash function of another database, such as Citus, and the key type that it is given.
     Vendor(VendorHash, Type),
     /// Consistent hashing: sorted tokens, each with its shard.
     Ring(Rc<[(u64, u64)]>),
@@ -28,7 +28,8 @@ pub enum ShardingRule {
     /// may be a key prefix.
     /// Ranges are assigned to shards round-robin.
     Range(Vec<Vec<Value>>),
-    /// List `i` holds the values of shard `i`. Unlisted values count as one more list at the end.
+    /// List `i` holds the values of shard `i`, modulo the shard count. Unlisted values count as one
+    /// more list at the end.
     List(Vec<Vec<Value>>),
     /// In two steps: a partition, then a shard of that partition.
     Subpartitioned(Rc<Subpartitioning>),
@@ -100,6 +101,7 @@ impl ShardingRule {
     /// Builds a ring. Adding a shard moves keys only to the new shard.
     #[must_use]
     pub fn ring(shards: usize) -> Self {
+        // A token is a hash of its virtual node's number, so it is independent of the shard count.
         let tokens = (0..shards as u64 * VNODES_PER_SHARD)
             .map(|vnode| (mix(!vnode), vnode / VNODES_PER_SHARD));
         let mut tokens: Vec<(u64, u64)> = tokens.collect();
@@ -212,8 +214,8 @@ mod tests {
         for number in -500..500 {
             let (integer, real) = (Value::Integer(number), Value::Real(number as f64));
             assert_eq!(
-                ShardingRule::Hash.shard(&[integer], 7),
-                ShardingRule::Hash.shard(&[real], 7)
+                ShardingRule::Hash.shard(&[integer], /* shards */ 7),
+                ShardingRule::Hash.shard(&[real], /* shards */ 7)
             );
         }
     }

@@ -40,7 +40,7 @@ pub struct ShardStore {
     pub(super) transactions: MvccState,
     /// Disables vectorized execution, for differential tests.
     pub row_at_a_time: bool,
-    /// Is told how many rows are processed, and cancels a request that takes too much real time.
+    /// A wall-clock limit, checked as rows are processed, that cancels a long-running request.
     pub budget: BudgetRef,
 }
 
@@ -94,12 +94,13 @@ impl ShardStore {
             }
             ShardRequest::Run { fragment, inputs } => {
                 self.materialize_chunks(fragment);
-                let (response, rows_scanned) = self.run(fragment, inputs, None);
+                let overlays = None;
+                let (response, rows_scanned) = self.run(fragment, inputs, overlays);
                 rows_processed = rows_scanned;
                 response
             }
             ShardRequest::Probe { table, index, keys } => {
-                self.probe_index(table, (*index, keys), None).map(ShardResponse::Rows)
+                self.probe_index(table, (*index, keys), /* overlays */ None).map(ShardResponse::Rows)
             }
             ShardRequest::Write { table, deleted, inserted } => self
                 .require_partition_mut(table)
@@ -111,6 +112,7 @@ impl ShardStore {
             ShardRequest::Prepare { txn_id, write_ids } => {
                 self.prepare(*txn_id, write_ids).map(|()| ShardResponse::Done)
             }
+            // `watermark` bounds the old row versions that snapshots may still need.
             ShardRequest::Commit { txn_id, commit_seq, watermark } => {
                 self.commit(*txn_id, *commit_seq, *watermark).map(|()| ShardResponse::Done)
             }
@@ -127,7 +129,9 @@ impl ShardStore {
         if self.row_at_a_time {
             return;
         }
-        visit_scanned_columns(fragment, None, &mut |table, columns| {
+        // The fragment's root has no parent operator that reads column vectors from it.
+        let parent_columns = None;
+        visit_scanned_columns(fragment, parent_columns, &mut |table, columns| {
             if let Ok(partition) = self.require_partition_mut(table) {
                 partition.chunks.materialize(&partition.rows, columns);
             }
@@ -152,6 +156,7 @@ impl ShardStore {
             dialect: self.dialect,
             store: Some(ReadView { store: self, overlays }),
             stage_outputs: &stages,
+            // Only a correlated subquery has an outer row.
             outer: None,
             meter: &meter,
         };
@@ -177,7 +182,7 @@ impl ShardStore {
         };
         let mut found = Vec::new();
         for key in keys {
-            partition.scan_index(index, key, None, None, &mut |row| {
+            partition.scan_index(index, key, /* low */ None, /* high */ None, &mut |row| {
                 found.push(Rc::clone(row));
                 Ok(RowFlow::Continue)
             })?;
@@ -196,8 +201,8 @@ impl ShardStore {
         let found = self.require_partition(table)?.index_range(
             index,
             core::slice::from_ref(value),
-            None,
-            None,
+            /* low */ None,
+            /* high */ None,
         )?;
         found.for_each(|(_, row)| visit(row));
         Ok(())
@@ -213,7 +218,8 @@ impl ShardStore {
     }
 }
 
-/// Reports progress after each full batch of written rows.
+/// Charges `budget` after each full batch of written rows, and fails if it is exhausted. `position`
+/// is the current row's index within the write.
 pub(super) fn report_write_progress(budget: BudgetRef, position: usize) -> SqlResult<()> {
     const BATCH_ROWS: usize = 256;
     /// The cost of writing a row, in rows read.
@@ -396,7 +402,7 @@ impl TablePartition {
         {
             let mut key = index_key(index, row);
             key.pop(); // Removes the row ID.
-            // NULL keys never conflict.
+            // Rows outside a partial index and NULL keys never conflict.
             let can_conflict = index.includes_row(row) && !key.iter().any(Value::is_null);
             if can_conflict && self.index_range(position, &key, None, None)?.next().is_some() {
                 return Err(self.table.unique_violation(index, &key));

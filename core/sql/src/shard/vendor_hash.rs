@@ -66,14 +66,14 @@ impl VendorHash {
         let key = cast(key, key_type, Dialect::Postgres).unwrap_or(Value::Null);
         let keyspace_id = match (self, &key) {
             // Vitess stores this hash little-endian, but compares keyspace IDs big-endian.
-            (Self::VitessXxhash, Value::Bytes(bytes)) => xxh64(bytes, 0).swap_bytes(),
+            (Self::VitessXxhash, Value::Bytes(bytes)) => xxh64(bytes, /* seed */ 0).swap_bytes(),
             (Self::VitessXxhash, _) => {
-                xxh64(key.to_text(Dialect::Postgres).as_bytes(), 0).swap_bytes()
+                xxh64(key.to_text(Dialect::Postgres).as_bytes(), /* seed */ 0).swap_bytes()
             }
             (_, Value::Null) => 0,
             (Self::Citus, _) => {
                 // Citus slices the signed range; flipping the sign bit makes it start at zero.
-                let token = postgres_hash(&key, key_type, 0) as u32 ^ (1 << 31);
+                let token = postgres_hash(&key, key_type, /* seed */ 0) as u32 ^ (1 << 31);
                 return (u64::from(token) / ((1 << 32) / shards).max(1)).min(shards - 1);
             }
             (Self::Postgres, _) => {

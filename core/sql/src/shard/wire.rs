@@ -111,7 +111,7 @@ pub type RecheckRows = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
 pub struct TxnContext {
     pub txn_id: TxnId,
     pub snapshot: Snapshot,
-    /// The transaction's live writes on this shard; any others were rolled back.
+    /// The transaction's writes on this shard that are still in effect; others were rolled back.
     pub write_ids: Vec<u32>,
     /// The write ID to give this request if it is a `Write`.
     pub next_write_id: u32,
@@ -129,6 +129,7 @@ pub enum ShardResponse {
     Failed(SqlError),
 }
 
+// Sizes charged by the network model. Messages are never actually serialized.
 const HEADER_BYTES: u64 = 32;
 
 const TXN_CONTEXT_BYTES: u64 = 36;

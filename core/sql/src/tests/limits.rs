@@ -5,7 +5,8 @@ use crate::{Cluster, Dialect, Settings};
 use alloc::format;
 use alloc::string::String;
 
-/// Unoptimized builds need several times the 1 MB stack available in the browser.
+/// Returns the rows or the error as text, from a two-shard cluster. Uses a 16 MB stack, because
+/// unoptimized builds need several times the 1 MB that is available in the browser.
 fn run_on_large_stack(sql: &str) -> String {
     let sql: String = sql.into();
     let run = move || query_rows(&mut cluster(2, Dialect::Postgres), &sql).concat();
@@ -70,7 +71,7 @@ fn excessive_nesting_is_rejected() {
             );
         }
     }
-    // Alternating operator precedence also nests.
+    // Unlike a chain of one operator, these alternating operators nest without parentheses.
     let alternating = format!("SELECT 1 {}", "IS NULL = 1 < 2 ".repeat(2_000));
     assert!(run_on_large_stack(&alternating).contains("levels deep"));
 }
@@ -80,6 +81,7 @@ fn view_expansion_is_limited() {
     let mut cluster = cluster(2, Dialect::Postgres);
     assert!(cluster.run("CREATE TABLE t (a INTEGER); CREATE VIEW v0 AS SELECT * FROM t").is_ok());
     let mut error_message = String::new();
+    // Each view joins the previous one with itself, doubling the table references after expansion.
     for depth in 1..40 {
         let view = format!(
             "CREATE VIEW v{depth} AS SELECT x.a FROM v{0} x JOIN v{0} y ON x.a = y.a",

@@ -35,7 +35,8 @@ fn try_query_rows(cluster: &mut Cluster, sql: &str) -> crate::SqlResult<Vec<Stri
     Ok(rows.iter().map(|row| row.iter().map(format_value).collect::<Vec<_>>().join(" ")).collect())
 }
 
-/// Asserts the same ordered rows for several shard counts and every default sharding.
+/// Asserts that `query` returns `rows`, in order, for several shard counts and for every way of
+/// sharding the tables that have no SHARD BY clause.
 fn assert_on_all_layouts(setup: &str, query: &str, rows: &[&str]) {
     for shards in [1, 2, 3, 8] {
         for (label, default_sharding) in DefaultSharding::ALL {

@@ -75,7 +75,8 @@ fn prepared_query_matches_unprepared() {
         for change in changes {
             cluster.run(change).unwrap();
             for (sql, prepared) in queries.iter().zip(&prepared) {
-                // Probes the small values of `a`, then every tenth of the generated IDs.
+                // Probes the small values of `a`, then every tenth ID: the ID formula above,
+                // with `i = 10 * it`.
                 for parameter in (-1..9).chain((0..60).map(|it| it * it * 2 + it * 10)) {
                     let mut rows = cluster.execute(prepared, parameter).unwrap();
                     let mut expected = cluster

@@ -106,9 +106,9 @@ fn explain_lists_rejected_alternatives() {
     assert_eq!(lines, second_plan);
 }
 
-#[test]
 // Dropping `x` shifts the indexed columns. The last transaction stays open, so the queries run
 // inside it and see its update.
+#[test]
 fn covering_index_is_maintained_and_allows_index_only_scans() {
     let setup =
         "CREATE TABLE u (id INTEGER PRIMARY KEY, x INTEGER, email TEXT, name TEXT, age INTEGER);

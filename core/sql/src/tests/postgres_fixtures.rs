@@ -23,7 +23,8 @@ const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     ("SELECT i FROM generate_series(1, 'x') AS i", "0A000"),
     // Frame offsets are bound with no columns in scope.
     ("SELECT sum(v) OVER (ORDER BY id ROWS v PRECEDING) FROM t", "42703"),
-    // Uniqueness is checked at the end of the statement, so the second row fails first.
+    // We check uniqueness at the end of the statement, so the second row's error (updating the same
+    // row twice) is raised before the first row's unique violation.
     (
         "INSERT INTO t VALUES (30, 'B', 7), (30, 'C', 2) ON CONFLICT (id) DO UPDATE SET n = excluded.n",
         "21000",

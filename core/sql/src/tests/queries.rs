@@ -1,5 +1,5 @@
 //! Query results in the PostgreSQL dialect. `assert_on_all_layouts` runs a setup script and a query
-//! for several shard counts and each default way to shard a table.
+//! on several shard counts and sharding rules (hash, range and so on), expecting the same rows.
 //!
 //! An expected row lists its values separated by spaces, with `-` for NULL and `t` for true.
 
@@ -52,6 +52,7 @@ fn three_valued_logic() {
         "SELECT name FROM users WHERE NOT (country = 'de') OR country IS NULL ORDER BY 1",
         &["Bob", "Cid"],
     );
+    // One order has a NULL `user_id`, so NOT IN is never true.
     assert_rows("SELECT id FROM users WHERE id NOT IN (SELECT user_id FROM orders)", &[]);
     assert_rows(
         "SELECT id FROM users WHERE id NOT IN (SELECT user_id FROM orders WHERE user_id > 0) ORDER BY 1",

@@ -1,4 +1,8 @@
 //! Regression tests from an audit against PostgreSQL.
+//!
+//! `query_rows` formats each row as space-separated values, with booleans as `t` and `f`.
+//! `assert_on_all_layouts` repeats a query for several shard counts and shardings. `import_schema`
+//! translates another database's schema dump into our dialect.
 
 use super::{assert_on_all_layouts, cluster, query_rows};
 use crate::Dialect;
@@ -133,6 +137,7 @@ fn estimates_use_distinct_counts() {
         let output = run_with_table(&format!("{table} explain select * from a where {condition}"));
         assert!(output.contains(expected), "{condition}: {output}");
     }
+    // EXPLAIN tells the sides of a self-join apart by their aliases.
     assert!(
         run_with_table("explain select 1 from t join t u on t.id = u.id").contains("t.id = u.id")
     );
@@ -215,6 +220,7 @@ fn conflicting_update_or_ignore_is_rejected_and_loses_no_row() {
     cluster.run("create table t (id int primary key); insert into t values (5), (6)").unwrap();
     let result = cluster.run("update or ignore t set id = 6 where id = 5");
     assert_eq!(query_rows(&mut cluster, "select id from t order by id"), ["5", "6"]);
+    // SQLSTATE 0A000 is `feature_not_supported`.
     assert_eq!(result.unwrap_err().state.code(), "0A000");
 }
 

@@ -262,7 +262,8 @@ fn duplicate_key_waits_for_first_writer() {
 
 #[test]
 fn skip_locked_and_nowait() {
-    // Session 3 finally waits for row 1, which stops matching, and then for row 2.
+    // Sessions 1 and 2 lock rows 1 and 2. Session 3's last query waits for row 1, skips it because
+    // its new value no longer matches, and then waits for row 2.
     let lock_next_row = "select id from test where value < 100 order by id limit 1 for update";
     assert_on_all_layouts(
         &format!(

@@ -176,7 +176,7 @@ fn float_op(op: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<
         BinaryOp::Subtract => left - right,
         BinaryOp::Multiply => left * right,
         BinaryOp::Divide => left / right,
-        // SQLite truncates both operands to integers.
+        // Only modulo remains. SQLite truncates both of its operands to integers.
         _ if dialect.is_sqlite() => match (left as i64, right as i64) {
             (_, 0) => return Ok(Value::Null),
             (left, right) => left.checked_rem(right).unwrap_or(0) as f64,

@@ -24,6 +24,7 @@ pub(super) enum DateTimeError {
     InvalidFormat,
     /// The input is well-formed, but a field is out of range, as in `2023-02-29`.
     FieldOverflow,
+    /// The UTC offset is out of range.
     OffsetOverflow,
 }
 

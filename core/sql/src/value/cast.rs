@@ -18,6 +18,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         return Ok(Value::Null);
     }
     match target {
+        // `Any` is the type of an untyped SQLite column.
         Type::Any => Ok(value.clone()),
         Type::Text => Ok(match value {
             Value::Text(_) => value.clone(),
@@ -390,6 +391,7 @@ mod tests {
 
     #[test]
     fn out_of_range_and_malformed_text_have_distinct_sqlstates() {
+        // 22008 (date/time) and 22003 (number) mean out of range; 22007 and 22P02 mean malformed.
         for (text, data_type, code) in [
             ("2023-02-29", Type::Date, "22008"),
             ("10000-01-01", Type::Date, "22008"),

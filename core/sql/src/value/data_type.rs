@@ -83,6 +83,7 @@ impl Type {
         if self.is_decimal() { Self::Decimal(None) } else { self }
     }
 
+    /// The wider of two numeric or two date/time types; otherwise `self`.
     #[must_use]
     pub fn common_type(self, other: Self) -> Self {
         let promotion_rank = |it| match it {

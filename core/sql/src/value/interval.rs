@@ -113,6 +113,7 @@ impl Interval {
         let whole: i64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
         let millionths = parse_fraction(fraction)?;
         let unit = unit.to_ascii_lowercase();
+        // Each closure converts a unit that equals `multiplier` months, days or microseconds.
         let months = |multiplier: i64| {
             // Fractional years round to whole months; fractional months spill into days.
             let extra_months =

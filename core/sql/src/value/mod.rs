@@ -109,7 +109,7 @@ impl Value {
         }
     }
 
-    /// Size on the wire.
+    /// Modeled size on the wire. Text and byte strings include a four-byte length.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         match self {

@@ -25,6 +25,7 @@ pub fn rounded(
         Value::Integer(number) if !dialect.is_sqlite() && digits.is_some() => {
             return rounded(&Value::Numeric(Decimal::from(*number)), digits, mode, dialect);
         }
+        // SQLite's `round` also returns a double; its other three functions keep the integer.
         Value::Integer(number) if !dialect.is_sqlite() || mode == RoundingMode::Nearest => {
             Value::Real(*number as f64)
         }
@@ -40,7 +41,8 @@ pub fn rounded(
 
 fn round_real(number: f64, places: i64, mode: RoundingMode) -> f64 {
     if mode == RoundingMode::Nearest {
-        // Formatting rounds ties to even; growing the magnitude by an epsilon rounds them up.
+        // Formatting rounds ties to even; growing the magnitude by an epsilon rounds them away from
+        // zero instead. SQLite limits the decimal places to 30.
         let digits = usize::try_from(places.clamp(0, 30)).unwrap_or(0);
         let nudged = number + number * f64::EPSILON;
         return format!("{nudged:.digits$}").parse().unwrap_or(number);

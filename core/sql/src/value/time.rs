@@ -181,7 +181,7 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
     let add_time_of_day = |seconds: i64| match time_of_day {
         Some(micros) => Decimal::new(
             i128::from(seconds) * i128::from(MICROS_PER_SECOND) + i128::from(micros),
-            6,
+            /* scale */ 6,
         ),
         None => Ok(Decimal::from(seconds)),
     };
@@ -244,6 +244,7 @@ pub fn date_trunc(field: &str, value: &Value) -> SqlResult<Value> {
         "minute" => 60 * MICROS_PER_SECOND,
         "hour" => 3_600 * MICROS_PER_SECOND,
         "day" => MICROS_PER_DAY,
+        // Larger units are truncated by the calendar below.
         _ => 0,
     };
     if unit_micros > 0 {

@@ -24,6 +24,7 @@ fn bad_csv_record_reports_line_and_loads_nothing() {
 #[test]
 #[expect(clippy::disallowed_methods, reason = "results are compared with a tolerance")]
 fn generators_follow_their_distributions() {
+    // The signatures are `uniform(seed, low, high)` and `zipf(seed, rank_count, skew)`.
     for (generator, skew) in [
         ("uniform(i, 1, 20)", 0.0),
         ("zipf(i, 20, 0.5)", 0.5),

@@ -1,4 +1,8 @@
 //! Mutated statements never cause a panic or an internal error.
+//!
+//! `cluster(n, sql)` creates a cluster of `n` shards and runs `sql` on it. The numbers passed to
+//! `Rng::derive` and the generators are arbitrary seeds. `work_limit` caps the rows that a node may
+//! process per statement.
 
 use shardlab_base::Rng;
 use shardlab_sql::{Cluster, Dialect, Settings, SqlState};
@@ -195,8 +199,8 @@ fn mutated_ddl_does_not_panic() {
             // Half of the positions are out of range, which leaves the statement intact.
             let pos = random_index(2 * text.len());
             if let Some(token) = text.get_mut(pos) {
-                // Most one-character tokens are column names; another column often keeps the
-                // statement valid.
+                // A one-character token may be a column name, in which case another column often
+                // keeps the statement valid.
                 *token = if token.len() == 1 {
                     ["a", "b", "c", "id"][random_index(4)]
                 } else {

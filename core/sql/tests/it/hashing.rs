@@ -18,7 +18,7 @@ fn schema_import_keeps_hash_function_or_warns() {
     let using_clauses: Vec<&str> =
         imported.sql.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
     assert_eq!(using_clauses, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
-    // Only table `c`, on line 4, cannot keep its hash function.
+    // Only table `c`, on line 4 and with a `numeric` key, cannot keep its hash function.
     assert_eq!(imported.warnings.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
 }
 
@@ -26,7 +26,8 @@ fn schema_import_keeps_hash_function_or_warns() {
 fn join_is_colocated_only_with_the_same_hash_function() {
     for (left_hash, _) in VendorHash::ALL {
         for (right_hash, _) in VendorHash::ALL {
-            let mut cluster = cluster(5, &format!("create table a (k int) shard by hash (k) using {left_hash};
+            let shard_count = 5;
+            let mut cluster = cluster(shard_count, &format!("create table a (k int) shard by hash (k) using {left_hash};
                 create table b (k bigint) shard by hash (k) using {right_hash};
                 insert into a select * from generate_series(-20, 20); insert into b select * from a"));
             let join = "set join_strategy = repartition; select count(*) from a join b using (k)";
@@ -39,6 +40,7 @@ fn join_is_colocated_only_with_the_same_hash_function() {
 
 #[test]
 fn adding_a_ring_shard_moves_keys_only_to_that_shard() {
+    // Growing from 8 to 9 shards should move about a ninth of the keys, all to shard index 8.
     let (before, after) = (ShardingRule::ring(8), ShardingRule::ring(9));
     let moves = (0..9_000)
         .map(|it| [Value::Integer(it)])

@@ -1,7 +1,8 @@
 //! Statement routing: global indexes, lookups, forced joins, `SET scatter = off` and resharding.
 //!
 //! A statement *scatters* if it reads from every shard. `cluster(n, sql)` creates `n` shards and
-//! runs the setup script. `reply` and `rows` run SQL in session 0, where it must succeed.
+//! runs the setup script. `reply` and `rows` run SQL in session 0, where it must succeed. By
+//! default, a table is sharded by its primary key.
 //!
 //! The *gateway* plans statements and sends requests to the shards, which are named `n1`, `n2` and
 //! so on. A *global* index is sharded by the indexed column, so a lookup reads one index shard and
@@ -63,7 +64,8 @@ fn async_index_catches_up_on_refresh() {
         update users set email = 'z' where id = 1");
     let lookup_query =
         "select id from users where email in ('x', 'y', 'z', 'u1', 'u2', 'u3') order by 1";
-    // The stale index let a duplicate 'x' in, and finds only the rows whose email is unchanged.
+    // The stale index let a duplicate 'x' in. It lacks the new emails, and its entry for 'u1' no
+    // longer matches user 1. Only users 2 and 3, whose deletes were rolled back, are found.
     assert_eq!(rows(&mut shop, lookup_query), ["2", "3"]);
     reply(&mut shop, "refresh index by_email");
     assert_eq!(rows(&mut shop, lookup_query), ["1", "2", "3", "401", "402"]);
@@ -83,7 +85,7 @@ fn blocked_update_follows_row_moved_to_another_shard() {
         "create index by_email on users (email) global; begin; update users set id = 1000 where id = 7",
     );
     assert_eq!(
-        start(&mut shop, 1, "update users set age = 99 where email = 'u7'"),
+        start(&mut shop, /* session */ 1, "update users set age = 99 where email = 'u7'"),
         Progress::Blocked
     );
     reply(&mut shop, "commit");
@@ -100,14 +102,22 @@ fn join_strategies_return_same_rows_at_expected_costs() {
         let traffic = reply(&mut shop, join).traffic;
         costs.push((traffic.messages / 2, traffic.rows));
     }
-    // (requests, rows transferred) for auto, gateway, broadcast, repartition, dual repartition and
-    // lookup.
-    assert_eq!(costs, [(2, 3), (9, 401), (9, 10), (9, 3), (17, 803), (2, 3)]);
+    // (requests, rows transferred). Each strategy first fetches the order with one request.
+    let expected_costs = [
+        (2, 3),    // Auto: the planner's choice.
+        (9, 401),  // Gateway: both sides go to the gateway.
+        (9, 10),   // Broadcast: the order goes to all 8 shards.
+        (9, 3),    // Repartition: the order goes to its buyer's shard, but all 8 run the join.
+        (17, 803), // Dual repartition: both sides are redistributed by the join key.
+        (2, 3),    // Lookup: only the buyer's shard is asked.
+    ];
+    assert_eq!(costs, expected_costs);
 }
 
 #[test]
 fn disabling_scatter_affects_only_that_session() {
     let mut shop = cluster(8, SHOP);
+    // A single-shard join is still allowed, as is EXPLAIN of a statement that would scatter.
     reply(
         &mut shop,
         "set scatter = off; select * from users u join orders o using (id) where o.id = 3; explain table users",
@@ -116,8 +126,9 @@ fn disabling_scatter_affects_only_that_session() {
         ["table users", "delete from users where age = 1", "select (select max(age) from users)"]
     {
         assert_eq!(shop.run(text).expect_err(text).message, SCATTER_DISABLED_MESSAGE);
-        assert!(matches!(start(&mut shop, 1, text), Progress::Done(Ok(it)) if it.traffic.scatters));
+        assert!(matches!(start(&mut shop, /* session */ 1, text), Progress::Done(Ok(it)) if it.traffic.scatters));
     }
+    // With a global index, a delete by age no longer counts as a scatter.
     reply(
         &mut shop,
         "create index by_age on users (age) global; delete from users where age = 2; reset scatter; table users",
@@ -127,6 +138,7 @@ fn disabling_scatter_affects_only_that_session() {
 #[test]
 fn predicates_prune_shards_and_avoid_nested_loops() {
     let mut shop = cluster(8, SHOP);
+    // The planner infers `u.id = 22`, so each table is read on one shard.
     assert_eq!(
         request_count(
             &mut shop,
@@ -170,8 +182,8 @@ fn explain_analyze_reports_actual_rows_per_shard() {
 
 #[test]
 fn row_ids_stay_unique_after_dropping_serial_key() {
-    // Without its primary key, the table identifies rows by hidden IDs. The second insert must not
-    // take the ID 2, which the first row has, although the sequence has only reached 1.
+    // Once the primary key is dropped, rows are identified by hidden IDs, and the first row has the
+    // ID 2. The sequence has only reached 1, yet the second insert must not be given the ID 2.
     let text = "create table t (id serial primary key, a int) shard by hash (a); insert into t (a) values (7);
         update t set id = 2; alter table t drop id; insert into t values (7)";
     assert_eq!(rows(&mut cluster(3, text), "table t"), ["7", "7"]);

@@ -18,6 +18,7 @@ fn digit_pair_cluster(sharding: &str) -> Cluster {
     )
 }
 
+/// Five split points, giving six ranges. A point with one value lies before all keys with that `a`.
 const RANGES: &str = "range (a, b) at ((2), (4, 3), (4, 7), (5), (8))";
 /// Three list partitions (the third holds unlisted values), each hashed over two shards.
 const SUBPARTITIONS: &str = "list (a) in ((0, 1), (2)) subpartition by hash (b) subpartitions 2";
@@ -131,7 +132,7 @@ fn schema_import_keeps_partial_indexes_and_time_zones() {
         CREATE UNIQUE INDEX live ON public.u USING btree (mail) WHERE (deleted_at IS NULL);",
     );
     assert!(imported.warnings.is_empty(), "{:?}", imported.warnings);
-    let mut cluster = cluster(3, &imported.sql);
+    let mut cluster = cluster(/* shards */ 3, &imported.sql);
     let insert =
         "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning deleted_at";
     assert_eq!(rows(&mut cluster, insert), ["2024-01-01 00:00:00+00", ""]);

@@ -46,7 +46,7 @@ pub enum StorageResponse {
     Scanned(Vec<Entry>),
 }
 
-// `tagged!` implements `Hash` with fixed tags, so reordering variants keeps runs' hashes unchanged.
+// `tagged!` implements `Hash` with fixed tags, so reordering variants keeps trace hashes stable.
 tagged!(StorageResponse { 0 Found(payload), 1 Written(payload), 2 Scanned(payload) });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -119,7 +119,7 @@ pub struct StorageBugs {
     pub no_journal: bool,
     /// The WAL is truncated before its data is flushed.
     pub early_wal_truncation: bool,
-    /// Versions are collected though an open snapshot still reads them.
+    /// MVCC garbage collection drops versions that an open snapshot still reads.
     pub early_gc: bool,
 }
 
@@ -175,7 +175,8 @@ impl DiskEngine {
     }
 }
 
-/// The newest recoverable entry of each key, including tombstones still in the WAL.
+/// The newest entry of each key that recovery from `files` would find, including tombstones that
+/// are still in the WAL.
 #[must_use]
 pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
     let (mut engine, _) = DiskEngine::open(config, StorageBugs::default(), files);

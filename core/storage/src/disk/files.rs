@@ -170,6 +170,6 @@ pub struct BlockRead {
     pub id: u32,
     pub from: BlockAddr,
     pub count: u32,
-    /// Estimated size.
+    /// Estimated total size of the `count` blocks.
     pub bytes: u64,
 }

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
 pub struct Wal {
-    /// Live segments; the last is active.
+    /// File IDs of the live segments; the last is active.
     files: Vec<u32>,
     next_block: u32,
     /// Last assigned sequence number.
@@ -29,7 +29,7 @@ pub struct Wal {
 }
 
 impl Wal {
-    /// Starts segment `file` after the existing `files`.
+    /// Starts the empty `active_segment` after the existing segments in `files`.
     #[must_use]
     pub fn new(mut files: Vec<u32>, active_segment: u32, last_seq: u32, early_ack: bool) -> Self {
         files.push(active_segment);
@@ -46,7 +46,7 @@ impl Wal {
         }
     }
 
-    /// Returns the entries, in log order, and the segments from file `from` on.
+    /// Reads the segments with file IDs from `from` on. Returns their entries and their IDs.
     #[must_use]
     pub fn recover(files: &Files, from: u32) -> (Vec<Entry>, Vec<u32>) {
         let (mut entries, mut wal_files) = (Vec::new(), Vec::new());
@@ -63,7 +63,7 @@ impl Wal {
         (entries, wal_files)
     }
 
-    /// The active segment.
+    /// The file ID of the segment being appended to.
     #[must_use]
     pub fn active_segment(&self) -> u32 {
         self.files.last().copied().unwrap_or_default()
@@ -85,7 +85,7 @@ impl Wal {
         in_range.map(|(_, seq)| *seq).max()
     }
 
-    /// Responds once write `depends_on` is durable.
+    /// Responds once the write with sequence number `depends_on` is durable, or at once if `None`.
     pub fn respond_when_durable(
         &mut self,
         op_id: u32,

@@ -1,5 +1,5 @@
-//! Garbage collection: at or below the watermark only a key's newest version is kept, unless it is
-//! a tombstone.
+//! Garbage collection. Of a key's versions at or below the watermark, only the newest is kept; if
+//! that one is a tombstone, none is.
 //!
 //! A sweep of a key scans its versions at or below the watermark and deletes the obsolete ones.
 
@@ -11,7 +11,8 @@ const MAX_CONCURRENT_SWEEPS: usize = 32;
 const SWEEP_BATCH: u32 = 16;
 
 impl Mvcc {
-    /// Timestamp of the oldest open snapshot or in-flight read.
+    /// Timestamp of the oldest open snapshot or in-flight read, and at most that of the last
+    /// acknowledged write.
     #[must_use]
     pub fn watermark(&self) -> Timestamp {
         let reads = self.tasks.values().filter_map(|task| match task {
@@ -56,6 +57,7 @@ impl Mvcc {
         let newest_is_tombstone = version_count > 0 && decode(&entries[0]).value_len.is_none();
         // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
         let retained = usize::from(!newest_is_tombstone || version_count > 1);
+        // Sweep again if the scan may have missed versions, or if the tombstone was retained.
         if version_count == SWEEP_BATCH as usize || newest_is_tombstone && version_count > 1 {
             self.gc_pending.insert(key, ());
         }

@@ -53,7 +53,8 @@ pub struct Mvcc {
     /// Versions superseded at or below this timestamp may have been collected.
     gc_watermark: Timestamp,
     snapshots: Vec<Timestamp>,
-    /// Unacknowledged writes, oldest first: operation ID, version, and cost once durable.
+    /// Unacknowledged writes, oldest first: the caller's operation ID, the version, and its I/O
+    /// cost, which is `None` until the write is durable.
     unacked_writes: VecDeque<(u32, Entry, Option<IoCost>)>,
     /// Acknowledged writes above the watermark. Their keys become due for GC when it passes them.
     acked_writes: VecDeque<(Timestamp, Key)>,
@@ -67,8 +68,9 @@ pub struct Mvcc {
     tasks: BTreeMap<u32, Task>,
     last_engine_op_id: u32,
     queued_ops: VecDeque<(u32, StorageOp)>,
-    /// One call may merge several of the engine's disk write batches into one. This holds the
-    /// number of engine batches in each merged write that is in flight, oldest first.
+    /// Each engine step may emit a batch of disk writes (`changes`) and expects one completion for
+    /// it. `run` merges the batches of several steps into one write for the caller. This holds the
+    /// number of engine batches in each such write that is in flight, oldest first.
     batch_counts_in_flight: VecDeque<u32>,
     version_count: u64,
     /// Planted bug: open snapshots do not hold back the GC watermark.
@@ -199,6 +201,7 @@ impl Mvcc {
         };
         let version = Entry { key, seq, value_len };
         self.unacked_writes.push_back((op_id, version, None));
+        // A delete is also an engine put: it adds a version, whose encoded key marks it as deleted.
         self.enqueue(
             StorageOp::Put { key: key::encode(&version), value_len: value_len.unwrap_or(0) },
             Task::Write(seq),
@@ -254,6 +257,8 @@ impl Mvcc {
         let entries =
             if let StorageResponse::Scanned(entries) = response { &entries[..] } else { &[] };
         match self.tasks.remove(&op_id) {
+            // A read may take several engine scans; `consume` returns `None` until it has its
+            // result.
             Some(Task::Read(mut read)) => match read.consume(entries, cost) {
                 Some(response) => out.responses.push((read.op_id, response, read.cost)),
                 None => self.enqueue(read.next_op(), Task::Read(read)),

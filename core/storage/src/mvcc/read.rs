@@ -1,4 +1,8 @@
 //! Snapshot reads: the newest version of each key at or below a timestamp.
+//!
+//! The underlying engine stores each version as an entry, ordered by key and then newest first.
+//! The caller runs the engine scan from `next_op` and passes its result to `consume`, repeating
+//! until that returns a response.
 
 use super::key::{Timestamp, decode, seek_key};
 use crate::disk::{Entry, IoCost, Key, StorageOp, StorageResponse};
@@ -9,9 +13,9 @@ pub(super) struct SnapshotRead {
     pub(super) op_id: u32,
     pub(super) read_ts: Timestamp,
     pub(super) cost: IoCost,
-    /// `None` for a point read.
+    /// The maximum number of keys that a range read returns; `None` for a point read.
     limit: Option<u32>,
-    /// The first key whose version is not known yet.
+    /// Where the next scan starts: the first key whose visible version is not known yet.
     resume_key: Key,
     found: Vec<Entry>,
 }
@@ -31,6 +35,7 @@ impl SnapshotRead {
     /// Consumes scanned entries; returns the response once complete.
     pub(super) fn consume(&mut self, entries: &[Entry], cost: IoCost) -> Option<StorageResponse> {
         self.cost.blocks_accessed += cost.blocks_accessed;
+        // `blocks_read` counts only the accesses that missed the cache.
         self.cost.blocks_read += cost.blocks_read;
         // A decoded version has its timestamp in `seq`, and no `value_len` if it is a tombstone.
         let mut versions = entries.iter().map(decode);
@@ -42,9 +47,11 @@ impl SnapshotRead {
         for version in versions {
             if version.key >= self.resume_key {
                 let is_visible = version.seq <= self.read_ts;
-                // Versions come newest first, so the first visible one settles its key.
-                self.resume_key = version.key + Key::from(is_visible);
-                self.found.extend(Some(version).filter(|it| is_visible && it.value_len.is_some()));
+                // Versions come newest first, so a visible one hides its key's later entries.
+                self.resume_key = if is_visible { version.key + 1 } else { version.key };
+                if is_visible && version.value_len.is_some() {
+                    self.found.push(version);
+                }
             }
         }
         self.found.truncate(limit);

@@ -2,7 +2,8 @@
 //!
 //! An `Entry`'s `seq` is its version timestamp, and a `value_len` of `None` marks a deletion.
 //! `Mvcc` stores each version in a `DiskEngine`, under a key that encodes the user key and the
-//! timestamp. `Rng::bernoulli` takes a probability in millionths.
+//! timestamp. `Rng::bernoulli` takes a probability in millionths, and `Rng::derive` takes a seed
+//! and an arbitrary stream number. `StorageBugs::default()` enables no planted bugs.
 
 use super::key::{KEY_MAX, MAX_TIMESTAMP, decode, encode};
 use super::{Mvcc, MvccError, Timestamp};
@@ -28,7 +29,7 @@ struct Harness {
     visible: Files,
     in_flight_writes: VecDeque<Vec<FileChange>>,
     in_flight_reads: Vec<BlockRead>,
-    /// All acknowledged versions, the oldest first.
+    /// Each key's newest version at recovery, then all versions acknowledged since; oldest first.
     history: Vec<Entry>,
     /// In-flight operations by ID, with their read timestamps.
     pending: BTreeMap<u32, (StorageOp, Timestamp)>,
@@ -67,6 +68,8 @@ impl Harness {
     fn latest_ts(&self) -> Timestamp {
         self.history.last().map_or(0, |it| it.seq)
     }
+
+    /// With no `timestamp`, a read sees the latest acknowledged write and a write is assigned one.
 
     fn submit(&mut self, op: StorageOp, timestamp: Option<Timestamp>) -> Result<(), MvccError> {
         let op_id = self.pending.keys().last().map_or(0, |last| last + 1);
@@ -203,8 +206,9 @@ fn reads_match_model_and_gc_completes() {
                 _ if snapshots.is_empty() => {}
                 _ => harness.release_snapshot(snapshots.swap_remove(0)),
             }
+            // Complete a random amount of I/O, leaving at most eight operations in flight.
             while (harness.pending.len() > 8 || rng.bernoulli(700_000)) && harness.step(&mut rng) {}
-            // Every round crashes a copy of the files; only a few continue from the recovered copy.
+            // Every round crashes a copy of the files. Every 700th continues from that copy.
             let recovered = harness.crash_and_recover(&mut rng);
             if round % 700 == 0 {
                 (harness, snapshots) = (recovered, Vec::new());

@@ -36,7 +36,8 @@ fn aliases_parse_like_canonical_names() {
 
 #[test]
 fn metric_aliases_parse_as_separate_words() {
-    // A separate leading `not` negates the expectation.
+    // A hyphenated metric may also be written with spaces. `not-begun` is the exception, because
+    // the `not` in `expect not begun` would negate the expectation.
     for (alias, canonical) in aliases::METRICS.iter().filter(|(alias, _)| *alias != "not-begun") {
         assert_equivalent("raft 3 nodes\nexpect $ = 0", &alias.replace('-', " "), canonical);
     }
@@ -63,7 +64,7 @@ fn statement_and_option_aliases_parse_like_canonical_names() {
 
 #[test]
 fn user_defined_names_are_not_treated_as_aliases() {
-    // `cut` is a legacy keyword, but here it is the name that the user gave to the traffic.
+    // `quiet` is an alias of `stop-traffic`. `cut` is an alias too, but here it names the traffic.
     let (scenario, _) = parse(LABS, "raft 3 nodes\ntraffic cut: 10/s\nat 1s quiet cut");
     assert_eq!(scenario.statements[1].command, Command::StopTraffic("cut".into()));
 }

@@ -1,6 +1,6 @@
 //! The warning about clock drift that lets a Raft leader's read lease outlast an election.
 //!
-//! `drift n1 -50%` runs that node's clock at half speed.
+//! `drift n1 -50%` and `clock n1 drift -50%` both run that node's clock at half speed.
 
 use shardlab::LABS;
 use shardlab::scenario::parse;
@@ -18,8 +18,10 @@ fn warns_when_drift_makes_lease_unsafe() {
         ("raft a: 3 nodes, reads lease\nraft b: 3 nodes\nat 1s drift a.n1 -50%", Some(3)),
         ("raft a: 3 nodes, reads lease\nraft b: 3 nodes\nat 1s drift b.n1 -50%", None),
         ("raft 3 nodes, reads lease\nat 1s drift n1 -5%", None),
+        // Only relative drift matters, and these clocks are equally slow.
         ("raft 3 nodes, reads lease\ndrift n1 n2 n3 -50%", None),
         ("raft 3 nodes\nat 1s drift n1 -50%", None),
+        // A scenario that expects a violation drifts on purpose.
         ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect not linearizable", None),
         ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect linearizable", Some(2)),
         ("ring 3 nodes\nat 1s drift n1 -50%", None),

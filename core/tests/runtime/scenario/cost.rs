@@ -1,5 +1,8 @@
 //! The parser estimates the cost of placing a scenario's keys on nodes, in probes of a node, ring
 //! point or slot. It rejects and drops statements that exceed 5,000,000,000 probes.
+//!
+//! `place` declares a cluster that only computes key placement. Each repetition of a `weight`,
+//! `join` or `restart` statement adds to the estimate.
 
 use shardlab::LABS;
 use shardlab::scenario::parse;

@@ -17,6 +17,7 @@ fn enumerates_each_interleaving_once() {
     let texts: BTreeSet<String> =
         (0..10).map(|rank| interleavings.text(rank, is_sampled)).collect();
     assert_eq!(texts.len(), 10);
+    // Captions and expectations are dropped, because they describe the original order.
     for text in texts.iter() {
         assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
         let position = |line: &str| text.find(line).expect("every step should be present");
@@ -38,6 +39,7 @@ fn sampling_covers_all_interleavings() {
     (0..2_000)
         .for_each(|seed| *counts.entry(interleavings.text(seed, is_sampled)).or_default() += 1);
     assert_eq!(counts.len(), 10);
+    // Uniform sampling draws each about 200 times.
     assert!(counts.values().all(|count| (120..300).contains(count)), "{counts:?}");
 }
 

@@ -6,7 +6,8 @@ use shardlab::scenario::When;
 use shardlab::scenario::nemesis::*;
 use shardlab::scenario::{Command, Scenario, parse};
 
-/// The words after `nemesis` are fault kinds; `mix` is a subset of all kinds chosen by the seed.
+/// The words after `nemesis` are fault kinds. `lose` drops messages, `transfer` moves leadership,
+/// `members` changes the membership, and `mix` adds a subset of all kinds chosen by the seed.
 const SCENARIO: &str = "seed 3\nraft 5 nodes\nnemesis crash pause partition one-way lose slow skew transfer members snapshot mix, every 100ms..1s, until 20s\nend 30s\n";
 
 #[test]
@@ -55,6 +56,7 @@ fn every_fault_is_healed() {
     let expanded_source = expand_source(LABS, SCENARIO).expect("scenario should have a nemesis");
     let count =
         |fragment: &str| expanded_source.lines().filter(|line| line.contains(fragment)).count();
+    // A full disk needs a restart too, because a failed write halts the node.
     let faults_needing_restart =
         [" crash ", " wipe ", " corrupt ", " full"].map(count).iter().sum::<usize>();
     assert_eq!(faults_needing_restart, count(" restart "));
@@ -63,6 +65,7 @@ fn every_fault_is_healed() {
     assert_eq!(count(" full"), count(" size none"));
     assert_eq!(count(" pause "), count(" resume "));
     assert_eq!(count(" partition "), count(" heal"));
+    // No fault or recovery is scheduled later than `until 20s`.
     assert!(expanded_source.trim_end().lines().filter(|line| line.starts_with("at ")).all(
         |line| {
             let time = line.split_whitespace().nth(1).and_then(|time| time.strip_suffix("ms"));

@@ -1,9 +1,11 @@
 //! Warnings for faults of a `nemesis` (a random fault schedule) that cannot affect the cluster.
 //!
-//! - `jump` and `skew` shift wall clocks. A ring depends on those only with replication or joins,
-//!   and a quorum cluster only with deletes in these cases.
-//! - `wipe`, `corrupt` and `lie` (acknowledging unsynced writes) need a cluster that tolerates a
-//!   lost disk. `lie` also needs a crash, which a restart, `tear` or a full disk can cause.
+//! - `jump` and `skew` shift wall clocks. A ring versions writes by wall clock, which matters only
+//!   if replication or a join lets several nodes write one key. Quorum nodes read the clock only to
+//!   expire tombstones, which matters only if the scenario deletes keys.
+//! - `wipe`, `corrupt` and `lie` (acknowledging unsynced writes) are injected only if the cluster
+//!   tolerates a lost disk. `lie` loses data only in a crash; a restart, `tear` (a crash with torn
+//!   writes) and a disk that can fill up all count as one.
 //! - `partition`, `one-way`, `replay` (a late duplicate message), `transfer` (of leadership) and
 //!   `members` (membership changes) need several nodes.
 //! - `leave` removes only nodes that `join` added. `mix` is a random subset of all faults.

@@ -16,6 +16,7 @@ fn diagnostics_have_spans_and_suggestions() {
         ("ring b: 2 nodes\nb: jion n5", "jion", "join", false),
         ("ring 2 nodes\ndisk n1 deepth 3", "deepth", "depth", false),
         ("ring 2 nodes\ndisk deepth 3", "deepth", "depth", false),
+        // A value without an option name, or an option that is missing or unknown.
         ("ring 2 nodes\ndisk n1 none", "none", "", false),
         ("ring 2 nodes\ndisk n1 3", "3", "", false),
         ("ring 2 nodes\ndisk n1", "n1", "", false),
@@ -30,20 +31,26 @@ fn diagnostics_have_spans_and_suggestions() {
         ("raft 5 vnodes", "vnodes", "", false),
         ("ids ulid, 7 apples", "apples", "", false),
         ("ring 2 nodes\nlink n1 n2 los 5%", "los", "loss", false),
+        // A repeated `end` or `title` is a warning. The non-ASCII titles check byte offsets.
         ("ring 2 nodes\nend 3s\nend 4s", "end 4s", "", true),
         ("title one\nring 2 nodes\ntitle   zwölf → ende \r", "title   zwölf → ende", "", true),
         ("title one\nring 2 nodes\ntitle a\n  and ö", "title a\n  and ö", "", true),
+        // Names that are undeclared or already taken.
         ("ring 2 nodes\nexpect lost(c) = 0", "c", "", false),
         ("ring 2 nodes\nregion us: n1 n7", "n7", "", false),
         ("ring 2 nodes\ngroup g: n1\ngroup g: n2", "g", "", false),
         ("ring 2 nodes\nrack g: n1\nregion g: n2", "g", "", false),
         ("ring 2 nodes\nrack n1: n2", "n1", "", false),
+        // A ring holds no elections.
         ("ring 2 nodes\nexpect elections = 0", "expect elections = 0", "", true),
+        // A fault schedule that starts too late, or whose interval is reversed or zero.
         ("ring 2 nodes\nnemesis crash, from 25s", "25s", "", false),
         ("ring 2 nodes\nnemesis crash, every 2s..1s", "2s..1s", "", false),
         ("ring 2 nodes\nnemesis crash, every 0ms", "0ms", "", false),
+        // A name for several nodes where a single node is required.
         ("raft 3 nodes\nregion us: n1 n2\ntransfer leader to us", "us", "", false),
         ("place directory, 3 nodes\ngroup l: n1 n2\nmove a to l", "l", "", false),
+        // A statement scheduled after the end of the run.
         ("ring a: 2 nodes\nend 3s\nat 5s crash n1", "at 5s crash n1", "", true),
     ] {
         let (_, diagnostics) = parse(LABS, text);
@@ -61,6 +68,8 @@ fn diagnostics_have_spans_and_suggestions() {
 #[test]
 fn none_parses_like_the_neutral_value() {
     // Both commands of a pair must parse identically. The `skew` pair checks the optional `+` sign.
+    // `disk lie` acknowledges writes before they are durable, and `disk honest` turns that off.
+    // `lose` drops messages.
     for (with_none, equivalent) in [
         ("disk n1 write none, sync none, fails none", "disk n1 write 0ms, sync 0ms, fails 0%"),
         ("disk lie none", "disk honest"),

@@ -5,8 +5,9 @@ use shardlab::scenario::keywords::{metrics, statement_keywords};
 use shardlab::scenario::parse;
 use shardlab::scenario::reference::*;
 
-/// Scenario openings that declare what an example may refer to. Each example must parse after one
-/// of these, or after one of the example lines that the labs provide.
+/// Scenario openings that declare the clusters, nodes and tables that a reference example may
+/// mention. Each example must parse after at least one preamble. The labs' own sample statements
+/// (`lab.examples`) serve as further preambles.
 const PREAMBLES: [&str; 10] = [
     "",
     "ring 5 nodes\ntraffic c: 10/s, 100% get\nload 100 keys \"k{n}\"\nat 1s crash n2\n",
@@ -29,6 +30,7 @@ fn search_matches_keyword_description_and_section() {
             .map(|item| item.keyword)
             .collect()
     };
+    // These queries match a keyword, the description of `crash`, and a section title.
     assert!(search("LEASE ").contains(&"lease"));
     assert_eq!(search("names the current leader"), ["crash"]);
     assert!(search("invariants").contains(&"durable"));

@@ -50,11 +50,13 @@ fn fixed_membership_labs_warn_on_join_and_leave() {
 
 #[test]
 fn leave_waits_for_crashed_node_unless_data_is_replicated() {
+    // The metric `leaves` counts completed departures, and `lost` counts lost keys.
     let text = "ring 3 nodes\nload 60 keys\nend 12s\nat 1s crash n2\nat 2s leave n2\nat 8s restart n2\n\
                 expect leaves = 1\nexpect lost = 0\n";
     let mut session = run_to_end(text);
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
-    session.seek(Time(7_500_000));
+    let just_before_restart = Time(7_500_000);
+    session.seek(just_before_restart);
     let nodes = session.snapshot().nodes;
     let controller =
         nodes.iter().find(|node| node.name == "controller").expect("ring should have a controller");
@@ -69,6 +71,7 @@ fn leave_waits_for_crashed_node_unless_data_is_replicated() {
 
 #[test]
 fn move_treats_number_as_shard_id() {
+    // The text of the configuration change that the move causes, up to the shard's name.
     let moved_shard = |target: &str| {
         let text =
             format!("shards 3 machines, 2 groups, 4 shards\nend 3s\nat 2s move {target} to g2\n");

@@ -1,4 +1,5 @@
-//! `Session::before_after(from, split)`: each cluster's statistics on both sides of `split`.
+//! `Session::before_after(from, split)`: each cluster's statistics for the operations that
+//! completed between the times `from` and `split`, and for those that completed after `split`.
 
 use shardlab::LABS;
 use shardlab::session::{PeriodStats, Session, Time};
@@ -31,6 +32,7 @@ fn before_and_after_sum_to_whole_run() {
         let final_metrics = session.final_metrics();
         final_metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
     };
+    // Durations and latency metrics are both in microseconds.
     let percentiles = whole_run.after.percentiles.unwrap_or_default().map(|it| it.0 as i64);
     assert_eq!(percentiles, [metric_value("p50"), metric_value("p99"), metric_value("p999")]);
     assert_eq!(whole_run.after.mean.0 as i64, metric_value("latency"));
@@ -52,6 +54,7 @@ fn warm_up_can_be_excluded() {
             .percentiles
             .map_or(0, |[_p50, p99, _p999]| p99.0)
     };
+    // The first operations wait for a leader to be elected, which inflates the p99.
     assert!(p99(1_500_000) > 0 && p99(1_500_000) * 2 < p99(0));
 }
 

@@ -2,7 +2,8 @@
 //! incremental execution matches eager execution.
 //!
 //! A session holds two simulation instances: the *frontier* is the furthest simulated state, and
-//! the *view* is the state at the displayed time. A long seek proceeds in *slices* of bounded work.
+//! the *view* (`playback_run`) is the state at the displayed time. A long seek proceeds in *slices*
+//! of bounded work. *Startup* builds the clusters and loads their keys before the first event.
 //! A `place` statement declares a placement analysis, which only assigns keys to nodes.
 
 use shardlab::LABS;
@@ -15,7 +16,7 @@ const EXPENSIVE_SCENARIOS: [&str; 9] = [
     "end 2s\nplace a: maglev, 300 nodes, 300007 slots\nload 10 keys \"user:{n}\"\nevery 10ms from 1s until 1200ms weight n1 2\n",
     // Extremely skewed weights.
     "place a: maglev, 300 nodes, 100003 slots\nload 10 keys \"user:{n}\"\nat 1s weight n1 1000\n",
-    // Nearly full nodes cause long overflow chains.
+    // Bounded loads: a node takes at most 1% over the mean, so keys overflow past many full nodes.
     "place a: bounded, 200 nodes, 20 vnodes, 1% over\nload 60000 keys \"user:{n}\"\nat 1s leave n3\nat 2s join n900\n",
     // Many ring points.
     "place a: ring, 1000 nodes, 400 vnodes\nload 10 keys \"user:{n}\"\nat 1s leave n3\n",
@@ -54,9 +55,10 @@ fn compute_does_bounded_work_per_call() {
             incremental.verdicts(),
             incremental.metrics(),
         );
+        let (cluster_index, max_keys, arc_count) = (0, 100, 10);
         let _ = (
-            incremental.sample_keys(0, 100),
-            incremental.keys_per_arc(0, 10),
+            incremental.sample_keys(cluster_index, max_keys),
+            incremental.keys_per_arc(cluster_index, arc_count),
             incremental.locate_key("x"),
         );
         incremental.step_event();
@@ -68,7 +70,8 @@ fn compute_does_bounded_work_per_call() {
                 (work_done(&incremental), incremental.playback_run().work());
             let done = incremental.compute(400);
             max_work = max_work.max(work_done(&incremental).saturating_sub(work_before));
-            // The view may jump to a checkpoint; replay from there is bounded too.
+            // The view may jump to a checkpoint and inherit its work counter. Only the replay from
+            // there is new work, and it is bounded too.
             let checkpoint_work =
                 incremental.timeline().checkpoint_at(incremental.playback_run().now()).work();
             assert!(

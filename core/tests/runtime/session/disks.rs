@@ -2,6 +2,9 @@
 //!
 //! `disk lie 100ms` fakes syncs: a write becomes durable only 100 ms after it is acknowledged.
 //! A verdict is *untested* if the run never exercised its invariant.
+//!
+//! The invariants: `durable` (no acknowledged write is lost), `majority-durable` (committed entries
+//! are on the disks of a quorum) and `replicated` (every key is fully replicated at the end).
 
 use super::*;
 

@@ -1,8 +1,8 @@
 //! Editing a scenario mid-run must be equivalent to running the new text from the start.
 //!
-//! A session holds two instances of the simulation, and both must match: the *view* at the playback
-//! position and the *frontier*, the furthest state computed. `compute(n)` advances the frontier by
-//! about `n` events and returns true at the end. `lanes` holds what the UI's timeline shows.
+//! A session holds two instances of the simulation, and both must match: `playback_run` at the
+//! displayed time and the *frontier*, the furthest state computed. `compute(n)` advances the
+//! frontier by about `n` events and returns true at the end. `lanes` holds the UI timeline's marks.
 //!
 //! After an edit, the session resumes from a checkpoint taken before the *divergence time*, at
 //! which the old and new scenarios first differ. A *trigger* is a `when` statement, which reacts to
@@ -20,6 +20,8 @@ use shardlab::session::*;
 const TIMED_TEMPLATE_COUNT: u64 = 19;
 /// Lines of a random scenario that precede its first timed statement.
 const HEADER_LINES: usize = 6;
+/// A probability of 50 %, in parts per million.
+const HALF_PPM: u32 = 500_000;
 
 /// `{t}` is a random time, `{d}` a random delay and `{n}` a number from 1 to 3.
 /// A `when` trigger with `again` fires on every matching event. `nemesis` injects the listed faults
@@ -136,20 +138,23 @@ fn assert_same(edited: &Session, fresh: &Session, text: &str) {
 
 #[test]
 fn random_edits_match_fresh_runs() {
-    let mut rng = Rng::derive(11, 14);
+    let mut rng = Rng::derive(/* seed */ 11, /* stream */ 14);
     // Coverage: edits that reused a checkpoint, had pending triggers, or had fired triggers.
     let (mut reused_checkpoints, mut with_pending_triggers, mut with_fired_triggers) = (0, 0, 0);
     for _ in 0..150 {
         let mut lines = random_scenario(&mut rng);
         let mut session = Session::open(LABS, &lines.join("\n"));
         for _ in 0..2 {
-            session.seek(Time(rng.below(5_000_000)));
+            let end_micros = 5_000_000;
+            session.seek(Time(rng.below(end_micros)));
             // In half of the cases, the run is fully computed before the edit.
-            if rng.bernoulli(500_000) {
+            if rng.bernoulli(HALF_PPM) {
                 while !session.compute(2_000) {}
             }
             let edited_lines = random_edit(&mut rng, &lines);
             let (old, new) = (lines.join("\n"), edited_lines.join("\n"));
+            // A `Script` is a parsed scenario with its inputs. This one serves only to find the
+            // checkpoint from which the edit will resume, for the coverage counters.
             let (scenario, _) = scenario::parse(LABS, &new);
             let script = Script::new(
                 scenario,

@@ -3,6 +3,7 @@
 //! `Session::history` takes a cluster index, an optional key, and whether to keep only the
 //! counterexample. It returns one timeline *bar* per operation; `?` marks an unknown outcome.
 //! An incremental session spreads the check over several `compute` calls after the run has ended.
+//! The argument of `compute` is a work limit in events. `is_complete` refers to the run alone.
 //!
 //! A *verdict* is the result of an `expect` line, and its `evidence` lists trace events. Keys that
 //! a batch writes together are checked as one group: `group_key_count` is the size of the selected
@@ -10,6 +11,9 @@
 
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
+
+const COUNTEREXAMPLE_ONLY: bool = true;
+const ALL_OPERATIONS: bool = false;
 
 const STALE_READ: &str =
     "seed 7\nring 3 nodes, 3 replicas\nat 1s c1: put \"x\" 1\nat 1.5s c2: get \"x\"
@@ -54,7 +58,7 @@ fn partially_visible_batch_is_reported() {
     assert!(reason.contains("after c2's get x = 1 had completed at 3.0"), "{reason}");
     assert!(reason.contains("c1's put x 1 and put y 1 ? must be atomic"), "{reason}");
     assert!(reason.contains("on x, y have no valid linearization"), "{reason}");
-    let counterexample = session.history(0, None, true).expect("history should have been checked");
+    let counterexample = session.history(0, None, COUNTEREXAMPLE_ONLY).expect("history should have been checked");
     assert_eq!(
         (counterexample.key.as_str(), counterexample.group_key_count, counterexample.keys),
         ("x, y", 2, 3)
@@ -65,10 +69,11 @@ fn partially_visible_batch_is_reported() {
         "{labels:?}"
     );
     assert!(counterexample.bars.iter().all(|bar| bar.in_counterexample));
+    // A bar's `state` gives the keys' values after its operation in the linearization.
     let states: Vec<&str> = counterexample.bars.iter().map(|bar| bar.state.as_str()).collect();
     assert!(states.contains(&"x = 1, y = 1"), "{states:?}");
     let unrelated_history =
-        session.history(0, Some("z"), true).expect("history should have been checked");
+        session.history(0, Some("z"), COUNTEREXAMPLE_ONLY).expect("history should have been checked");
     assert_eq!((unrelated_history.group_key_count, unrelated_history.bars.len()), (1, 1));
 }
 
@@ -84,8 +89,8 @@ fn only_clusters_with_clients_have_histories() {
     assert_eq!(session.clusters_with_history(), [1]);
     let checked = session.checked_histories().expect("the run has ended");
     assert_eq!(checked.iter().map(|result| result.cluster).collect::<Vec<_>>(), [1]);
-    assert!(session.history(1, None, false).is_some());
-    assert!(session.history(0, None, false).is_none() && session.history(2, None, false).is_none());
+    assert!(session.history(1, None, ALL_OPERATIONS).is_some());
+    assert!(session.history(0, None, ALL_OPERATIONS).is_none() && session.history(2, None, ALL_OPERATIONS).is_none());
 }
 
 #[test]
@@ -101,7 +106,7 @@ fn incremental_check_matches_eager_check() {
         assert!(
             !incremental.is_complete()
                 || !incremental.is_history_check_complete()
-                    && incremental.history(0, None, true).is_none()
+                    && incremental.history(0, None, COUNTEREXAMPLE_ONLY).is_none()
         );
     }
     let checker_steps =
@@ -158,6 +163,7 @@ fn verdict_waits_for_end_and_updates_after_edit() {
 
 #[test]
 fn preloaded_keys_are_initial_state() {
+    // `load these x y` stores the listed keys before the run starts.
     let text = "ring 3 nodes\nload these x y\nat 1s c1: get \"x\"\nat 2s c1: put \"x\" 2
 at 3s c2: get \"x\"\nat 3s c2: get \"z\"\nend 5s\nexpect linearizable\n";
     let session = run_to_end(text);

@@ -2,11 +2,11 @@
 
 use super::run_to_end;
 
-/// Crash and restart events, in order.
+/// Crash and restart events, in order. The initial starts at time zero are left out.
 fn faults(text: &str) -> Vec<String> {
     let session = run_to_end(text);
     assert!(session.diagnostics().is_empty(), "{text}: {:?}", session.diagnostics());
-    let events = session.events(0, u32::MAX).into_iter();
+    let events = session.events(/* from_seq */ 0, /* limit */ u32::MAX).into_iter();
     let faults =
         events.filter(|event| matches!(event.kind, "crashed" | "started") && event.at.0 > 0);
     faults.map(|event| format!("{} {}", event.node_name, event.kind)).collect()

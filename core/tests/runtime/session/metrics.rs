@@ -5,7 +5,7 @@
 //! clusters. The `bounded` strategy is consistent hashing with bounded loads, `skeleton` is
 //! hierarchical rendezvous hashing, and `layered` is multi-level partitioning. `load these` lists
 //! one key per row. In a key pattern, `{n}` is the key's number, `{n6}` pads it to six digits, and
-//! `{r}` is four random hex digits.
+//! `{r}` is four random hex digits. `{time}` is a timestamp, and `{tenant}` a tenant's name.
 //!
 //! - `balance`: keys on the fullest node divided by the mean.
 //! - `load-cv`: coefficient of variation of keys per node.
@@ -128,6 +128,7 @@ fn salting_makes_time_queries_scatter() {
 
 #[test]
 fn distinct_key_count_is_exact() {
+    // `ann` has 3 of the 30,004 rows, which is about 100 parts per million.
     assert_holds(
         "place a: ring, 4 nodes\nload 30000 keys \"u{n}\"\nload these ann ann ann bob\n\
          expect distinct = 30002\nexpect hottest in 90ppm..110ppm\n",
@@ -136,6 +137,7 @@ fn distinct_key_count_is_exact() {
 
 #[test]
 fn leaves_touched_ignores_partial_window() {
+    // The 1,001st ID starts a second window, which would halve the mean if it counted.
     let scenario_with_ids = |count: u32| {
         format!(
             "seed 1\nids uuidv4, 1 node, 2000/s each, {count} ids, page 10\nexpect leaves-touched in 130..160\n"
@@ -220,6 +222,7 @@ fn bounded_ring_reports_actual_owner() {
     let mut session = run_to_end(&text);
     session.seek(session.end());
     for node in ["n1", "n2", "n3", "n4"] {
+        // `locate_key` returns one result per cluster.
         let owned_keys = keys.iter().filter(|key| session.locate_key(key)[0].owner == node).count();
         assert_holds(&format!("{text}expect keys({node}) = {owned_keys}\n"));
     }
@@ -398,7 +401,7 @@ fn only_node_with_message_cost_gets_badge() {
 }
 
 #[test]
-fn crash_leader_picks_highest_term_among_multiple_groups() {
+fn crash_leader_picks_node_that_leads_most_groups() {
     for store in ["shards 5 machines, 3 groups, 10 shards", "transfers 2 clients, 3 replicas"] {
         let mut session = run_to_end(&format!("end 2s\n{store}\nat 1500ms crash leader\n"));
         assert_eq!(
@@ -409,6 +412,7 @@ fn crash_leader_picks_highest_term_among_multiple_groups() {
         session.seek(Time(1_499_000));
         // `playback_run` is the simulation at the time that was just sought.
         let world = &session.playback_run().world;
+        // With several Raft groups, `leader_rank` is the number of groups that a node leads.
         let leader_term = |node: u32| {
             world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_rank())
         };
@@ -420,7 +424,7 @@ fn crash_leader_picks_highest_term_among_multiple_groups() {
             .iter()
             .zip(&terms_before_crash)
             .filter(|(node, _)| node.power == shardlab::sim::PowerState::Down);
-        let crashed_terms: Vec<_> = down.map(|(_, term)| *term).collect();
+        let crashed_terms: Vec<_> = down.map(|(_, count)| *count).collect();
         assert_eq!(crashed_terms, [terms_before_crash.iter().flatten().max().copied()], "{store}");
     }
 }

@@ -3,9 +3,9 @@
 //! `compute(n)` simulates about `n` more events and returns true when the run is complete. The
 //! *cursor* is the displayed time, which `seek` moves. Times are in microseconds.
 //!
-//! `trace_hash()` is the hash of the trace, `lanes()` the contents of the timeline, and `verdicts()` the
-//! results of the `expect` lines. `insert_statement` schedules a command at the cursor. `fork`
-//! saves the scenario as a branch to which `switch_branch` returns.
+//! `trace_hash()` identifies a run's events, `lanes()` returns the contents of the timeline, and
+//! `verdicts()` the results of the `expect` lines. `insert_statement` schedules a command at the
+//! cursor. `fork` saves the scenario as a branch to which `switch_branch` returns.
 
 use shardlab::LABS;
 use shardlab::base::Role;
@@ -160,6 +160,7 @@ fn comparison_waits_for_incomplete_run() {
     session.compute(100);
     let mut comparison = TraceDiff::new(&session, &other);
     let last = (0..50).fold(TraceDiffStatus::Identical, |_, _| comparison.step(&session, 50));
+    // `InProgress` holds the number of matching events: here, all that have been simulated.
     assert_eq!(last, TraceDiffStatus::InProgress(session.event_count()));
     assert_eq!(compare(&run_to_end(SCENARIO), &other), TraceDiffStatus::Identical);
 }
@@ -196,6 +197,7 @@ fn fork_comparison_finds_first_difference() {
     let TraceDiffStatus::Diverged(difference) = compare(&session, SCENARIO) else {
         panic!("the runs should diverge")
     };
+    // `ours` is the first differing event in `session`'s own trace.
     assert_eq!(
         difference.ours.map(|event| (event.kind, event.at)),
         Some(("crashed", Time(1_500_000)))
@@ -294,7 +296,7 @@ fn keys_of_small_and_large_attached_files_are_placed() {
 
 #[test]
 fn traffic_follows_file_key_frequencies() {
-    // 90% of the rows share one user. The larger table is sampled.
+    // 90% of the rows share one user. With 60,000 rows, clients draw from a sample of the keys.
     for rows in [1_000, 60_000] {
         let mut table = String::from("id,user,note\n");
         for row in 0..rows {

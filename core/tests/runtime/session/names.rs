@@ -11,16 +11,17 @@ fn racks_and_regions_expand_to_nodes() {
     let text = "end 3s\nring 4 nodes\nregion eu: n1 n2\nrack far: n2 n3\nat 1s crash eu\nat 2s pause far\n";
     let session = run_to_end(text);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
-    let events = session.events(0, session.event_count());
+    let events = session.events(/* from */ 0, session.event_count());
     let nodes_with_event = |prefix: &str| -> Vec<String> {
         let matching = events.iter().filter(|event| event.text.starts_with(prefix));
         matching.map(|event| event.node_name.clone()).collect()
     };
     assert_eq!(nodes_with_event("crashes"), ["n1", "n2"]);
+    // n2 is in the rack `far` too, but it has already crashed and so cannot pause.
     assert_eq!(nodes_with_event("pauses"), ["n3"], "{:?}", nodes_with_event("pauses"));
     // If a node and a region have the same name, the name refers to the node.
     let name_collision = run_to_end("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
-    let events = name_collision.events(0, name_collision.event_count());
+    let events = name_collision.events(/* from */ 0, name_collision.event_count());
     let crashed: Vec<_> = events.iter().filter(|event| event.text.starts_with("crashes")).collect();
     assert_eq!(crashed.len(), 1);
     assert_eq!(crashed[0].node_name, "n3");
@@ -36,7 +37,8 @@ fn region_expands_in_node_lists() {
     };
     assert_eq!(trace_hash_with_members("us"), trace_hash_with_members("n1 n2"));
     assert_ne!(trace_hash_with_members("us"), trace_hash_with_members("n1 n2 n3 n4"));
-    // Joining a region adds its nodes, not a node named after it.
+    // `learner` (for Raft) and `join` add nodes. Given a region, they add its nodes, not one named
+    // `us`.
     for (store, keyword) in [("raft 4 nodes", "learner"), ("ring 4 nodes", "join")] {
         let run_with_join = |name: &str| {
             let text = format!("{store}\n{regions}end 4s\nat 2s {keyword} {name}\n");
@@ -71,8 +73,9 @@ fn region_expands_in_node_lists() {
 
 #[test]
 fn network_faults_apply_to_later_nodes() {
-    // Expected (partitioned, latency in percent) for the links to n3 from n1, n4, c2 and c1. n4
-    // joins later, and clients appear with their first operation.
+    // Expected (is partitioned, latency as a percentage of normal) for the links to n3 from n1, n4,
+    // c2 and c1. The region `us` holds n1, n4 and c2, and the group `g` holds n4 and c2. n4 joins
+    // after the fault, and clients appear with their first operation.
     // `a -> b` affects one direction and `a | b` both; `partition us` cuts `us` off from the rest.
     for (network, expected) in [
         ("slow us 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),

@@ -11,7 +11,8 @@ use shardlab::session::Session;
 fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     assert_eq!(session.diagnostics(), [], "{text}");
-    while !session.compute(10_000) {}
+    let events_per_step = 10_000;
+    while !session.compute(events_per_step) {}
     session
 }
 
@@ -36,7 +37,8 @@ fn shed_operations_reduce_availability() {
         // whose deadlines expire in its queue.
         let is_sequential = store.starts_with("raft");
         assert_eq!(metric_value(&light, "shed-operations").is_some(), is_sequential, "{store}");
-        let traced = heavy.events(0, u32::MAX);
+        let (first_seq, no_limit) = (0, u32::MAX);
+        let traced = heavy.events(first_seq, no_limit);
         let traced = traced.iter().filter(|event| event.kind == "shed").count();
         let shed_count = metric_value(&heavy, "shed-operations").unwrap_or(0) / METRIC_SCALE;
         assert!(
@@ -45,7 +47,8 @@ fn shed_operations_reduce_availability() {
         );
         let count = |name: &str| metric_value(&heavy, name).unwrap_or(0) / METRIC_SCALE;
         let (completed, failed) = (count("operations"), count("failed"));
-        // With a single client, the whole queue is overdue if any in-flight operation is.
+        // Overdue operations also count as unavailable: those still in flight past their timeout,
+        // and those queued behind them. With a single client, that is the whole queue or nothing.
         let final_state = heavy.timeline().frontier();
         let in_flight = final_state.metrics.clusters()[0].client.pending_as_failed(heavy.end());
         let overdue_in_flight = in_flight
@@ -53,9 +56,8 @@ fn shed_operations_reduce_availability() {
             .count() as i64;
         let machines = (0..final_state.world.len() as u32)
             .filter_map(|id| final_state.world.machine(NodeId(id)));
-        let overdue = overdue_in_flight
-            + overdue_in_flight.signum()
-                * machines.map(|process| process.queued_count()).sum::<u64>() as i64;
+        let queued = machines.map(|process| process.queued_count()).sum::<u64>() as i64;
+        let overdue = if overdue_in_flight > 0 { overdue_in_flight + queued } else { 0 };
         let expected_availability =
             (completed - failed) * METRIC_SCALE / (completed + shed_count + overdue);
         let available = metric_value(&heavy, "available").unwrap_or(0);
@@ -63,6 +65,7 @@ fn shed_operations_reduce_availability() {
             (available - expected_availability).abs() <= 1,
             "{store}: availability {available}, expected {expected_availability}"
         );
+        // The scenario's `expect available` must fail.
         assert!(heavy.verdicts().iter().all(|verdict| verdict.holds == Some(false)), "{store}");
     }
 }

@@ -35,7 +35,7 @@ fn metric_value(run: &SweepPoint, name: &str) -> i64 {
 #[test]
 fn sweep_runs_once_per_value() {
     let runs = run_sweep(ParameterSweep::new(LABS, SCENARIO));
-    // `numeric_value` is the numeric value of the varied parameter, here the request rate.
+    // The varied parameter is the request rate.
     assert_eq!(
         runs.iter().map(|it| it.numeric_value).collect::<Vec<_>>(),
         [Some(50.0), Some(200.0)]
@@ -51,7 +51,8 @@ fn every_variant_loads_attached_file() {
     let mut files = Files::new();
     files.insert("t.csv".into(), b"id\na\nb\nc\n"[..].into());
     let files = Rc::new(files);
-    for sweep in [ParameterSweep::new(LABS, text), ParameterSweep::seeds(LABS, text, 2)] {
+    let seed_count = 2;
+    for sweep in [ParameterSweep::new(LABS, text), ParameterSweep::seeds(LABS, text, seed_count)] {
         let runs = run_sweep(sweep.with_files(files.clone()));
         assert_eq!(runs.iter().map(|it| metric_value(it, "keys")).collect::<Vec<_>>(), [3, 3]);
     }
@@ -59,7 +60,8 @@ fn every_variant_loads_attached_file() {
 
 #[test]
 fn first_seed_matches_original_scenario() {
-    let runs = run_sweep(ParameterSweep::seeds(LABS, SCENARIO, 3));
+    let seed_count = 3;
+    let runs = run_sweep(ParameterSweep::seeds(LABS, SCENARIO, seed_count));
     assert_eq!(runs.len(), 3);
     let mut session = Session::open(LABS, SCENARIO);
     // Simulate 10,000 events at a time until the run ends.

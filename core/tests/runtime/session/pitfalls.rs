@@ -2,6 +2,8 @@
 //!
 //! A verdict is the result of one `expect` line. It is *untested*, and does not hold, if the run
 //! never exercised its invariant or metric. `lanes().faults` lists the timeline's fault markers.
+//! A verdict's `measured` is the text that shows the observed value. In the scenarios, `n1` is a
+//! node, `c1` a client, and `a.n1` a node of cluster `a`; `load these x y` preloads the named keys.
 
 use super::run_to_end;
 use shardlab::LABS;
@@ -167,7 +169,8 @@ fn partition_markers_name_future_nodes() {
 #[test]
 fn duplicate_option_is_an_error() {
     // Mutually exclusive options also count as duplicates: `honest` and `lie` (whether the disk
-    // acknowledges unsynced writes), `single` and `group-commit`, or `size` and `full`.
+    // acknowledges unsynced writes), `single` and `group-commit` (whether writes share a sync), or
+    // `size` and `full` (both set the capacity).
     for (line, span_text) in [
         ("disk depth 2, depth 3", "depth"),
         ("disk n1 honest, lie 2s", "lie"),
@@ -262,7 +265,7 @@ fn metric_without_samples_is_untested() {
             let session = run_to_end(&text);
             let actual = session.verdicts();
             assert_eq!(actual.len(), 4, "{text}");
-            let is_vacuous = session.scenario().has_metric(0, metric)
+            let is_vacuous = session.scenario().has_metric(/* cluster */ 0, metric)
                 && (is_read_metric(metric)
                     || client_metrics.contains(metric)
                     || key_metrics.contains(metric));
@@ -323,6 +326,8 @@ fn metric_without_samples_is_untested() {
 
 #[test]
 fn lww_clock_skew_fails_all_freshness_checks() {
+    // Under last-write-wins (`lww`), the fast clock of c1 makes its earlier write beat that of c2.
+    // `fresh` requires that no read misses a write that was acknowledged before it began.
     let text = |skew: &str| {
         format!(
             "seed 2\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas, read 2, write 2, lww\nend 6s\n\

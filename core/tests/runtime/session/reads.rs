@@ -2,8 +2,9 @@
 //!
 //! `get x by MODE` selects how Raft serves a read: under the leader's `lease`, by ReadIndex
 //! (`index`), through the `log`, on any replica after asking the leader for a read index
-//! (`follower`), or from any replica's `local` state without a check. `METRIC_SCALE` is one
-//! million.
+//! (`follower`), or from any replica's `local` state without a check. Metrics are integers in
+//! millionths, so `METRIC_SCALE` stands for 1. `compute(n)` simulates about `n` events and returns
+//! true at the end of the run.
 
 use super::METRIC_SCALE;
 use shardlab::LABS;
@@ -58,6 +59,7 @@ fn read_cost_equals_added_messages() {
 
 #[test]
 fn shared_heartbeat_round_is_charged_once() {
+    // Eight clients read 0.1 ms apart, once per millisecond.
     let requests = (0..40).map(|index| {
         let (client, time) = (index % 8 + 1, 2_000 + index / 8);
         format!("at {time}.{}ms c{client}: get x by index\n", index % 8)
@@ -114,7 +116,7 @@ fn staleness_counts_from_first_overwrite() {
         stale_reads > 0 && stale_reads < 8,
         "{stale_reads} of 8 reads went to the partitioned node"
     );
-    // Staleness starts when the first overwrite is acknowledged.
+    // Staleness starts when the first overwrite is acknowledged. Write 0 is that of `BASELINE`.
     let overwritten_at =
         response_times("wrote x").get(1).copied().expect("overwrite should be acknowledged");
     let age_micros = 2_500_000 - overwritten_at.0 as i64;
@@ -191,6 +193,7 @@ fn bounded_staleness_holds_under_partitions() {
         );
         let session = run_to_end(&text);
         let max_staleness = metric_value(&session, "staleness-max");
+        // The bound of 300 ms, plus the histogram's 3% error.
         assert!(max_staleness <= 310_000, "{max_staleness} with seed {seed}");
         runs_with_stale_reads += i64::from(max_staleness > 0);
     }

@@ -50,12 +50,14 @@ fn run(text: &str) -> Session {
         "{text}\n{:?}",
         session.diagnostics()
     );
-    while !session.compute(1_000_000) {}
+    let events_per_call = 1_000_000;
+    // `compute` returns true once the run and its checks have finished.
+    while !session.compute(events_per_call) {}
     session
 }
 
 fn client_events(session: &Session) -> impl Iterator<Item = &client::ClientEvent> {
-    session.timeline().trace().since(0).filter_map(|event| match &event.kind {
+    session.timeline().trace().since(/* first event */ 0).filter_map(|event| match &event.kind {
         SimEventKind::Traced(TraceEvent::Client(client_event)) => Some(client_event),
         _ => None,
     })
@@ -86,7 +88,7 @@ fn assert_holds(session: &Session) {
 
 #[test]
 fn scans_match_sorted_set_model() {
-    let mut rng = Rng::derive(4, 4);
+    let mut rng = Rng::derive(/* seed */ 4, /* stream */ 4);
     let mut model: BTreeSet<String> = (0..40).map(|number| format!("k{number}")).collect();
     let (mut steps, mut expected) = (String::new(), Vec::<Vec<String>>::new());
     for step in 0..150 {
@@ -154,6 +156,7 @@ fn every_store_runs_all_ycsb_workloads() {
 
 #[test]
 fn scans_keep_consistency_under_faults() {
+    // A quick test run uses one of the three seeds, and a full run all of them.
     for seed in shardlab_test_scale::seeds(1, 1..=3) {
         for (store, invariant, faults) in STORES {
             let session = run(&format!(

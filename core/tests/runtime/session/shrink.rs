@@ -1,5 +1,6 @@
 //! Shrinking removes irrelevant statements while preserving the original failure.
 //!
+//! `Shrinker::new` takes the registry of labs, a scenario and the failing expectation to preserve.
 //! `Shrinker::step` returns true when done. The `caption` statements only show text, so they give
 //! the shrinker something to remove. An invariant is untested if the run never exercised it.
 //!
@@ -24,6 +25,7 @@ fn removes_irrelevant_statements() {
     while !shrinker.step() {}
     let minimized = shrinker.text();
     let timed: Vec<&str> = minimized.lines().filter(|line| line.starts_with("at ")).collect();
+    // One fault suffices, but the shrinker keeps a fault together with its recovery.
     let [fault, recovery] = timed[..] else { panic!("{minimized}") };
     let contains_any = |line: &str, words: [&str; 2]| words.iter().any(|word| line.contains(word));
     assert!(
@@ -52,6 +54,7 @@ fn shrink_and_check(text: &str, expectation: &str) -> Session {
     let verdict = verdict
         .unwrap_or_else(|| panic!("expectation should survive shrinking: {}", shrinker.text()));
     assert_eq!(verdict.holds, Some(false), "{}", shrinker.text());
+    // The failure must come from a measurement, not from a missing node or a vacuous check.
     assert_eq!(verdict.basis, VerdictBasis::Measured, "{}", shrinker.text());
     assert!(session.diagnostics().is_empty(), "{}", shrinker.text());
     assert!(shrinker.text().lines().count() < text.lines().count(), "{}", shrinker.text());
@@ -160,7 +163,7 @@ fn partial_outage_does_not_become_total() {
 expect always unavailable-now = 0\n",
         "always unavailable-now = 0",
     );
-    // Three nodes are the fewest that keep a majority after the crash, as the original five do.
+    // The shrinker keeps a majority of nodes running, as in the original; that takes three nodes.
     assert!(session.text().contains("ring 3 nodes"), "{}", session.text());
 }
 
@@ -171,7 +174,8 @@ fn preserves_which_invariant_is_violated() {
 traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nat 2s caption \"soon\"\nat 3s wipe n1\nat 4s restart n1
 expect agreement\nexpect durable\n";
     let before = run(Session::open(LABS, text));
-    // The violated parts of expectation 0, `agreement`, at the furthest point simulated.
+    // Which of the invariants that make up `agreement` (expectation 0) are violated. `frontier` is
+    // the simulation's state at the furthest time computed, here the end of the run.
     let violated = |session: &Session| {
         let frontier = session.timeline().frontier();
         frontier.checker.violated_conjuncts(&session.metric_source(frontier), 0)

@@ -7,6 +7,7 @@ use shardlab::session::shrink::recovery::recoveries;
 
 #[test]
 fn recoveries_are_paired_with_faults() {
+    // `group` names a set of nodes: `left` stands for n1 and n2.
     let header = "raft 3 nodes\ngroup left: n1 n2\ndisk n3 size 1MB\n";
     /// (line of a recovery, lines of the faults that it undoes). The header is lines 1 to 3.
     type RecoveryLines = &'static [(u32, &'static [u32])];
@@ -26,11 +27,13 @@ fn recoveries_are_paired_with_faults() {
         ("at 1s slow n1 5x\nat 2s slow n1 9x\nat 3s slow n1 1x\n", &[(6, &[4, 5])]),
         // `lie` makes fsync return before the data is durable; `honest` undoes that.
         ("at 1s disk n1 lie 9ms\nat 2s disk n1 honest\n", &[(5, &[4])]),
+        // A full disk can stop its node, so both the added space and the restart are recoveries.
         ("at 1s disk n3 full\nat 2s disk n3 size 1MB\nat 2s restart n3\n", &[(5, &[4]), (6, &[4])]),
         ("at 1s node n1 slow 9x\nat 2s node n1 slow none\n", &[(5, &[4])]),
         ("at 1s skew n1 9ms\nat 2s skew n1 -9ms\n", &[(5, &[4])]),
         ("at 1s skew n1 9ms\nat 2s skew n1 -3ms\n", &[]),
         ("at 1s drift n1 1%\nat 2s drift n1 0%\n", &[(5, &[4])]),
+        // `members` sets the Raft membership; the second statement restores the original one.
         ("at 1s members n1 n2\nat 2s members n3 n1 n2\n", &[(5, &[4])]),
         ("at 1s leave n3\nat 2s join n3\n", &[(5, &[4])]),
         ("when n1 crashed  restart n1\nat 1s crash n1\n", &[(4, &[5])]),

@@ -1,8 +1,12 @@
 //! Tests of the chart data: latency, per-node load and fault intervals.
 //!
-//! `latencies()` and `loads()` return one chart per cluster. A load chart has one *cell* per node
-//! and time bucket. Metric values are in millionths, so `METRIC_SCALE` represents 1. In scenarios,
-//! `node message 400us` sets the CPU time per message.
+//! `latencies()` and `node_loads()` return one chart per cluster. A latency chart's `cdf` pairs
+//! each latency with the number of operations at or below it; `completed` and `failed` are counts
+//! per time bucket. A load chart has one *cell* per node and time bucket.
+//!
+//! Metric values are in millionths, so `METRIC_SCALE` represents 1. In scenarios,
+//! `node message 400us` sets the CPU time per message. `node n2 slow 10x` slows a node's
+//! processing, whereas `slow n2 10x` slows its links.
 
 use super::METRIC_SCALE;
 use shardlab::LABS;
@@ -110,9 +114,10 @@ fn classifies_scenarios_as_comparisons() {
     assert!(is_comparison(SCENARIO));
     // Without traffic there is nothing to measure.
     assert!(!is_comparison("end 2s\nring a: 3 nodes\nring b: 3 nodes\n"));
+    // With as many captions as clusters, the scenario counts as a walkthrough.
     assert!(!is_comparison(&format!("{SCENARIO}at 1s caption \"One.\"\nat 2s caption \"Two.\"\n")));
-    // A `transfers` cluster is measured if it has workload clients or is one of several. A single
-    // one with only a scripted payment is a walkthrough.
+    // `transfers` makes a comparison if it has workload clients or is one of several clusters. A
+    // single one with only a scripted payment is a walkthrough.
     assert!(
         is_comparison("transfers 2 clients\n")
             && is_comparison("transfers a: saga\ntransfers b: saga\n")

@@ -1,7 +1,8 @@
 //! Tests of checkpoints, the saved simulation states from which a seek replays.
 //!
-//! `Run::progress` measures a state's position in the run, in events. `Session::playback_run` is the state
-//! at the playback position.
+//! `Run::progress` measures a state's position in the run, in events. `Session::playback_run` is
+//! the state at the playback position. `run_events` takes checkpoints as the interactive page does;
+//! `run_to_end` is *headless* and keeps only the initial one.
 
 use shardlab::LABS;
 use shardlab::base::Time;
@@ -10,6 +11,8 @@ use shardlab::session::benchmark::run_events;
 use shardlab::session::run::Run;
 use shardlab::session::timeline::{MAX_CHECKPOINTS, MAX_DENSE_CHECKPOINTS};
 
+const NO_EVENT_LIMIT: u32 = u32::MAX;
+
 #[test]
 fn checkpoints_are_even_and_denser_for_costly_events() {
     for (text, max_checkpoints) in [
@@ -17,7 +20,7 @@ fn checkpoints_are_even_and_denser_for_costly_events() {
         // The sharded store's events are costly to replay, so it gets more checkpoints.
         ("shards 3 machines\ntraffic c: 1000/s, 20 clients\nend 22s\n", MAX_DENSE_CHECKPOINTS),
     ] {
-        let session = run_events(LABS, text, u32::MAX);
+        let session = run_events(LABS, text, NO_EVENT_LIMIT);
         let total = u64::from(session.event_count());
         let positions = session.timeline().checkpoints().iter().map(Run::progress).chain([total]);
         let positions: Vec<u64> = positions.collect();
@@ -34,7 +37,7 @@ fn checkpoints_are_even_and_denser_for_costly_events() {
 fn headless_run_skips_checkpoints_but_seeks_identically() {
     let text = "shards 3 machines\ntraffic c: 500/s, 20 clients\nat 2s crash n1\nend 5s\n";
     let (mut interactive, mut headless) =
-        (run_events(LABS, text, u32::MAX), Session::open(LABS, text));
+        (run_events(LABS, text, NO_EVENT_LIMIT), Session::open(LABS, text));
     headless.run_to_end();
     assert!(
         interactive.timeline().checkpoints().len() > 3

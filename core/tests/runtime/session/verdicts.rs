@@ -6,7 +6,8 @@
 //! final value as text. `Session::lanes` returns the rows of the UI's timeline.
 //!
 //! `SCENARIO` is a hash ring that one node joins. `fresh` requires that reads see acknowledged
-//! writes, and `unavailable-now` counts the keys that no running node holds.
+//! writes, `replicated` that every key ends up with all its replicas, and `agreement` that Raft's
+//! safety invariants hold. `unavailable-now` counts the keys that no running node holds.
 //! A `place` cluster only computes key placement, and an `ids` cluster generates unique IDs.
 
 use super::*;
@@ -51,7 +52,8 @@ expect linearizable\nexpect p99(b) > 0\n";
     assert_eq!(holds, [None, None, None, Some(true), Some(false), None, None]);
     for verdict in verdicts.iter().filter(|verdict| verdict.holds.is_none()) {
         assert!(verdict.reason.contains("truncated at"), "{verdict:?}");
-        // An undecided verdict has no decision time, but still shows what was measured so far.
+        // An undecided verdict has no decision time, but still shows what was measured so far:
+        // either a count of "0" or a longer text.
         assert!(verdict.at.is_none() && verdict.measured.len() > 1 || verdict.measured == "0");
     }
     assert!(!session.all_expectations_hold());
@@ -198,6 +200,7 @@ fn unexercised_invariant_is_untested() {
                 Some(tested && negation.is_empty()),
                 "{statements}{negation}{invariant}"
             );
+            // Only a tested verdict gets a marker on the timeline.
             assert_eq!(
                 session.lanes().verdicts.is_empty(),
                 !tested,

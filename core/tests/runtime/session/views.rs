@@ -3,6 +3,8 @@
 //! A session is one simulated run of a scenario, and its `snapshot` is the state at the playback
 //! position. A *badge* is a fault label shown on a node. A *verdict* is the outcome of an `expect`
 //! statement. `Time` is in microseconds.
+//!
+//! `SCENARIO` is a three-node hash ring under client traffic.
 
 use super::*;
 use shardlab::LABS;
@@ -64,7 +66,7 @@ fn slow_link_badge_clears_on_reset() {
 }
 
 #[test]
-fn action_at_end_extends_run() {
+fn statement_inserted_at_end_extends_run() {
     let text = "end 2s\nraft 3 nodes\nexpect agreement\n";
     let mut session = run_to_end(text);
     session.seek(session.end());

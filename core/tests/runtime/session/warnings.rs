@@ -5,6 +5,9 @@
 //! A `nemesis` line injects random faults: `replay` duplicates an in-flight message, `transfer`
 //! moves the leadership and `members` changes the membership. Names such as `n1`, `c1`, `g1` and
 //! `s1` denote nodes, clients, replica groups and shards.
+//!
+//! `campaign` forces a Raft election, and `edit` alters a message in flight. `ring`, `range` and
+//! `shards` clusters have a *controller*, which carries out membership and placement changes.
 
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -12,7 +15,7 @@ use shardlab::session::Session;
 fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     assert!(session.diagnostics().iter().all(|it| it.is_warning), "{:?}", session.diagnostics());
-    while !session.compute(10_000) {}
+    while !session.compute(/* max_events */ 10_000) {}
     session
 }
 
@@ -97,6 +100,7 @@ fn ineffective_nemesis_fault_is_named() {
     let per_seed = (0..20)
         .map(|seed| warning_lines(&run_to_end(&text.replace("seed 1", &format!("seed {seed}")))));
     let per_seed: Vec<_> = per_seed.filter(|warnings| !warnings.is_empty()).collect();
+    // Only with some seeds does `replay` never find a message in flight.
     assert!(!per_seed.is_empty() && per_seed.len() < 20, "{}", per_seed.len());
     assert!(
         per_seed.iter().all(|warnings| warnings.len() == 1 && warnings[0].0 == 4),
@@ -121,8 +125,8 @@ fn rejected_command_reports_reason() {
 
 #[test]
 fn rejected_group_command_warns_once() {
-    // `join g2` and the move of the nonexistent s9 are rejected. Each gets one warning, however
-    // many replicas of the controller reject it.
+    // Lines 5 and 6 are rejected: g2 is already a member, and s9 does not exist. Each gets one
+    // warning, however many replicas of the controller reject it.
     let text = "shards 3 machines, 2 groups, 4 shards\nat 1s join n9\nat 2s join g2\nat 3s move s9 to g1\n";
     let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 4s\n{text}")));
     let lines: Vec<u32> = warnings.iter().map(|it| it.0).collect();
@@ -135,7 +139,7 @@ fn rejection_is_attributed_to_correct_command() {
     // Only the first move fails, since s9 does not exist, although the second is more recent.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s9 to g2\nat 1001ms move s0 to g2\nend 3s\n";
     assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2]);
-    // Here both commands are rejected, and each gets its own warning.
+    // Both are rejected, each with its own warning: s0 is already on g1, so no move starts.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s0 to g1\nat 1800ms cancel-move s0\nend 3s\n";
     assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2, 3]);
 }
@@ -230,7 +234,7 @@ fn warnings_after_edit_match_fresh_run() {
     ] {
         let edited = session.text().replace(from, to);
         session.edit(&edited);
-        while !session.compute(10_000) {}
+        while !session.compute(/* max_events */ 10_000) {}
         assert_eq!(session.runtime_warnings(), run_to_end(&edited).runtime_warnings(), "{edited}");
         assert!(session.runtime_warnings().len() >= 2, "{edited}");
     }

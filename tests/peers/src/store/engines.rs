@@ -11,6 +11,7 @@ use shardlab::storage::disk::{
     BlockRead, DiskEngine, EngineConfig, EngineOutput, Files, StorageBugs, StorageOp,
     StorageResponse, btree, lsm,
 };
+// `key` and `value` encode a key ID and a sequence number as fixed-size byte arrays.
 
 use super::files::{Disk, KEY_BYTES, VALUE_BYTES, key, value};
 
@@ -29,7 +30,7 @@ pub(crate) trait Store {
     fn quiesce(&mut self);
 }
 
-/// Names and constructors. The flag makes every write sync.
+/// Names and constructors. A constructor takes a directory and whether to sync every write.
 pub(crate) const ENGINES: [(&str, fn(&Path, bool) -> Box<dyn Store>); 4] = [
     ("LSM", |dir, sync_writes| Box::new(ShardlabStore::new(lsm(), dir, sync_writes))),
     ("B-tree", |dir, sync_writes| Box::new(ShardlabStore::new(btree(), dir, sync_writes))),

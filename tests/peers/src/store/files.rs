@@ -40,7 +40,7 @@ struct BlockFile {
     end: u64,
 }
 
-/// All files, in a folder.
+/// The files of one storage engine, by file number, stored in `dir`.
 pub(crate) struct Disk {
     dir: PathBuf,
     files: BTreeMap<u32, BlockFile>,
@@ -164,7 +164,7 @@ fn encode(block: &Block, bytes: &mut Vec<u8>) {
     match block {
         Block::WalRecord(entries) | Block::Data(entries) => encode_entries(entries, bytes),
         Block::Page(page) => {
-            // Benchmark keys fit in 32 bits. `u32::MAX` means unbounded.
+            // The fence keys bound the page's keys. They fit in 32 bits; `u32::MAX` is unbounded.
             let [low, high] = [page.low, page.high].map(|key| key.min(u32::MAX.into()) as u32);
             for number in [page.id, page.height, low, high, page.size] {
                 put_u32(number, bytes);

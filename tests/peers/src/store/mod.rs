@@ -96,8 +96,9 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
     std::fs::create_dir_all(dir).expect("failed to create the directory");
     let mut store = open(dir);
     let mut newest = vec![None; OPERATIONS as usize];
-    let mut rng = Rng::derive(17, 1);
+    let mut rng = Rng::derive(/* seed */ 17, /* stream */ 1);
     let ((_, written_before), started) = (io_bytes(), cpu_seconds());
+    // Each write's value encodes its sequence number, which lets the reads verify their results.
     for seq in 1..=OPERATIONS {
         let key = rng.below(u64::from(OPERATIONS)) as u32;
         store.put(key, seq);

@@ -93,7 +93,8 @@ pub fn foreign_key_statement(rng: &mut Rng) -> String {
     }
 }
 
-/// Adds global indexes to the schema, which must not change any result.
+/// Rewrites the DDL in `tables` to give `test` global indexes (sharded by the indexed column), one
+/// of which replaces the `unique` constraint. This must not change any query's result.
 pub fn with_global_indexes(tables: &str) -> String {
     let indexes = "code int); create unique index by_code on test (code) global; create index by_value on test (value) global;";
     tables.replace("code int unique);", indexes)

@@ -2,6 +2,9 @@
 //!
 //! Results are deterministic: LIMIT only follows an ORDER BY on all columns, and sums are exact in
 //! any order.
+//!
+//! `outer` holds the columns of enclosing queries. `depth` is the remaining nesting of subqueries,
+//! so 0 allows none; only in `numeric_expr` does it limit the nesting of operators instead.
 
 use shardlab_base::Rng;
 
@@ -39,7 +42,7 @@ const TEXT_VALUES: [&str; 8] = ["", "a", "ab", "abc", "b", "B", "x%y", "zz"];
 impl QueryGenerator {
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self { rng: Rng::derive(seed, 7), alias_count: 0 }
+        Self { rng: Rng::derive(seed, /* stream */ 7), alias_count: 0 }
     }
 
     fn random_below(&mut self, count: u64) -> u64 {
@@ -110,8 +113,8 @@ impl QueryGenerator {
         if self.percent_chance(12) {
             return self.set_operation();
         }
-        let (sql, count) = self.select(&[], 2, None);
-        self.add_order_and_limit(sql, count)
+        let (sql, column_count) = self.select(&[], /* depth */ 2, /* width */ None);
+        self.add_order_and_limit(sql, column_count)
     }
 
     fn add_order_and_limit(&mut self, sql: String, column_count: usize) -> GeneratedQuery {
@@ -166,7 +169,7 @@ impl QueryGenerator {
                 })
                 .collect();
             if depth > 0 && self.percent_chance(12) {
-                let (inner, _) = self.select(&[], 0, Some(2));
+                let (inner, _) = self.select(&[], /* depth */ 0, /* width */ Some(2));
                 source = format!("(SELECT * FROM ({inner}) AS y{0}) AS {alias}", self.alias_count);
                 // The derived table's column names are unknown, so it only affects cardinality.
                 source_columns.clear();
@@ -176,6 +179,7 @@ impl QueryGenerator {
                 columns = source_columns;
                 continue;
             }
+            // Repeated entries are chosen more often.
             let mut join_types =
                 vec![", ", " CROSS JOIN ", " JOIN ", " JOIN ", " LEFT JOIN ", " LEFT JOIN "];
             // SQLite 3.40 mishandles a RIGHT or FULL JOIN after a join with an always-false
@@ -214,8 +218,7 @@ impl QueryGenerator {
         (sql, columns)
     }
 
-    /// A SELECT and its column count, which is random unless `width` is given. `outer` holds the
-    /// columns of enclosing queries, and `depth` limits the nesting of subqueries.
+    /// A SELECT and its column count, which is random unless `width` is given.
     fn select(&mut self, outer: &[Column], depth: u32, width: Option<usize>) -> (String, usize) {
         let (from, columns) = self.table_expression(outer, depth);
         let filter = if self.percent_chance(70) {
@@ -224,7 +227,8 @@ impl QueryGenerator {
             String::new()
         };
         let width = width.unwrap_or(1 + self.random_below(4) as usize);
-        if !self.percent_chance(35) {
+        let is_aggregate_query = self.percent_chance(35);
+        if !is_aggregate_query {
             let items: Vec<String> =
                 (0..width).map(|_| self.scalar_expr(&columns, outer, depth)).collect();
             let distinct = if self.percent_chance(20) { "DISTINCT " } else { "" };
@@ -288,7 +292,7 @@ impl QueryGenerator {
     fn numeric_expr(&mut self, columns: &[Column], depth: u32) -> String {
         if depth == 0 || self.percent_chance(50) {
             let column =
-                if self.percent_chance(80) { self.choose_column(columns, false) } else { None };
+                if self.percent_chance(80) { self.choose_column(columns, /* is_text */ false) } else { None };
             return column.unwrap_or_else(|| self.integer_literal());
         }
         let depth = depth - 1;
@@ -312,7 +316,7 @@ impl QueryGenerator {
     }
 
     fn text_expr(&mut self, columns: &[Column]) -> String {
-        let column = if self.percent_chance(80) { self.choose_column(columns, true) } else { None };
+        let column = if self.percent_chance(80) { self.choose_column(columns, /* is_text */ true) } else { None };
         let text = column.unwrap_or_else(|| self.text_literal());
         match self.random_below(10) {
             0 => format!("({text} || {})", self.text_literal()),
@@ -354,7 +358,7 @@ impl QueryGenerator {
             return format!("({left} {} {right})", self.choose(&["AND", "OR"]));
         }
         let not = if self.percent_chance(20) { "NOT " } else { "" };
-        // Cases 9 and 10 are subqueries, which need remaining depth.
+        // Cases 9 and 10 are subqueries, which need remaining depth. Unlisted ones compare numbers.
         match self.random_below(if depth > 0 { 12 } else { 9 }) {
             0 => format!("{not}{} IS NULL", self.numeric_expr(columns, 1)),
             1 => {

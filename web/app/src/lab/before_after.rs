@@ -60,13 +60,15 @@ pub fn BeforeAfter(
     let visible = use_visibility(node);
     let split_time = Memo::new(move |_| {
         fixed_split_time.get().unwrap_or_else(|| {
+            // Follow the playhead, except while this section is off screen during playback.
             player.track_while_visible(visible);
             player.clock.get_untracked()
         })
     });
     let comparisons = Memo::new(move |_| {
         revision.track();
-        // Skip the warm-up: the initial election would make any fault look like an improvement.
+        // Treat the first half of the time before the split as warm-up and skip it: the initial
+        // leader election would make any fault look like an improvement.
         player.read(|session| {
             session.before_after(Time(split_time.get() / 2), Time(split_time.get()))
         })

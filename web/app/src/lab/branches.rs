@@ -1,5 +1,8 @@
 //! Branches: saved forks of a scenario's text, shown side by side with the current run and diffed
 //! against it.
+//!
+//! A `Player` owns one simulation and its playback. It *halts* the simulation before a statement
+//! that would run long enough to freeze the page.
 
 use leptos::either::EitherOf4;
 use leptos::prelude::*;

@@ -3,6 +3,9 @@
 //!
 //! A variant is the scenario with one value of the swept parameter. Its `value` is that value as
 //! written, and its `numeric_value` is the same as a number, if it is one.
+//!
+//! `Player` is the UI's handle to the simulation. `player.text` is the scenario source, and
+//! `watch_text` recomputes a value whenever that is edited.
 
 use leptos::prelude::*;
 use std::time::Duration;
@@ -57,6 +60,7 @@ fn plot(
             let value = variant.metric(metric_name, name).map(|metric| metric.value * scale);
             (variant.numeric_value.unwrap_or_default(), value)
         };
+        // A scenario need not name its cluster.
         let name = if name.is_empty() { "measured" } else { name };
         PlotSeries {
             name: name.to_owned(),
@@ -199,6 +203,7 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
             sweep.results.with(|variants| {
                 let curve = curves.get()[index];
                 cluster_names.with(|cluster_names| Plot {
+                    // Shade the values that the scenario's `expect` statements allow.
                     bands: expectation_bands(player, cluster_names, curve.metric, curve.scale),
                     ..plot(variants, cluster_names, &parameter, curve)
                 })

@@ -30,13 +30,13 @@ pub fn Legend(player: Player) -> impl IntoView {
     };
     view! {
         <ul class="legend" hidden=move || entries.with(Vec::is_empty) aria-label="Message types">
-            {move || entries.get().into_iter().map(|(message_class, label)| {
+            {move || entries.get().into_iter().map(|(message_class, labels)| {
                 view! {
                     <li>
                         <svg class=format!("message {}", message_class.css_class()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
-                            <path class="message-shape" d=glyph_path(message_class, 4.5)></path>
+                            <path class="message-shape" d=glyph_path(message_class, /* radius */ 4.5)></path>
                         </svg>
-                        {label.join(" / ")}
+                        {labels.join(" / ")}
                     </li>
                 }
             }).collect_view()}

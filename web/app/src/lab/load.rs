@@ -47,8 +47,8 @@ const LOAD_METRICS: [LoadMetric; 5] = [
     },
 ];
 
-/// Returns the indices of the metrics that have data, and the one to show. An edit may leave the
-/// selected metric without data.
+/// Returns the indices of the metrics that have data, and the one to show. Editing the scenario may
+/// leave the selected metric without data.
 fn resolve_metric(loads: &[ClusterLoadView], selected: usize) -> (Vec<usize>, usize) {
     let cells = || loads.iter().flat_map(|load| &load.nodes).flat_map(|(_, cells)| cells);
     let has_data = |index: &usize| cells().any(|cell| (LOAD_METRICS[*index].value)(cell) > 0);
@@ -136,7 +136,7 @@ mod tests {
         };
         let queue = LOAD_METRICS.len() - 1;
         assert_eq!(resolve_metric(&loads(busy), queue), (vec![0, 1, queue], queue));
-        // An edit removed the nodes' service time, and hence their queues.
+        // Without queued messages, the queue metric has no data, so the first metric is shown.
         assert_eq!(resolve_metric(&loads(unqueued), queue), (vec![0, 1], 0));
         assert_eq!(resolve_metric(&[], queue), (vec![], 0));
     }

@@ -2,7 +2,9 @@
 //!
 //! An expectation is an `expect` statement of the scenario. A profile (`ComparisonSpec`) names the
 //! primary metrics, by which clusters are ranked. A metric's `subject` is the cluster or node that
-//! it measures, and `SeedVariance` reruns the scenario with other seeds to confirm a ranking.
+//! it measures, and `SeedVariance` reruns the scenario with other seeds to confirm a ranking. An
+//! *active* cluster holds keys, elects a leader or has a *built-in workload*, which means that it
+//! generates its own load.
 //!
 //! A metric's `keyword` is its bare name, such as `moved`; its `name` includes any subject, as in
 //! `moved(b)`. *Current* values are those at the playback position, and *final* values cover the
@@ -166,7 +168,7 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
         let displayed_metrics = if shows_current.get() { current_metrics } else { final_metrics };
         compared_clusters.with(|names| {
             let (mut primary, rest) = displayed_metrics
-                .with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
+                .with(|metrics| compare_metrics(metrics, names, profile.get(), /* metrics_in_expectations */ &[]));
             // A best or worst mark may be due to the seed. Reruns with other seeds can confirm it
             // only for final values, so current values get no marks.
             if shows_current.get() && variance.is_seed_dependent.get() {

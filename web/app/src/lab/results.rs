@@ -3,10 +3,12 @@
 //! The *stage* is the drawing of the clusters, and a *caption* is narration from the scenario. A
 //! *fork* or *branch* is a saved variant of the scenario. *Expected* metrics appear in an `expect`
 //! statement. A *comparison profile* lists the metrics by which the clusters of a lab are compared.
-//! Both kinds together are the *primary* metrics.
+//! The *primary* metrics are the expected ones plus those in the comparison profile.
 //!
-//! The `Player` runs the scenario; its `lanes` hold the contents of the timeline. Times are in
-//! microseconds, and `frontier_time` is how far the run has been computed.
+//! The `Player` runs the scenario. Its `watch_text` memoizes a query of the scenario source, and
+//! `watch_whole_run` one of the results so far. Times are in microseconds, and `frontier_time` is
+//! how far the run has been computed. A `LatencyView` holds one cluster's request counts as well
+//! as its latencies.
 
 use leptos::prelude::*;
 
@@ -117,6 +119,7 @@ fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> 
     on_cleanup(move || {
         overlay.try_set(None);
     });
+    // Start the animation-frame loop that computes the overlay's run.
     overlay_player.request_frames();
 }
 
@@ -254,7 +257,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             });
             return expectation.unwrap_or_default() + &expected;
         }
-        // An expected violation is the point of its scenario.
+        // A scenario that expects a violation exists to demonstrate it, so lead with that.
         if let Some((expectation, reason)) =
             expected_violation.get().filter(|_| overlay.with(Option::is_none))
         {
@@ -299,7 +302,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         cluster_names.with(|names| expectation_bands(player, names, metric, scale))
     };
     let latency = Memo::new(move |_| {
-        // The metric for p99.9 is named `p999`.
+        // The metric for p99.9 is named `p999`. The scale converts seconds to microseconds.
         let bands = bands_for(
             &QUANTILES[if has_multiple_series.get() { quantile.get() } else { P99_INDEX }]
                 .replace('.', ""),
@@ -359,6 +362,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let has_no_sheets = player.watch_text(move |session| {
         player.labs.used_by(session).all(|lab_ui| lab_ui.sheet.is_none())
     });
+    // Warns when only a sample of the scenario's keys is loaded.
     let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
     let is_parameter_sweep = player.watch_text(|session| session.scenario().vary.is_some());
     let lab_indices = player.watch_text(move |session| {
@@ -479,6 +483,7 @@ fn request_stats(stats: &LatencyView, stale_reads: u64) -> RequestStats {
         p50: latency_quantile(stats, 500),
         p99: latency_quantile(stats, 990),
         closed_loop: stats.closed_loop,
+        // Set only if p99 is explained by requests that timed out and were retried.
         timeout_in_p99: stats.client_timeout.map(|time| time.0 as f64),
     }
 }
@@ -581,7 +586,7 @@ fn bars(
     names: &[String],
     seeds: &[VariantResult],
 ) -> impl IntoView + use<> {
-    // Each range is [minimum, median, maximum], as (value, run) pairs.
+    // Each range is [minimum, median, maximum], as (metric, run). A run's `value` is its seed.
     let ranges = seed_ranges(metric_row, names, seeds);
     let max_over_seeds = ranges.iter().flatten().map(|[_, _, (max, _)]| *max).fold(0.0, f64::max);
     let max = metric_row

@@ -14,6 +14,7 @@ pub fn Sheets(
     /// Shows only the heading and the diagram.
     thumbnail: bool,
 ) -> impl IntoView {
+    // The (lab index, cluster index) of each cluster whose lab renders a sheet.
     let clusters = player.watch(move |session| {
         let sheets = player
             .labs
@@ -82,6 +83,7 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
 
 fn query(query: &QueryCostView) -> impl IntoView + use<> {
     let scan_suffix = if query.is_full_scan { " of all rows" } else { "" };
+    // The query's share of the workload is stored in millionths.
     let share = unit::percent(f64::from(query.share) / 1e6);
     let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
     let (bytes_before, bytes_after) = query.bytes_read;

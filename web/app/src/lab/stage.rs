@@ -14,6 +14,9 @@ use shardlab_ui::lab::{LabUi, StageContext};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::measure::use_element_size;
 
+/// No cluster is drawn in an area narrower or lower than this.
+const MIN_DRAWING_PX: f64 = 40.0;
+
 #[component]
 pub fn Stage(
     player: Player,
@@ -38,7 +41,7 @@ pub fn Stage(
     });
     let cluster_bounds = Memo::new(move |_| {
         let ((width, height), footer_height) = (size.get(), footer_height.get());
-        if width < 40.0 || height < 40.0 + footer_height {
+        if width < MIN_DRAWING_PX || height < MIN_DRAWING_PX + footer_height {
             Vec::new()
         } else {
             split_grid(width, height - footer_height, cluster_count.get())
@@ -97,7 +100,8 @@ pub fn Stage(
     }
 }
 
-/// Progress of the key placement or simulation needed to reach the seek target.
+/// Shown while the simulation, or its computation of key owners, catches up with the time that the
+/// user has jumped to.
 #[component]
 pub fn SimulationProgress(player: Player) -> impl IntoView {
     let progress = Memo::new(move |_| player.progress.get());

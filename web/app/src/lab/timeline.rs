@@ -3,9 +3,13 @@
 //! Each is drawn in a horizontal *lane*. A verdict is the outcome of an `expect` statement. Times
 //! are simulated microseconds, and `seq` is the sequence number of a trace event.
 //!
-//! The simulation is computed ahead of playback, up to its *frontier*. `player.watch_whole_run` follows
-//! that computation, and `player.watch_text` follows scenario edits. A *lab* is a kind of cluster
-//! and may add a lane per cluster, such as Raft's terms. A *series* is a metric's values over time.
+//! The simulation is computed ahead of playback, up to its *frontier*. `player.watch_whole_run` and
+//! `run_revision` follow that computation, `watch_text` follows scenario edits, and
+//! `coarse_revision` follows playback a few times a second.
+//!
+//! A *lab* is a kind of cluster and may add a lane per cluster, such as Raft's terms; the CSS names
+//! all such lanes after terms. A *series* is a metric's values over time. A *caption* is narration
+//! that the scenario shows at a given time.
 
 use crate::panels::verdicts;
 use leptos::html;
@@ -57,6 +61,7 @@ pub fn Timeline(
 ) -> impl IntoView {
     let lanes_element = NodeRef::<html::Div>::new();
     let size = use_element_size(lanes_element);
+    // The data of the built-in lanes, whereas a `TimelineLane` draws a lab-specific one.
     let lanes = player.timeline_lanes;
     let end = player.watch_whole_run(|session| session.end().0);
     let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
@@ -233,6 +238,7 @@ fn marker_spacing(scale: TimeScale) -> f64 {
 fn Marks(
     player: Player,
     scale: Memo<TimeScale>,
+    /// The lane's CSS class, `fault` or `note`, which also selects the marker symbol.
     class: &'static str,
     marks: Memo<Vec<MarkerView>>,
 ) -> impl IntoView {
@@ -345,6 +351,7 @@ fn Operations(
                 if right < 0.0 || left > scale.width || bar.succeeded + bar.failed == 0 {
                     continue;
                 }
+                // Leave 2 pixels of headroom, and keep any nonzero count visible.
                 let height_of = |count: u32| {
                     if count == 0 {
                         0.0
@@ -354,6 +361,7 @@ fn Operations(
                 };
                 let (succeeded_height, failed_height) =
                     (height_of(bar.succeeded), height_of(bar.failed));
+                // Leave a hairline gap between bars.
                 let width = (right - left - 0.4).max(0.6);
                 succeeded_path.push_str(&format!(
                     "M{} {}v-{}h{}v{}z",
@@ -399,7 +407,7 @@ struct VerdictMarker {
 /// Lays out verdict markers, shifting overlapping ones to the left.
 fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<VerdictMarker> {
     let mut markers: Vec<VerdictMarker> = Vec::new();
-    // Verdicts arrive in the order of their `expect` lines.
+    // The input is in the order of the `expect` lines, but layout needs time order.
     let mut verdicts: Vec<_> =
         verdicts.iter().filter(|(mark, _)| scale.contains(mark.at.0)).collect();
     verdicts.sort_by_key(|(mark, _)| mark.at);

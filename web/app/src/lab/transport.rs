@@ -1,7 +1,7 @@
 //! Playback controls: play, step, speed and run-until.
 //!
-//! `Player::watch_whole_run` and `Player::watch_text` memoize a query of the simulated run and of the
-//! scenario text, respectively.
+//! `Player::watch_whole_run` and `Player::watch_text` memoize a query of the simulated run and of
+//! the scenario text, respectively.
 
 use leptos::prelude::*;
 use web_sys::SubmitEvent;
@@ -42,7 +42,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
 
 #[component]
 fn SpeedSlider(player: Player) -> impl IntoView {
-    // `player.speed` is an index into `SPEEDS`.
+    // `player.speed_index` is an index into `SPEEDS`.
     let max = (speed::SPEEDS.len() - 1).to_string();
     view! {
         <label class="speed" title="Speed ([ slower, ] faster)">
@@ -67,14 +67,14 @@ fn SpeedSlider(player: Player) -> impl IntoView {
     }
 }
 
-/// Run-until suggestions that apply to every lab.
+/// Run-until suggestions that apply to every lab: a node crash and a lost message.
 const COMMON_SUGGESTIONS: [&str; 2] = ["crash", "lost"];
 
 /// Runs until an event whose description matches the query.
 #[component]
 pub fn RunUntil(
     player: Player,
-    /// The variant shown next to the log on narrow screens.
+    /// The variant shown next to the event log on narrow screens.
     #[prop(optional)]
     narrow: bool,
 ) -> impl IntoView {

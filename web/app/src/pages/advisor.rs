@@ -1,6 +1,7 @@
 //! The shard key advisor: samples a CSV table in the browser and evaluates each candidate key.
 //!
-//! A candidate can link to the placement lab, which simulates the same table with that key.
+//! A candidate can link to the placement lab, the page that simulates sharding the table by that
+//! key. `ADVISOR_FILE` keeps the opened file, so that both pages can read it.
 
 use leptos::either::Either;
 use leptos::html;
@@ -40,7 +41,7 @@ struct WorkloadInput {
     queries: String,
     /// The queries were guessed from the column names.
     guessed: bool,
-    /// Assumptions behind synthetic rows.
+    /// For rows generated from column names, a note on what was assumed about their values.
     assumptions: String,
 }
 
@@ -64,7 +65,7 @@ struct AdvisorState {
     queries: RwSignal<String>,
     /// The queries were guessed from the column names.
     guessed: RwSignal<bool>,
-    /// Assumptions behind synthetic rows.
+    /// See [`WorkloadInput::assumptions`].
     assumptions: RwSignal<String>,
     status: RwSignal<String>,
     query_error: RwSignal<String>,
@@ -188,7 +189,7 @@ impl AdvisorState {
                 let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
                 let is_last = chunk_index >= chunks;
                 sample.read(&chunk, is_last);
-                // `pending_bytes` is the incomplete row carried over to the next chunk.
+                // `pending_bytes` is the incomplete cell carried over to the next chunk.
                 if sample.pending_bytes() as f64 > CHUNK_BYTES {
                     return self.fail(format!(
                         "File {name} has an unterminated field; a closing quote may be missing."
@@ -454,7 +455,8 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     } else {
         let estimated_rows = unit::count(rows_read as f64 / fraction_read);
         let sampled = unit::with_commas(sampled);
-        // 0.3 % is the sampling error. A run of sorted values can be off by one block at each end.
+        // 0.3 % is the sampling error. In a sorted column, equal values are adjacent, so a value's
+        // share can be off by one of the `MAX_CHUNKS` blocks at each end of its rows.
         let accuracy_note = match fraction_read < 1.0 {
             true => format!(
                 ", in {MAX_CHUNKS} evenly spaced blocks. Shares are accurate to 0.3 % if the \

@@ -69,6 +69,7 @@ fn Catalog(
     render_eagerly: bool,
     search: RwSignal<String>,
 ) -> impl IntoView {
+    // The filters on a scenario's difficulty and on the time that it takes to read.
     let level = RwSignal::new(None);
     let max_seconds = RwSignal::new(None);
     let filter = Memo::new(move |_| GalleryFilter {
@@ -185,6 +186,8 @@ const LEVELS: [(Level, &str); 3] = [
     (Level::Advanced, "Advanced"),
 ];
 
+/// A sequence of scenarios to read in order. `own_data_link` leads to a page on which users can
+/// apply the lesson to their own data.
 fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
     let step = |name: &&'static str| {
         let title = scenarios::header(name).map_or(*name, |header| header.title);

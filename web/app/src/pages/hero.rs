@@ -2,8 +2,8 @@
 //!
 //! `static/index.html` repeats the text and layout, to show them before the wasm module arrives.
 //!
-//! `Player` runs the simulation; its `inject_statement` adds a scenario command at the current time. `Stage`
-//! draws the cluster, and `Caption` shows the scenario's narration.
+//! `Player` runs the simulation; its `inject_statement` adds a scenario command at the current
+//! time. `Stage` draws the cluster, and `Caption` shows the scenario's narration.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use shardlab_ui::player::{Player, speed};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
 
-/// Selects a tenth of real time, which is slow enough to follow a message.
+/// Index into the playback speeds. Selects a tenth of real time, slow enough to follow a message.
 const SPEED_INDEX: usize = 6;
 
 /// Common questions, each with a link to the page that answers it.
@@ -71,7 +71,7 @@ pub fn Hero(
         moved_before.set(totals.get_untracked().moved);
         player.inject_statement(&format!(
             "join {}",
-            player.read(|session| session.next_node_name(None))
+            player.read(|session| session.next_node_name(/* cluster */ None))
         ));
         player.play();
     };
@@ -123,6 +123,8 @@ pub fn Hero(
     };
     // Builds the `value` of a `HeroMetric`: the text, and whether the count is zero.
     let count_metric = |keys: u64| (unit::count(keys as f64), keys == 0);
+    // The clock is in microseconds; show only whole milliseconds.
+    let shown_time = move || unit::precise_timestamp(player.clock.get() / 1000 * 1000);
     view! {
         <section class="hero" aria-label="A running example">
             <div class="hero-text">
@@ -151,7 +153,7 @@ pub fn Hero(
                         {move || if player.playing.get() { "Pause" } else { "Play" }}
                     </button>
                     " at "
-                    <span class="mono">{move || unit::precise_timestamp(player.clock.get() / 1000 * 1000)}</span>
+                    <span class="mono">{shown_time}</span>
                     {move || format!(", {} of real time", speed::label(player.speed_index.get()))}
                 </p>
                 <nav class="hero-questions" aria-label="Common questions">

@@ -2,7 +2,8 @@
 //!
 //! The *stage* is the central drawing area, and the *script* is the scenario text. A *verdict* is
 //! the result of an `expect` line. A *branch* is a saved version of the scenario to compare with.
-//! `Player::watch_text` and `Player::watch_whole_run` memoize queries of the text and of the whole run.
+//! `Player::watch_text` derives a value that is recomputed when the script changes, and
+//! `Player::watch_whole_run` one that describes the whole run, whatever the playback position.
 //!
 //! Within this page, a *lab* is one kind of simulated system, such as Raft, and its `LabUi`
 //! supplies views and panels. *Captions* are the scenario's narration. `SeedVariance` holds reruns
@@ -154,6 +155,7 @@ pub fn Lab(
             notice.set(Some(Notice::new(NoticeLevel::Info, text)));
         }
     });
+    // The message to show if a resource limit ended the run early.
     let truncated = player
         .watch_whole_run(|session| session.truncation().map(|truncation| truncation.message()));
     Effect::new(move || {
@@ -165,6 +167,7 @@ pub fn Lab(
     // Verdicts decided at or after this time are withheld, to avoid spoilers.
     let hidden_from = player.verdicts_hidden_from();
     let verdicts_note = Memo::new(move |_| {
+        // Recompute as more of the run is simulated.
         player.run_revision.track();
         if player.hides_verdicts() {
             return String::new();
@@ -196,14 +199,10 @@ pub fn Lab(
             "Statements scheduled after this time were removed. Undo restores them.",
         )));
     };
-    // Offer key lookup if a lab in use supports it. Also offer it if no lab in use has time series,
-    // as in an empty scenario.
+    // Offer key lookup if a lab in use supports it. Also offer it by default if no lab in use has
+    // time series, which means that none simulates time, as in an empty scenario.
     let has_key_lookup = player.watch_text(move |session| {
-        let mut active = player
-            .labs
-            .used_by(session)
-            .filter(|lab_ui| !lab_ui.time_series.is_empty() || lab_ui.supports_key_lookup);
-        active.by_ref().next().is_none()
+        player.labs.used_by(session).all(|lab_ui| lab_ui.time_series.is_empty())
             || player.labs.used_by(session).any(|lab_ui| lab_ui.supports_key_lookup)
     });
     // Live metrics are read at the playback position rather than over the whole run.
@@ -349,7 +348,7 @@ pub fn Lab(
                 /></nav>
             </Show>
             <Show when=move || embed>
-                <header><h1 class="visually-hidden">{move || scenario_title.get()}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..url_state_of(player, false) }) }>
+                <header><h1 class="visually-hidden">{move || scenario_title.get()}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&url_state_of(player, /* embed */ false)) }>
                     <Icon name="open" />
                     "Shardlab"
                 </a></header>
@@ -429,10 +428,10 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
             let trace = player.read(export::trace_json);
             export::download_text("trace.json", "application/json", &trace);
         } />
-        <Button label="Image as SVG" on_press=move |()| export::download_svg(export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
-        <Button label="Image as PNG" on_press=move |()| export::download_png(export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Image as SVG" on_press=move |()| export::download_svg(export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage)).as_ref(), /* title */ "") />
+        <Button label="Image as PNG" on_press=move |()| export::download_png(export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage)).as_ref(), /* title */ "") />
         <Button label="Embed code" on_press=move |()| {
-            let embed_url = url::absolute(&url_state_of(player, true));
+            let embed_url = url::absolute(&url_state_of(player, /* embed */ true));
             let code = format!("<iframe src=\"{embed_url}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
             notice.set(Some(if export::copy_to_clipboard(&code) {
                 Notice::new(NoticeLevel::Success, "Embed code copied to the clipboard.")
@@ -460,6 +459,7 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
 /// The latest verdict, caption, fault or protocol event on the timeline, for screen readers.
 fn screen_reader_announcement(player: Player) -> Memo<String> {
     Memo::new(move |_| {
+        // Update a few times a second during playback, rather than on every frame.
         player.coarse_revision.track();
         player.playing.track();
         let now = player.clock.get_untracked();

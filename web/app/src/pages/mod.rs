@@ -1,5 +1,6 @@
 //! The pages: the gallery of example scenarios, the lab that runs one, and the shard key advisor.
-//! `hero` is the live demo at the top of the start page.
+//! `hero` is the live demo at the top of the start page. `scenarios` is the gallery's catalog,
+//! `preview` draws its thumbnails, and `shortcuts` handles the lab page's keyboard shortcuts.
 
 pub mod advisor;
 pub mod gallery;

@@ -1,7 +1,7 @@
 //! The catalog of bundled scenarios: themes, search and learning paths.
 //!
 //! The *gallery* is the page that lists them. Scenarios are named after their files in
-//! `static/scenarios`.
+//! `static/scenarios`. Those named `paper-*` compute key placement without simulating nodes.
 
 use shardlab_ui::url;
 
@@ -51,6 +51,7 @@ const THEMES: [(&str, &[&str]); 22] = [
     (HISTORY_THEME, &["linearizable"]),
     ("Planted bugs", &["bug"]),
 ];
+/// The theme of scenarios that check histories of client operations for linearizability.
 
 pub const HISTORY_THEME: &str = "Client histories";
 
@@ -173,7 +174,7 @@ impl ScenarioHeader {
     }
 }
 
-/// Space-separated search terms, and the gallery's term for them.
+/// Space-separated words that a user may search for, and the word to look for in the metadata too.
 const SYNONYMS: [(&str, &str); 17] = [
     ("p50 p95 p99 p99.9 percentile slow slower tail", "latency"),
     ("csv table excel", "column"),
@@ -213,7 +214,8 @@ fn matches_term(text: &str, word: &str) -> bool {
     let entry = SYNONYMS.iter().find(|(aliases, _)| aliases.split(' ').any(|alias| alias == word));
     let synonym =
         if word.parse::<u32>().is_ok() { Some("growth") } else { entry.map(|(_, term)| *term) };
-    // Strip a plural suffix.
+    // Strip a plural suffix, unless that leaves a stem so short that it would match unrelated
+    // words.
     let singular = word.strip_suffix('s').filter(|singular| singular.len() > 3).unwrap_or(word);
     text.contains(singular) || synonym.is_some_and(|synonym| text.contains(synonym))
 }
@@ -236,7 +238,7 @@ impl GalleryFilter {
         let haystack = [header.title, header.summary, header.tags, header.name, theme]
             .join(" ")
             .to_lowercase();
-        let replace_phrase = |query: String, (term, word): &(&str, &str)| query.replace(term, word);
+        let replace_phrase = |query: String, (phrase, synonym): &(&str, &str)| query.replace(phrase, synonym);
         let query = PHRASE_SYNONYMS.iter().fold(self.query.to_lowercase(), replace_phrase);
         let mut query = query
             .split([' ', '?', ',', '→'])
@@ -303,10 +305,10 @@ mod tests {
     #[cfg(not(target_arch = "wasm32"))]
     fn embedded_sources_match_files() {
         for ScenarioHeader { name, .. } in HEADERS {
-            let labs = std::fs::read_dir("../../static/scenarios")
+            let lab_directories = std::fs::read_dir("../../static/scenarios")
                 .expect("the gallery should be readable")
                 .flatten();
-            let mut files = labs.map(|lab| lab.path().join(format!("{name}.lab")));
+            let mut files = lab_directories.map(|lab| lab.path().join(format!("{name}.lab")));
             let file = files.find(|file| file.exists()).expect("the scenario file should exist");
             assert_eq!(
                 source_of(name),

@@ -1,8 +1,9 @@
 //! Keyboard shortcuts of the lab page.
 //!
-//! The player controls playback; `inject_statement` adds a scenario statement at the current time. The stage
-//! is the main drawing area, and a caption is narration that a scenario shows at a given time.
-//! `save_branch` saves the current scenario as a branch. Times are simulated microseconds.
+//! The player controls playback; `inject_statement` adds a scenario statement at the current time.
+//! The stage is the main drawing area, and a caption is narration that a scenario shows at a given
+//! time. `save_branch` keeps a copy of the scenario to which the user can return after editing.
+//! Times are simulated microseconds.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -113,8 +114,8 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "End" => player.seek(end),
         "[" => player.adjust_speed(-1),
         "]" => player.adjust_speed(1),
-        "n" | "N" => jump_to_marker(player, now, true),
-        "p" | "P" => jump_to_marker(player, now, false),
+        "n" | "N" => jump_to_marker(player, now, /* forward */ true),
+        "p" | "P" => jump_to_marker(player, now, /* forward */ false),
         "c" | "C" => toggle_crash(player),
         "x" | "X" => act_on_selected(player, |name| format!("partition {name}")),
         "l" | "L" => act_on_selected(player, |name| format!("leave {name}")),
@@ -187,6 +188,7 @@ fn toggle_crash(player: Player) {
     });
 }
 
+/// Toggles the selection of a data node, counting from 1. The digit 0 matches none.
 fn select_nth_node(player: Player, digit: &str) {
     let ordinal: usize = digit.parse().unwrap_or(0);
     let name = player.snapshot.with_untracked(|snapshot| {

@@ -1,7 +1,8 @@
 //! The current caption, and controls for stepping through a narrated scenario.
 //!
 //! A caption is a line of narration that a scenario shows at a given time. Each such time is one
-//! *step*. `player.lanes` holds the timeline's markers, including those of captions.
+//! *step*. `player.timeline_lanes` holds the timeline's markers, including those of captions.
+//! `player.clock` is the playback position. All times are simulated microseconds.
 
 use leptos::prelude::*;
 
@@ -68,6 +69,7 @@ pub fn CaptionSteps(
     };
     let edit_from_here = move |()| {
         player.pause();
+        // Remove the rest of the scenario's script, so that the user can continue by hand.
         player.drop_future_statements();
         on_edit_from_here.run(());
     };

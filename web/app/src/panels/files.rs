@@ -20,6 +20,8 @@ use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
 /// Files are read in chunks to keep the page responsive.
 const CHUNK_BYTES: f64 = 2_097_152.0;
+/// The start of a file that is inspected for its format and column names.
+const HEADER_PROBE_BYTES: f64 = 65_536.0;
 /// Pasted keys become part of the scenario, which is encoded in the URL when it is shared.
 const MAX_PASTED_BYTES: usize = 60_000;
 
@@ -72,7 +74,7 @@ impl KeyImport {
             return self.report(NoticeLevel::Error, format!("{} is empty.", file.name()));
         }
         spawn_local(async move {
-            let Some(prefix) = read_chunk(&file, 0.0, 65_536.0).await else {
+            let Some(prefix) = read_chunk(&file, 0.0, HEADER_PROBE_BYTES).await else {
                 return self.report(NoticeLevel::Error, format!("Could not read {}.", file.name()));
             };
             if self.file.is_disposed() {
@@ -217,6 +219,7 @@ fn attach_file(player: Player, name: &str, bytes: &[u8]) {
     });
     // The source is unchanged, but everything derived from it is stale.
     player.text.notify();
+    // The animation frame loop computes the restarted run.
     player.request_frames();
 }
 
@@ -262,6 +265,7 @@ fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
                     if let Some(file) = input.files().and_then(|files| files.get(0)) {
                         import.open_file(file);
                     }
+                    // Otherwise, choosing the same file again would fire no `change` event.
                     input.set_value("");
                 } />
         </label>
@@ -378,6 +382,7 @@ fn missing_reason(session: &Session, name: &str) -> String {
 pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     let import = KeyImport::new(player, notice);
     let missing = Memo::new(move |_| {
+        // `revision` changes whenever the session's state does.
         player.revision.track();
         player.read(missing_inputs)
     });

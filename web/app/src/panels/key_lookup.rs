@@ -5,6 +5,7 @@ use web_sys::Event;
 
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::KeyLookupView;
+/// `player` controls the playback of the simulation and gives access to its current state.
 
 #[component]
 pub fn KeyLookup(player: Player) -> impl IntoView {
@@ -30,6 +31,7 @@ pub fn KeyLookup(player: Player) -> impl IntoView {
 
 fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
     // A lookup without a cluster shows how a real product, such as Redis, would route the key.
+    // `system` is the heading for either kind, and `steps` lists the routing's intermediate values.
     let is_cluster = lookup.cluster.is_some();
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
     view! {

@@ -11,10 +11,10 @@ use shardlab_ui::player::session::{Edit, Session};
 /// Option value for a `nemesis` line that matches no preset.
 const CUSTOM_MIX: &str = "own";
 
-/// The parts of a scenario into which faults can be injected.
+/// The kinds of fault target that a scenario offers.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 struct FaultTargets {
-    /// The scenario has simulated nodes.
+    /// The scenario simulates running nodes, instead of only computing where keys would be placed.
     has_nodes: bool,
     /// Some nodes form a consensus group.
     has_consensus_group: bool,
@@ -30,6 +30,7 @@ fn targets(session: &Session) -> FaultTargets {
 
 #[component]
 pub fn Nemesis(player: Player) -> impl IntoView {
+    // `watch_text` memoizes a query until the scenario text changes.
     let targets = player.watch_text(targets);
     let configured = player.watch_text(Session::nemesis_faults);
     // An option's value is an index into `FAULT_MIXES`, `CUSTOM_MIX`, or empty for no nemesis.
@@ -38,6 +39,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
         match configured.get() {
             None => String::new(),
             Some(configured) => {
+                // A preset has additional fault keywords if there is a consensus group.
                 let preset = FAULT_MIXES
                     .iter()
                     .position(|mix| fault_keywords(mix, has_consensus_group) == configured);

@@ -1,4 +1,4 @@
-//! Searchable reference of the scenario language. Clicking an example adds it to the script.
+//! Searchable reference of the scenario language. Clicking an example adds it to the scenario.
 
 use leptos::either::Either;
 use leptos::prelude::*;

@@ -26,6 +26,7 @@ pub fn Script(player: Player) -> impl IntoView {
         player.watch_whole_run(|session| session.is_complete().then(|| session.trace_hash()));
     let diagnostics = Memo::new(move |_| {
         player.text.track();
+        // Subscribe to the hash without using its value.
         final_hash.with(|_| ());
         player.read(|session| {
             let warnings = session.runtime_warnings();

@@ -15,8 +15,9 @@ use super::worker_boundary::WorkerBoundary;
 pub struct Shrink {
     /// `None` until a job is started.
     seed: RwSignal<Option<u64>>,
+    /// The failing `expect` assertion, without its keyword.
     expectation: RwSignal<String>,
-    /// Candidates tried and statements left.
+    /// The number of candidate scenarios tried, and of statements in the smallest that still fails.
     progress: RwSignal<(u32, u32)>,
     minimized: RwSignal<Option<String>>,
     worker: Worker,

@@ -153,7 +153,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         .chain(dots.iter().map(|dot| dot.at))
         .max();
     let visible_end = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
-    // Leave a margin for in-flight messages.
+    // Leave a margin for in-flight messages: a twelfth of the visible span, plus 100 µs.
     Diagram {
         lifelines,
         messages,
@@ -169,6 +169,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     // Width and height in pixels.
     let size = use_element_size(node);
     let diagram = Memo::new(move |_| {
+        // Rebuild a few times per second during playback, not on every frame.
         player.coarse_revision.track();
         player
             .snapshot
@@ -176,6 +177,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     });
     let scale = Memo::new(move |_| {
         let (start, end) = diagram.with(|diagram| (diagram.start, diagram.end));
+        // The plot has a right margin of 12 px, a bottom margin of 8 px and sides of 40 px or more.
         TimeScale::new(start, end, (size.get().0 - LABEL_WIDTH - 12.0).max(40.0))
     });
     let height = move || (size.get().1 - AXIS_HEIGHT - 8.0).max(40.0);
@@ -267,7 +269,8 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                                     scale,
                                     (message.sent_micros, y_of(diagram, message.sender)),
                                     (message.arrival_micros, y_of(diagram, message.receiver)),
-                                    // A lost message stops half a row short of the receiver.
+                                    // A lost message stops short of the receiver by half a row,
+                                    // which equals the y of the first lifeline.
                                     if message.lost { lifeline_y(0, diagram.lifelines.len(), height()) } else { 0.0 },
                                 );
                                 let selected = player.is_selected(&SelectedItem::Event(message.seq));

@@ -223,7 +223,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
         let total = usize::try_from(sweep.requested_seed_count.get()).unwrap_or_default();
         sweep.reports.with(|seeds| {
             let mut outcomes: Vec<SeedStatus> = seeds.iter().map(outcome).collect();
-            // Placeholders are limited to the size of the grid.
+            // The grid shows the first `MAX_CELLS` seeds, and beyond those only some failed ones.
             outcomes.resize(outcomes.len().max(total.min(MAX_CELLS)), SeedStatus::Pending);
             let cells = visible_indices(&outcomes).into_iter();
             cells.map(|index| (index, outcomes[index])).collect::<Vec<_>>()
@@ -308,7 +308,7 @@ fn move_focus(sweep: Sweep, event: &web_sys::KeyboardEvent) {
     let cells: Vec<HtmlElement> =
         (0..cells.length()).filter_map(|index| cells.get(index)?.dyn_into().ok()).collect();
     let Some(index) = cells.iter().position(|cell| **cell == current) else { return };
-    // The row length is the number of cells level with the first.
+    // The row length is the number of cells level with the first, to within 2 px.
     let top = |cell: &HtmlElement| cell.get_bounding_client_rect().top();
     let first = cells.first().map_or(0.0, top);
     let row_len = cells.iter().take_while(|cell| (top(cell) - first).abs() < 2.0).count();

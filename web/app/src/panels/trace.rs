@@ -15,11 +15,12 @@ const MAX_BATCHES: u32 = 12;
 #[component]
 pub fn Trace(player: Player) -> impl IntoView {
     let verbose = RwSignal::new(false);
-    // Throttled during playback to stay readable.
     let lines = Memo::new(move |_| {
+        // `coarse_revision` changes only a few times a second in playback, keeping the log readable.
         player.coarse_revision.track();
         let is_verbose = verbose.get();
         player.read(|session| {
+            // `end`, `lower` and `upper` are event sequence numbers.
             let end = session.seq_after(Time(session.now().0));
             let mut lines = Vec::new();
             let mut upper = end;
@@ -27,6 +28,7 @@ pub fn Trace(player: Player) -> impl IntoView {
             while upper > 0 && lines.len() < MAX_LINES as usize && batches < MAX_BATCHES {
                 let lower = upper.saturating_sub(BATCH_EVENTS);
                 let mut batch = session.events(lower, upper - lower);
+                // The `Network` lane holds all routine events: messages, timers and disk I/O.
                 batch.retain(|event| is_verbose || event.lane != TimelineLane::Network);
                 lines.extend(batch.into_iter().rev());
                 upper = lower;

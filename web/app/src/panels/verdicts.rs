@@ -2,7 +2,7 @@
 //!
 //! An expectation is an `expect` line of the scenario, and its evidence is a list of trace events.
 //! The simulation runs ahead of playback, so verdicts are masked until the playhead reaches them.
-//! A scenario with captions hides all of them until playback ends, so as not to spoil its outcome.
+//! A scenario narrated by captions hides them all until playback ends, to not spoil its outcome.
 //!
 //! An expectation is *untested* if the run never exercised it. A *truncated* run stopped early.
 
@@ -136,6 +136,7 @@ fn untested_notice(parts: &[(&str, &str)]) -> Option<String> {
     (!parts.is_empty()).then(|| format!("Untested: {}.", parts.join(", ")))
 }
 
+/// The longest measured value that is shown on the same line as its expectation.
 const MAX_INLINE_CHARS: usize = 8;
 
 #[component]
@@ -159,7 +160,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
             player.selection.set(vec![SelectedItem::Event(event_seq)]);
         }
     };
-    // A long value gets its own line and is not repeated in the reason.
+    // A long value gets its own line. `short_reason` is the reason without that value.
     let is_long = verdict.measured.chars().count() > MAX_INLINE_CHARS;
     let reason = verdict.short_reason.filter(|_| is_long).unwrap_or(verdict.reason);
     view! {

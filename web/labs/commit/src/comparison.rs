@@ -21,8 +21,10 @@ pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
     ..REQUEST_COMPARISON
 };
 
-/// Omits the latency ranking if the scenario's expectations already distinguish the clusters or
-/// predict a violation, unless one of them is about `inconsistent-time`.
+/// Returns the latency ranking. It is omitted if several clusters are compared and there is a more
+/// relevant finding: the page already summarizes how they differ in the metrics of the scenario's
+/// `expect` statements, or the scenario expects an invariant violation. An expectation about
+/// `inconsistent-time` always keeps the ranking, which reports that metric.
 fn summarize(input: &SummaryInput<'_>) -> Option<String> {
     let compares_protocols =
         input.expectation_metrics.iter().any(|name| name == "inconsistent-time");

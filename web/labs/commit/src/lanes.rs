@@ -1,4 +1,7 @@
 //! Recent bank transfers, and a per-shard lock timeline for the selected one.
+//!
+//! A *lane* is the timeline of one participant shard, with times relative to the transfer's start.
+//! A participant is *in doubt* when it has prepared but cannot learn the commit decision.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::BankView;
@@ -9,7 +12,7 @@ use shardlab_ui::views::display::short_name;
 
 const MAX_LISTED_TRANSFERS: usize = 5;
 
-/// Lists recent transfers. The selection defaults to one in doubt, else the newest committed one.
+/// Lists recent transfers. Selects by default one that was in doubt, else the newest committed one.
 #[component]
 pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
     let selected_name = RwSignal::new(None::<String>);
@@ -45,6 +48,7 @@ pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
     }
 }
 
+/// The CSS class that colors a status; `waiting` is the warning color.
 fn state_class(state: TransferStatus) -> &'static str {
     match state {
         TransferStatus::Committed => "good",

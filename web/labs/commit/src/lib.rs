@@ -88,8 +88,8 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         () if accounts().any(|account| account.locked_for.is_some()) => "waiting",
         () => "good",
     };
-    // Control groups hold no accounts; a coordinator is one. Unreplicated ones are shown two per
-    // row, and replicated ones get a row each.
+    // A control group is the replica set of the coordinator or of the timestamp oracle.
+    // Unreplicated ones are shown two per row, and replicated ones get a row each.
     let groups_per_row =
         if bank.control_groups.iter().any(|group| group.len() > 1) { 1 } else { 2 };
     let control_rows = bank.control_groups.chunks(groups_per_row).map(|row| {
@@ -167,6 +167,7 @@ fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl 
 }
 
 fn account_tile(account: &AccountView) -> impl IntoView + use<> {
+    // How long a prepared transfer has held the account's lock.
     let locked_for = account.locked_for.map(|locked_for| unit::time(locked_for.0 as f64));
     let (class, label) = match (&locked_for, account.in_doubt) {
         (Some(locked_for), true) => ("tile in-doubt", format!("in doubt, locked for {locked_for}")),

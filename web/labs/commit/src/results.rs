@@ -13,6 +13,7 @@ use shardlab_ui::views::chart::{Chart, Tables};
 
 fn imbalance_plot(banks: &[Imbalance]) -> Plot {
     let lines = banks.iter().enumerate().map(|(palette_index, bank)| {
+        // `peaks` holds the largest imbalance in each time bucket of `interval` microseconds.
         let point = |(bucket, peak): (usize, &u64)| {
             (bucket as f64 * bank.interval.0 as f64, Some(*peak as f64))
         };
@@ -55,6 +56,8 @@ fn format_range((min, max): (u32, u32)) -> String {
 }
 
 fn cost_row(cost: &TransferCost) -> [String; 4] {
+    // `counts` and `formulas` both hold messages, then forced log writes. A formula predicts the
+    // count from the number of shards, n.
     let cell = |index: usize| {
         let measured = cost.counts[index].format();
         match cost.formulas.map(|formulas| formulas[index]) {

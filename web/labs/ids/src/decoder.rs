@@ -59,7 +59,8 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
     }
 }
 
-/// One possible decoding of the ID, collapsed unless `open`.
+/// One possible decoding of the ID, collapsed unless `open`. Its fields cycle through the eight
+/// palette colors `--node-1` to `--node-8`.
 fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
     let mut summary = decoded.name.clone();
     if let Some(created_at) = decoded.timestamp {

@@ -17,6 +17,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <Generators player=player cluster=cluster is_thumbnail=is_thumbnail /> }.into_any()
     }),
+    // Listed with the shard key analysis tools, even if the scenario has no ID generators.
     shard_key_panels: &[Panel {
         name: "ids",
         title: "ID decoder",
@@ -56,6 +57,8 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
 }
 
 const MAX_LATEST_IDS: usize = 8;
+/// The part of its slot that a bar fills; the rest is the gap to the next bar.
+const BAR_WIDTH_FRACTION: f64 = 0.86;
 
 /// Lists (node name, latest ID) pairs.
 fn latest_id_list(latest_ids: Memo<Vec<(String, String)>>) -> impl IntoView {
@@ -82,6 +85,7 @@ fn counter_summary(ids: &GeneratorsView) -> String {
     for (count, label) in [
         (ids.collisions, "collisions"),
         (ids.out_of_order, "out of order"),
+        // A generator may refuse a request, or make it wait, until its clock advances.
         (ids.rejected, "rejected"),
         (ids.deferred, "delayed"),
     ] {
@@ -98,7 +102,7 @@ fn index_summary(ids: &GeneratorsView) -> String {
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),
-        // `leaves_touched` is in millionths.
+        // `leaves_touched` is the number per 1,000 inserts, scaled by one million.
         unit::significant(ids.leaves_touched as f64 / 1e6)
     )
 }
@@ -110,7 +114,7 @@ fn leaf_bars(ids: &GeneratorsView) -> String {
     for (index, fill_permille) in ids.leaf_fill.iter().enumerate() {
         let (x, height) = (index as f64 * width, f64::from(*fill_permille) / 10.0);
         let (x, height, bar_width) =
-            (format_px(x), format_px(height), format_fixed(width * 0.86, 2));
+            (format_px(x), format_px(height), format_fixed(width * BAR_WIDTH_FRACTION, 2));
         path.push_str(&format!("M{x} 100v-{height}h{bar_width}v{height}z"));
     }
     path

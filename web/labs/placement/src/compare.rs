@@ -1,6 +1,8 @@
-//! The table that compares all placement strategies on the same keys, measured in a worker.
+//! The table that compares placement strategies on the same keys, measured in a Web Worker.
 //!
 //! Each row is a *placement*: one `place` statement of the scenario, with its name and strategy.
+//! The worker first assigns the keys to nodes under every placement. It then measures the
+//! placements one by one, trying out membership changes to count the keys that move.
 
 use leptos::prelude::*;
 
@@ -16,11 +18,13 @@ use shardlab_worker::{Attachments, Worker};
 /// Heading and tooltip of the column measured in wall-clock time.
 const LOOKUP_COLUMN: (&str, &str) =
     ("lookup", "wall-clock time to look up a key's node, measured in this browser");
+/// Node count for "Compare all strategies" if the scenario has no placement to take it from.
+const DEFAULT_NODE_COUNT: usize = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Column {
     Name,
-    /// An index into `Row::values`.
+    /// An index into `Row::values` (the sort keys) and `Row::cells` (their formatted text).
     Metric(usize),
 }
 
@@ -30,11 +34,12 @@ struct SortOrder {
     descending: bool,
 }
 
-#[derive(Clone, Copy)]
 /// The reactive state of the table. `player` holds the scenario text and the playback position.
+#[derive(Clone, Copy)]
 struct Comparison {
     player: Player,
     rows: RwSignal<Vec<Row>>,
+    /// The number of rows to expect; 0 while the worker is still assigning keys.
     placement_count: RwSignal<u32>,
     /// Percentage of keys placed.
     percent_placed: RwSignal<u32>,
@@ -151,17 +156,16 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
-                        // `precomputes_placement` (keys are placed before the run) marks `place` clusters.
+                        // Only the clusters of `place` statements have `precomputes_placement`.
                         let placements = session.scenario().key_holding_clusters().filter(|spec| spec.lab_spec.lab().precomputes_placement);
                         placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
                     });
                     // Rewrite the scenario to have one `place` statement per strategy.
-                    player.apply_edit(&Edit::Clusters { keyword: "place", declarations: place_arguments_per_strategy(nodes.unwrap_or(10)) });
+                    player.apply_edit(&Edit::Clusters { keyword: "place", declarations: place_arguments_per_strategy(nodes.unwrap_or(DEFAULT_NODE_COUNT)) });
                 } />
             </div>
             <Show when=move || table.worker.is_running()>
-                // The first half of the bar is initial placement, the second the trial membership
-                // changes.
+                // The first half of the bar is key assignment, the second the rows measured.
                 <progress aria-label="Strategies measured" max="200"
                     prop:value=move || {
                         let (done, total) = (table.rows.with(Vec::len), table.placement_count.get().max(1));

@@ -7,6 +7,8 @@
 //! area that holds the diagrams. Lengths are in pixels, and node shares in parts per million.
 //! A *token* (an element of `placement.points`) is a position on the hash ring that a node owns.
 //! A *flow* is the set of keys that moved from one node to another.
+//! A *slot* is one of a fixed number of hash buckets, each assigned to a node. `cluster` is the
+//! placement's index among the scenario's clusters.
 
 use leptos::either::{Either, EitherOf4};
 use leptos::prelude::*;
@@ -25,7 +27,16 @@ use shardlab_ui::player::session::NodeId;
 /// Above this count, keys are drawn as a density plot.
 const MAX_KEY_DOTS: usize = 500;
 const MAX_FLOW_LABELS: usize = 5;
+/// The number of paths, and so of hues, into which a crowded ring's arcs are merged. The other
+/// diagrams use the whole palette of `ring::HUES`.
 const MERGED_RING_HUES: usize = 8;
+/// Above this many slices, arcs are styled as dense unless the ring is zoomed in.
+const DENSE_SLICE_COUNT: usize = 300;
+/// Above this many tokens, their tick marks are drawn only if the ring is zoomed in.
+const MAX_TOKEN_TICKS: usize = 400;
+const MAX_SAMPLED_KEYS: usize = 200_000;
+/// In a slot map, the owner index of a slot that belongs to no listed node. It is not drawn.
+const NO_OWNER: usize = usize::MAX;
 const MAX_FLOWS: usize = 60;
 const MAX_TOKEN_LABELS: usize = 60;
 /// Approximate width of one character in a range's start key and in a node's name.
@@ -89,7 +100,8 @@ fn ring_diagram(
     let mut arcs = vec![String::new(); path_count];
     let mut start = slices.first().map_or(0.0, |slice| slice.start);
     for slice in &slices {
-        // With many nodes, skip slices until they add up to a pixel; the last one covers all.
+        // With many nodes, skip slices until they add up to a pixel, then draw them as one sector
+        // in the hue of the last.
         if merge_by_hue && (0.0..1.0).contains(&((slice.end - start) * radius)) {
             continue;
         }
@@ -103,7 +115,7 @@ fn ring_diagram(
             slice.end,
         );
     }
-    let has_dense_arcs = slices.len() > 300 && geometry.zoom < 4.0;
+    let has_dense_arcs = slices.len() > DENSE_SLICE_COUNT && geometry.zoom < 4.0;
     let show_density = placement.keys as usize > MAX_KEY_DOTS;
     let sample_count =
         if show_density { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
@@ -111,16 +123,17 @@ fn ring_diagram(
     let dots = if !stage_state.is_thumbnail && (!show_density || geometry.zoom > 1.0) {
         stage_state
             .player
-            .read(|session| view_model::sample_keys(session, cluster, sample_count.min(200_000)))
+            .read(|session| view_model::sample_keys(session, cluster, sample_count.min(MAX_SAMPLED_KEYS)))
     } else {
         Vec::new()
     };
     // One path per hue for unmoved keys, then one per hue for moved keys.
     let mut dot_paths = vec![String::new(); 2 * ring::HUES];
     for dot in &dots {
-        let point = geometry.ring_point(dot.position, band_width / 2.0 + 9.0);
+        let point = geometry.ring_point(dot.position, /* inset */ band_width / 2.0 + 9.0);
         if geometry.contains(point) {
             let path_offset = if dot.node == dot.previous_node { 0 } else { ring::HUES };
+            // A line of length zero (`h0`) is drawn as a dot.
             dot_paths[path_offset + dot.node.0 as usize % ring::HUES] +=
                 &format!("M{} {}h0", format_px(point.x), format_px(point.y));
         }
@@ -139,13 +152,13 @@ fn ring_diagram(
         })}
         <g clip-path=zoomed.then_some(clip_url)
             on:pointermove=move |event: PointerEvent| if !stage_state.is_thumbnail {
-                track_pinch(stage_state, center, &event, true);
+                track_pinch(stage_state, center, &event, /* is_pressed */ true);
                 super::key::select_nearest(stage_state, cluster, center, &event);
             }
-            on:pointerdown=move |event: PointerEvent| track_pinch(stage_state, center, &event, true)
-            on:pointerup=move |event: PointerEvent| track_pinch(stage_state, center, &event, false)
-            on:pointercancel=move |event: PointerEvent| track_pinch(stage_state, center, &event, false)
-            on:pointerleave=move |event: PointerEvent| track_pinch(stage_state, center, &event, false)
+            on:pointerdown=move |event: PointerEvent| track_pinch(stage_state, center, &event, /* is_pressed */ true)
+            on:pointerup=move |event: PointerEvent| track_pinch(stage_state, center, &event, /* is_pressed */ false)
+            on:pointercancel=move |event: PointerEvent| track_pinch(stage_state, center, &event, /* is_pressed */ false)
+            on:pointerleave=move |event: PointerEvent| track_pinch(stage_state, center, &event, /* is_pressed */ false)
             on:wheel=move |event: WheelEvent| if !stage_state.is_thumbnail { zoom_on_wheel(stage_state, center, &event) }
         >
             // A zoomed ring fills its frame, so a pinch may start anywhere in it.
@@ -170,7 +183,7 @@ fn ring_diagram(
                     )
                 })
                 .collect_view()}
-            {(positions.len() <= 400 || geometry.zoom > 3.0).then(|| view! {
+            {(positions.len() <= MAX_TOKEN_TICKS || geometry.zoom > 3.0).then(|| view! {
                 <path class="arc-ticks" d=ring::ticks_path(&positions, center, inner_radius - 2.0, radius + band_width / 2.0 + 2.0)></path>
             })}
             {(show_density && !zoomed).then(|| view! {
@@ -181,7 +194,8 @@ fn ring_diagram(
                 .enumerate()
                 .filter(|(_, path)| !path.is_empty())
                 .map(|(path_index, path)| {
-                    let class = match (path_index >= ring::HUES, radius < 80.0) {
+                    let (has_moved, is_small_ring) = (path_index >= ring::HUES, radius < 80.0);
+                    let class = match (has_moved, is_small_ring) {
                         (true, false) => "placement-dots moved",
                         (false, false) => "placement-dots",
                         (true, true) => "placement-dots moved fine",
@@ -293,7 +307,7 @@ fn key_flows(
             let title = format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
             Some(view! {
                 <g class="placement-stream" data-role="placement-stream" data-count=*count>
-                    <path class="stream-track" d=chord.curved_path(center, 0.16) stroke-width=format_px(width)><title>{title}</title></path>
+                    <path class="stream-track" d=chord.curved_path(center, /* bend */ 0.16) stroke-width=format_px(width)><title>{title}</title></path>
                     {(geometry.has_labels && !too_many_to_label && rank < MAX_FLOW_LABELS && ring_radius > 90.0 && clears_nodes())
                         .then(|| svg_label("placement-count", middle.x, middle.y + 4.0, unit::count(f64::from(*count))))}
                 </g>
@@ -302,6 +316,7 @@ fn key_flows(
         .collect_view()
 }
 
+/// Draws every `stride`-th slot as a grid cell in its owner's hue.
 fn slot_map(
     stage_state: StageState,
     placement: &AnalysisView,
@@ -314,7 +329,7 @@ fn slot_map(
         .slot_owners
         .iter()
         .step_by(stride.max(1))
-        .map(|node| index_of(placement, *node).unwrap_or(usize::MAX))
+        .map(|node| index_of(placement, *node).unwrap_or(NO_OWNER))
         .collect();
     let caption = if stride > 1 {
         format!(
@@ -397,7 +412,7 @@ fn range_bars(
         let start = if range.start.is_empty() { "–" } else { &range.start };
         let title =
             format!("from {start}: {} keys on {name}", unit::with_commas(u64::from(range.keys)));
-        let path = rects_path(&[*bar], |_| true);
+        let path = rects_path(&[*bar], /* include */ |_| true);
         let (count, max_chars) = (start.chars().count(), (bar.width / KEY_CHAR_WIDTH) as usize);
         let tail: String =
             start.chars().skip(count.saturating_sub(max_chars.saturating_sub(1))).collect();

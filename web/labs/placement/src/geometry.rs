@@ -40,6 +40,7 @@ pub struct Geometry {
     pub node_bounds: Vec<Rect>,
     /// The y coordinate on which node bars stand.
     pub baseline: f64,
+    /// The panel has room for labels on nodes and partitions, its title and its metrics.
     pub has_labels: bool,
     /// The panel is too small for labels; only its title and one metric fit.
     pub compact: bool,

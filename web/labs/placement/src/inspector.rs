@@ -88,10 +88,11 @@ pub fn PlacementNodePanel(
         let Some(NodeDetails { placement_name, node, .. }) = details.get() else {
             return Vec::new();
         };
-        let mut list = vec![action("Remove", "leave", format!("leave {}", node.name))];
+        let icon = "leave";
+        let mut list = vec![action("Remove", icon, format!("leave {}", node.name))];
         if has_multiple_placements.get() && !placement_name.is_empty() {
             let text = format!("Remove from cluster “{placement_name}” only");
-            list.push(action(&text, "leave", format!("leave {placement_name}.{}", node.name)));
+            list.push(action(&text, icon, format!("leave {placement_name}.{}", node.name)));
         }
         list
     });

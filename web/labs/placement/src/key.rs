@@ -16,7 +16,13 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::KeyLookupView;
 use shardlab_ui::views::display::short_name;
 
+/// Keys sampled to find the one nearest to the pointer: per unit of zoom, and at most.
+const HOVER_SAMPLES_PER_ZOOM: f64 = 500.0;
 const MAX_HOVER_SAMPLES: usize = 20_000;
+/// Distance from the left edge of a slot's cell to the key's marker.
+const SLOT_MARKER_INSET_PX: f64 = 3.0;
+/// Distance from the top of the diagram to the key's caption.
+const CAPTION_OFFSET_PX: f64 = 52.0;
 /// The number of positions on a ring: 2^64.
 pub(super) const HASH_SPACE_SIZE: f64 = (1_u128 << 64) as f64;
 
@@ -46,21 +52,23 @@ pub(super) fn highlight(
     // `position` is a ring position, a slot or a range index, depending on the diagram.
     let key_point = match &geometry.diagram {
         DiagramKind::Ring(_) => Some(geometry.ring_point(location.position, /* inset */ 0.0)),
-        // The grid has one cell for every `stride` slots.
+        // Keys hash to a fixed number of slots. The grid has one cell for every `stride` slots.
         DiagramKind::SlotMap { frame, columns, stride } => {
             let cell_index = location.position as usize / stride;
             let rows = placement.slot_owners.len().div_ceil(*stride).div_ceil(*columns).max(1);
             Some(Point::new(
-                frame.x + (cell_index % columns) as f64 * frame.width / *columns as f64 + 3.0,
+                frame.x + (cell_index % columns) as f64 * frame.width / *columns as f64 + SLOT_MARKER_INSET_PX,
                 frame.y + ((cell_index / columns) as f64 + 0.5) * frame.height / rows as f64,
             ))
         }
         DiagramKind::Ranges(bars) => bars.get(location.position as usize).map(|bar| bar.center()),
+        // A bar chart of the nodes has no place for an individual key.
         DiagramKind::Bars => None,
     };
     let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
     let outline = |class: &'static str, frame: Rect| {
         let padding = 4.0;
+        // On a ring, the oversized corner radius turns the outline into a circle.
         let corner_radius = if is_ring { frame.width } else { 3.0 };
         view! {
             <rect class=class x=format_px(frame.x - padding) y=format_px(frame.y - padding)
@@ -86,7 +94,7 @@ pub(super) fn highlight(
                 view! { <path class="key-path" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
             })}
             {key_point.map(|at| view! { <path class="key-position" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(at.x), format_px(at.y - 5.0))></path> })}
-            {geometry.has_labels.then(|| svg_label("key-label", center, geometry.frame.y + 52.0, super::truncate_to_width(caption, geometry.frame.width)))}
+            {geometry.has_labels.then(|| svg_label("key-label", center, geometry.frame.y + CAPTION_OFFSET_PX, super::truncate_to_width(caption, geometry.frame.width)))}
         </g>
     })
 }
@@ -104,7 +112,7 @@ pub(super) fn select_nearest(
     let ring_zoom = stage_state.ring_zoom.get_untracked();
     let ring_fraction = placement_layout::circle_fraction(at, center);
     let position = (ring_fraction * HASH_SPACE_SIZE) as u64;
-    let sample_count = (500.0 * ring_zoom.zoom) as usize;
+    let sample_count = (HOVER_SAMPLES_PER_ZOOM * ring_zoom.zoom) as usize;
     let samples = player.read(|session| {
         view_model::sample_keys(session, cluster, sample_count.min(MAX_HOVER_SAMPLES))
     });

@@ -148,6 +148,7 @@ mod tests {
             node: NodeId(node),
             previous_node: NodeId(node),
         };
+        // Each pair is a key's hash position and its node.
         let keys: Vec<SampledKey> =
             [(1, 0), (2, 0), (3, 1), (4, 2)].into_iter().map(sample).collect();
         let press = |from, pressed| next_index(&keys, Some(from), pressed);

@@ -1,9 +1,9 @@
 //! Views of the placement lab: one diagram per strategy, with moved keys and cost metrics.
 //!
-//! A *placement* (`AnalysisView`) is a cluster that assigns keys to nodes by one strategy, without
-//! simulating them. The *stage* is the page's drawing area, in which each placement has a frame.
-//! A *compact* frame has room for only the placement's name and one metric. The `Player` holds the
-//! running scenario and its playback position.
+//! A *placement* (`AnalysisView`) is a cluster that only computes which node owns each key under
+//! one strategy; its nodes are not simulated. The *stage* is the page's drawing area, in which each
+//! placement has a frame. A *compact* frame has only two labels, the name and the share of keys
+//! moved. The `Player` holds the running scenario and its playback position.
 
 pub mod compare;
 pub mod diagram;
@@ -36,6 +36,7 @@ use shardlab_ui::views::chart::Chart;
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<placement::Process>,
     stage,
+    // The toolbar wraps to two rows on a narrow stage.
     footer_height: |width| if width < 560.0 { TOOLBAR_HEIGHT * 2.0 } else { TOOLBAR_HEIGHT },
     result_panels: &[
         Panel {
@@ -61,6 +62,7 @@ pub const UI: LabUi = LabUi {
         view! { <SortedLoad player=player /><moves::FinalMoves player=player /> }.into_any()
     },
     supports_key_lookup: true,
+    // Offered to the user when the scenario declares no placement.
     starter_declaration: "place a: jump, 10 nodes",
     ..LabUi::DEFAULT
 };
@@ -72,6 +74,7 @@ fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
         // fingerprint (a cheap hash of its state) changes.
         let fingerprints = player.watch(view_model::fingerprints);
         player.watch_text(move |session| {
+            // Reading `fingerprints` only subscribes this memo to their changes.
             let placements = fingerprints.with(|_| view_model::analyses(session));
             placements
                 .into_iter()
@@ -128,7 +131,8 @@ fn stage(context: StageContext) -> StageLayers {
     }
 }
 
-/// Above either limit, a placement's nodes are drawn together instead of as individual elements.
+/// A placement's nodes are drawn together instead of as individual elements if they exceed this
+/// limit, or the placement's equal share of `MAX_NODES_PER_STAGE`.
 const MAX_NODES_PER_PLACEMENT: usize = 128;
 const MAX_NODES_PER_STAGE: usize = 256;
 
@@ -146,7 +150,7 @@ pub struct StageState {
     pub ring_zoom: RwSignal<RingZoom>,
     /// Active touches on a ring, for pinch zoom.
     pub touches: RwSignal<Vec<Touch>>,
-    /// Whether the stage is a thumbnail.
+    /// Whether the stage is a small preview, without a toolbar or key navigation.
     pub is_thumbnail: bool,
 }
 
@@ -239,6 +243,7 @@ pub fn PlacementDiagram(
     let shows_diagram = derive_from_layout(layout, |_, geometry| {
         !geometry.compact || geometry.frame.height >= MIN_DIAGRAM_HEIGHT
     });
+    // Key navigation lets the user step through the placed data keys.
     let has_key_navigation = derive_from_layout(layout, move |placement, _| {
         !stage_state.is_thumbnail && placement.keys > 0
     });
@@ -296,6 +301,7 @@ fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<>
             subtitle += &format!(" · {} {noun}", unit::with_commas(count as u64));
         }
     };
+    // Depending on the strategy, there are ring tokens (virtual nodes), fixed slots or key ranges.
     append_count(placement.points.len(), "tokens");
     append_count(placement.slot_owners.len(), "slots");
     append_count(placement.ranges.len(), "ranges");

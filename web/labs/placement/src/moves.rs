@@ -26,6 +26,7 @@ pub fn FinalMoves(player: Player) -> impl IntoView {
 #[component]
 pub fn Moves(player: Player) -> impl IntoView {
     // Recompute only when the scenario text or a placement changes, not on every event.
+    // `placements.with` ignores the value; it only subscribes to changes.
     let placements = super::placements(player);
     let current_matrices = to_matrices(
         player.watch_text(move |session| placements.with(|_| view_model::moves(session))),

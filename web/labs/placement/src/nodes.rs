@@ -2,8 +2,8 @@
 //!
 //! An `AnalysisView` describes how one placement strategy distributes keys over nodes. The *stage*
 //! is the area of the page that holds the diagrams. The `player` holds the running scenario and the
-//! selection. `derive_from_layout` computes a memo, and `redraw` a view, from the current
-//! `AnalysisView` and its `Geometry`.
+//! selection. `derive_from_layout` makes a memo of a value computed from the current `AnalysisView`
+//! and its `Geometry` (where each node is drawn). `redraw` does the same for a piece of SVG.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -104,6 +104,7 @@ fn NodeMark(
     if is_thumbnail {
         return Either::Left(view! { <g class=class style=("--hue", hue)>{shape}</g> });
     }
+    // A selected node encodes as its qualified name.
     let encoded_selection = move || appearance.with(NodeAppearance::selection).encode();
     let select_node = move |extend_selection| {
         player.toggle_selection(
@@ -125,7 +126,7 @@ fn NodeMark(
             select_node(event.shift_key());
         }
     };
-    // Dragging the node off the diagram runs a `leave` statement.
+    // Dropping the node outside the diagram adds a `leave` statement to the scenario.
     let removes_node = true;
     Either::Right(view! {
         <g
@@ -148,7 +149,8 @@ fn NodeMark(
     })
 }
 
-/// The bars of all nodes, merged into one path per hue.
+/// The bars that represent the nodes, merged into one SVG path per hue. Node IDs cycle through a
+/// palette of `ring::HUES` colors.
 fn merged_bars(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let hue_of = |index: usize| placement.nodes[index].node.0 as usize % ring::HUES;
     paths_by_hue("placement-bar", &|hue| {
@@ -178,7 +180,8 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
     });
     let outline = redraw(layout, move |_, geometry| {
         let bar = *geometry.node_bounds.get(selected.get()?)?;
-        Some(view! { <path class="load-selection" d=rects_path(&[bar], |_| true)></path> })
+        let include_all = |_: usize| true;
+        Some(view! { <path class="load-selection" d=rects_path(&[bar], include_all)></path> })
     });
     let select_node = move |index: Option<usize>, extend_selection| {
         if let Some(name) = names.with_untracked(|names| names.get(index?).cloned()) {
@@ -192,7 +195,7 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
                 (&layout.as_ref()?.geometry.node_bounds, pointer_position(&event)?);
             let distances =
                 node_bounds.iter().map(|bounds| bounds.center().distance(pointer)).enumerate();
-            distances.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(index, _)| index)
+            distances.min_by(|(_, a), (_, b)| a.total_cmp(b)).map(|(index, _)| index)
         });
         select_node(nearest, event.shift_key());
     };

@@ -12,12 +12,14 @@ use shardlab_layout::placement_analysis::RingZoom;
 use shardlab_ui::player::session::Edit;
 use shardlab_ui::widgets::button::Button;
 
+/// The vnode counts that the slider offers.
 const VNODE_STOPS: [u32; 11] = [1, 2, 5, 10, 20, 50, 100, 150, 200, 500, 1000];
 
 #[component]
 pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let player = stage_state.player;
     let drag_controller = stage_state.drag_controller;
+    // `None` asks for a name that is unused in all clusters.
     let new_node_name = player.watch_text(|session| session.next_node_name(None));
     // `points` are ring tokens.
     let has_rings = Memo::new(move |_| {
@@ -26,6 +28,8 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     });
     let vnodes = player.watch_text(|session| session.option_value("place", "vnodes"));
     let join_statement = move || format!("join {}", new_node_name.get_untracked());
+    // The button adds a node when clicked or dragged onto a diagram. The click event that ends a
+    // drag is ignored (`take_just_dragged`). The drag ghost also serves drags that remove a node.
     let removes_node = false;
     view! {
         <div class="placement-toolbar" role="group" aria-label="Controls for all placements">

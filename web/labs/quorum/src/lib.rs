@@ -26,6 +26,7 @@ pub const UI: LabUi = LabUi {
     stage_label: Some("Ring"),
     legend: &LEGEND,
     time_series: &cluster::TIME_SERIES_METRICS,
+    // Trace events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &[
         "coordinated",
         "crash",
@@ -97,6 +98,8 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
     }
 }
 
+/// A node without a `preference_rank` is a fallback: it is not one of the key's replicas, but may
+/// hold hints for them. Concurrent values (siblings) are separated by `|`.
 fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     let rank = replica
         .preference_rank

@@ -38,12 +38,13 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
     let hint_lines = Memo::new(move |_| {
         layout.with(|layout| {
             let line = |(hint, tooltip): (HintView, String)| {
-                // A mark is the circle that represents a node: its center and radius.
+                // Each node is drawn as a circle, given as (center, radius).
                 let (from, from_radius) = *layout.node_circles.get(&hint.holder.0)?;
                 let (to, to_radius) = *layout.node_circles.get(&hint.target.0)?;
-                let path = Chord::between(from, from_radius, to, to_radius, 0.0);
+                let path = Chord::between(from, from_radius, to, to_radius, /* right_offset */ 0.0);
                 // A negative bend curves the line toward the ring's center.
                 let path = path.curved_path(layout.geometry.center, -0.3);
+                // The label sits near the holder, pulled inward to follow the curve.
                 let label_position = from.lerp(to, 0.3).lerp(layout.geometry.center, 0.15);
                 Some(HintLine { path, label_position, count: hint.count, tooltip })
             };
@@ -58,6 +59,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
         // `watch_text` reruns on scenario edits; this also follows playback, at a limited rate.
         player.coarse_revision.track();
         let key_state = view_model::key_replicas(session, cluster, &key)?;
+        // A copy without a rank is on a node outside the key's preference list.
         let replicas = key_state.copies.iter().filter(|replica| replica.preference_rank.is_some());
         Some((key, key_state.position, replicas.map(|replica| replica.node.0).collect::<Vec<_>>()))
     });
@@ -68,8 +70,9 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
                 layout.geometry.center.polar(ring_angle(position), layout.geometry.radius);
             let line = |(rank, node): (usize, u32)| {
                 let (node_center, radius) = *layout.node_circles.get(&node)?;
-                let path = Chord::between(key_position, 4.0, node_center, radius, 0.0)
-                    .curved_path(layout.geometry.center, 0.2);
+                let (key_radius, right_offset, outward_bend) = (4.0, 0.0, 0.2);
+                let path = Chord::between(key_position, key_radius, node_center, radius, right_offset)
+                    .curved_path(layout.geometry.center, outward_bend);
                 let label = key_position.lerp(node_center, 0.5).lerp(layout.geometry.center, 0.12);
                 Some((path, label, rank))
             };

@@ -100,7 +100,8 @@ pub struct ReplicaAppearance {
 }
 
 /// A removed replica may never learn of its removal, so `removed` is judged by the configuration
-/// that `membership_source` holds. It is false if there is no source.
+/// of `membership_source`, the replica that the caller treats as authoritative. Without such a
+/// replica, `removed` is false.
 #[must_use]
 pub fn appearance(
     node: &NodeSnapshot,

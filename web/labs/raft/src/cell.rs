@@ -1,4 +1,4 @@
-//! Display data for the log grid.
+//! Display data for the Raft log grid, which has a row per replica and a cell per log entry.
 
 use shardlab_lab_raft::view_model::{EntryKind, LogEntryView, ReplicaView};
 
@@ -94,7 +94,8 @@ mod tests {
         let replicas = view_model::replicas(&session);
         let leader =
             replicas.iter().find(|replica| replica.is_leader()).expect("a leader is elected");
-        let row = replica_log(&replicas[0], Some(leader), 1);
+        let first_index = 1;
+        let row = replica_log(&replicas[0], Some(leader), first_index);
         assert_eq!(row.cells.len() as u64, replicas[0].last_index);
         let last = row.cells.last().expect("the log is not empty");
         assert!(last.description.contains("put x 1"), "{}", last.description);

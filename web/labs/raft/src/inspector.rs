@@ -42,6 +42,7 @@ fn actions(
         if !replica.is_leader() && replica.membership == MembershipStatus::Voter {
             list.push(action("Start election", "next", format!("campaign {name}")));
             if has_leader {
+                // A node name may be qualified by its cluster, as in `a.n1`.
                 let statement = match name.split_once('.') {
                     Some((cluster, short_name)) => {
                         format!("{cluster}: transfer leader to {short_name}")

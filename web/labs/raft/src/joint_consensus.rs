@@ -10,6 +10,8 @@ use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::NodeId;
 
+const MIN_Y_RADIUS_FOR_LEGEND_PX: f64 = 70.0;
+
 #[component]
 pub fn JointConsensus(
     player: Player,
@@ -28,10 +30,13 @@ pub fn JointConsensus(
         let Some((voters, outgoing)) = voter_sets.get() else { return String::new() };
         let voter_ids: Vec<NodeId> = if is_old_config { outgoing } else { voters };
         layout.with(|layout| {
+            // `storage_ids` lists the cluster's replicas in drawing order.
             let is_voter: Vec<bool> =
                 layout.storage_ids.iter().map(|id| voter_ids.contains(&NodeId(*id))).collect();
             let geometry = &layout.geometry;
-            // Replicas lie on an ellipse, whose x and y radii are `radius` and `band_width`.
+            // Replicas lie on an ellipse. The geometry type is shared with the hash ring drawing:
+            // here `radius` is the x radius and `band_width` the y radius. The outlines run inside
+            // the replicas, at different pixel distances so that both stay visible.
             let inset = geometry.node_radius + if is_old_config { 19.0 } else { 11.0 };
             membership_path(
                 geometry.center,
@@ -47,7 +52,7 @@ pub fn JointConsensus(
             <g class="outlines" data-role="joint">
                 <path class="voters-new" d=move || outline_path(false)></path>
                 <path class="voters-old" d=move || outline_path(true)></path>
-                <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.band_width > 70.0)>
+                <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.band_width > MIN_Y_RADIUS_FOR_LEGEND_PX)>
                     <text class="outline-label" x=x y=move || y(-6.0) text-anchor="middle">"old voters ╌╌"</text>
                     <text class="outline-label" x=x y=move || y(10.0) text-anchor="middle">"new voters ──"</text>
                 </Show>

@@ -38,8 +38,10 @@ pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<raft::Process>,
     stage,
     legend: &LEGEND,
+    // The names of the metrics that can be plotted over time.
     time_series: &["latency", "throughput", "failed", "committed", "log", "elections"],
     inspector_panels: &[Panel {
+        // A panel's `name` is its key in the browser's local storage and is not displayed.
         name: "ask",
         title: "Send an operation",
         initially_open: true,
@@ -57,6 +59,7 @@ pub const UI: LabUi = LabUi {
     },
     timeline_lane: Some(TimelineLane {
         title: "Terms",
+        // `scale` maps time to the timeline, and `end` is the time simulated so far.
         view: |player, cluster, scale, end| {
             view! { <terms::TermLane player=player cluster=cluster scale=scale end=end /> }
                 .into_any()
@@ -84,11 +87,12 @@ pub const UI: LabUi = LabUi {
     node_details: inspector::node_details,
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
+    // Offered as a first line when the scenario declares no cluster.
     starter_declaration: "raft 5 nodes",
     ..LabUi::DEFAULT
 };
 
-/// Labels are abbreviated below this width.
+/// Labels are abbreviated in frames narrower than this. All widths are in pixels.
 const NARROW_WIDTH: f64 = 300.0;
 /// Below this width, the status line omits the leader's term.
 const MIN_WIDTH_FOR_TERM: f64 = 200.0;
@@ -103,6 +107,7 @@ const LEGEND: [(MessageClass, &str); 6] = [
     (MessageClass::Heartbeat, "heartbeat"),
 ];
 
+/// The replicas of all clusters. The memo is created once and shared by all callers.
 fn replicas(player: Player) -> Memo<Vec<ReplicaView>> {
     player.shared_memo(|player| player.watch(view_model::replicas))
 }
@@ -111,6 +116,7 @@ fn stage(context: StageContext) -> StageLayers {
     let StageContext { player, thumbnail: is_thumbnail, clusters, .. } = context;
     let clusters_with_logs = move || if is_thumbnail { Vec::new() } else { clusters.get() };
     StageLayers {
+        // Messages leave fading trails on a canvas behind each cluster.
         background: trail_canvases(context).into_any(),
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
@@ -149,7 +155,7 @@ pub fn GroupView(
         None => "raft".to_owned(),
     });
     let is_compact = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
-    // The (x, y) of the drawing's top center. Unless compact, the title sits above a status line.
+    // The (x, y) of the drawing's top center. A short frame has no status line under the title.
     let title_anchor =
         Memo::new(move |_| layout.with(|layout| (layout.geometry.center.x, layout.geometry.top)));
     let title_y =
@@ -211,8 +217,8 @@ fn status_line(replicas: &[ReplicaView], cluster: usize, width: f64) -> String {
     format!("{text} · {committed} committed")
 }
 
-/// The replica whose configuration is shown: the newest leader, else the one with the highest term
-/// and longest log. Replicas that are down have no role and are skipped.
+/// The replica whose view of the group's membership is shown: the newest leader, else the one with
+/// the highest term and longest log. Replicas that are down have no role and are skipped.
 #[must_use]
 pub fn leader_or_most_recent_replica(
     replicas: &[ReplicaView],

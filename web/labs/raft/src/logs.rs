@@ -23,7 +23,7 @@ use shardlab_ui::widgets::button::Button;
 /// Longer logs show only their end.
 const MAX_COLUMNS: u64 = 32;
 
-/// Columns shown past the end of the leader's log.
+/// At most this many columns are shown past the end of the leader's log.
 const MAX_TAIL_COLUMNS: u64 = 12;
 const MIN_WIDTH_FOR_ADD_BUTTON: f64 = 150.0;
 // Horizontal sizes, in pixels.
@@ -71,6 +71,7 @@ pub fn Logs(
             let min_snapshot = members().map(|replica| replica.snapshot_index).min().unwrap_or(0);
             let longest_log_end = members().map(|replica| replica.last_index).max().unwrap_or(0);
             // A long divergent tail must not push the shared entries out of view.
+            // Without a leader, the replica with the highest term and longest log stands in.
             let leader_last = leader_or_most_recent_replica(replicas, cluster)
                 .map_or(longest_log_end, |replica| replica.last_index);
             let (first_index, last_index) = log_window(
@@ -81,12 +82,13 @@ pub fn Logs(
             LogWindow { first_index, last_index, longest_log_end }
         })
     });
+    // The cell that was last hovered or focused.
     let hovered = RwSignal::new(None::<CellPosition>);
     let hovered_description = Memo::new(move |_| {
         let CellPosition { node_id: id, index } = hovered.get()?;
         replicas(player).with(|replicas| {
             let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-            let row = replica_log(replica, leader_or_most_recent_replica(replicas, cluster), index);
+            let row = replica_log(replica, leader_or_most_recent_replica(replicas, cluster), /* first_index */ index);
             let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
             Some(format!("{}: {}", replica.name, cell.description))
         })
@@ -152,6 +154,7 @@ pub fn Logs(
     };
     let add_node = move |()| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
+        // Adds the command to the scenario's text, at the current playback time.
         player.inject_statement(&format!("join {name}"));
     };
     view! {
@@ -208,6 +211,7 @@ pub fn Logs(
 }
 
 fn legend() -> impl IntoView {
+    // The CSS classes of each sample, and its caption.
     const LEGEND: [(&str, &str); 5] = [
         ("cell committed applied", "applied"),
         ("cell committed", "committed"),

@@ -3,7 +3,8 @@
 //!
 //! `Player` holds the playback state, and its `snapshot` is the simulation at the displayed time.
 //! `layout.storage_ids` lists the replicas in the order of `layout.geometry.nodes`. A `Gauge` shows
-//! the node's utilization and queue length.
+//! the node's utilization and queue length. A `Badge` shows the symbol of its state or, failing
+//! that, `!` for an active fault. A thumbnail is a small, non-interactive preview.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -53,6 +54,7 @@ pub fn ReplicaMark(
                 let replica_appearance = appearance(
                     node,
                     replica,
+                    // A removed replica may not know it, so membership is read from this one.
                     leader_or_most_recent_replica(replicas, replica.cluster as usize),
                 );
                 let label = accessible_label(&replica_appearance, replica, name);
@@ -107,6 +109,7 @@ pub fn ReplicaMark(
         }
     };
     // Arcs show the remaining fraction of the election timeout or lease.
+    // An interval is a start and an end time; `render_time` is the simulated time being drawn.
     let remaining_fraction = move |interval_of: fn(&ReplicaAppearance) -> Option<(u64, u64)>| {
         let interval = display
             .with(|display| display.as_ref().and_then(|display| interval_of(&display.appearance)));

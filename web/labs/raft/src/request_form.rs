@@ -1,6 +1,7 @@
 //! A form that adds one client operation to the scenario at the current time.
 //!
-//! The `Player` runs the scenario. `inject_statement` adds a statement such as `c1: put x 1` to its text.
+//! The `Player` runs the scenario. Its `inject_statement` adds a statement such as `c1: put x 1` to
+//! the scenario's text, and `watch` memoizes a query of the simulation's current state.
 
 use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
@@ -39,8 +40,8 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     let read_mode = RwSignal::new(String::new());
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        // Quoting fails only on a double quote. The inputs' `pattern` keeps that out of the visible
-        // fields, and the operation does not use the hidden ones.
+        // Quoting fails only on a double quote, which the inputs' `pattern` rejects. A field that
+        // is hidden for this operation escapes that check, but is unused, so a default is harmless.
         let quote = |field: RwSignal<String>| {
             shardlab_ui::player::session::quote_if_needed(&field.get_untracked())
         };
@@ -59,7 +60,8 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             client.get_untracked()
         ));
     };
-    // `watch_text` reruns on scenario edits. Tracking `coarse_revision` also follows playback.
+    // `watch_text` reruns only when the scenario's text changes. `coarse_revision` changes a few
+    // times a second during playback, so tracking it keeps these current without a rerun per frame.
     let client_state = player.watch_text(move |session| {
         player.coarse_revision.track();
         view_model::client(session, &client.read())
@@ -76,13 +78,13 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
     view! {
         <form class="request-form" data-role="request-form" on:submit=submit>
-            <Select label="Client" role_name="request-client" options=clients value=client set_value=dropdown_client.write_only() />
-            <Select label="Operation" role_name="request-operation" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
+            <Select label="Client" data_role="request-client" options=clients value=client set_value=dropdown_client.write_only() />
+            <Select label="Operation" data_role="request-operation" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
             {field("Key", "request-key", key)}
             <Show when=move || verb_is_one_of(&["cas"])>{field("Expected value", "request-expected", expected)}</Show>
             <Show when=move || verb_is_one_of(&["put", "cas", "append"])>{field("Value", "request-value", value)}</Show>
             <Show when=move || verb_is_one_of(&["get"])>
-                <Select label="Read mode" role_name="request-read-mode" options=read_modes() value=read_mode set_value=read_mode.write_only() />
+                <Select label="Read mode" data_role="request-read-mode" options=read_modes() value=read_mode set_value=read_mode.write_only() />
             </Show>
             <button type="submit" class="button small main" data-role="request-send">"Send"</button>
         </form>
@@ -143,7 +145,7 @@ fn field(label: &'static str, data_role: &'static str, value: RwSignal<String>) 
 #[component]
 fn Select(
     label: &'static str,
-    role_name: &'static str,
+    data_role: &'static str,
     #[prop(into)] options: Signal<Vec<String>>,
     #[prop(into)] value: Signal<String>,
     set_value: WriteSignal<String>,
@@ -156,7 +158,7 @@ fn Select(
     view! {
         <label>
             {label}
-            <select class="field" data-role=role_name
+            <select class="field" data-role=data_role
                 on:change=move |event| set_value.set(event_target_value(&event))
                 on:keydown=|event| event.stop_propagation()
             >

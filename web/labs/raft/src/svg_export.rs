@@ -13,6 +13,8 @@ use shardlab_ui::export::overlay::{escaped_text, query_all};
 const EXPORTED_SELECTOR: &str =
     ".log-row > *, .log-legend, .log-legend > i, .logs-detail > span:not(.log-legend)";
 
+/// Returns SVG for the grids inside `stage`, the page's drawing area, relative to its top left
+/// corner.
 pub(super) fn logs_svg(stage: &Element) -> String {
     let origin = stage.get_bounding_client_rect();
     let mut svg = String::new();
@@ -29,7 +31,7 @@ pub(super) fn logs_svg(stage: &Element) -> String {
                 true => (rect.left().max(name_column_right), rect.right().min(viewport.right())),
                 false => (rect.left(), rect.right()),
             };
-            // Skip elements that are scrolled out of view or under the name column.
+            // Skip elements that are scrolled out of view or under the name column by over 1 px.
             let is_name_cell = element.class_list().contains("log-name");
             let hidden = in_row
                 && (rect.bottom() > viewport.bottom() + 1.0

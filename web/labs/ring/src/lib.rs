@@ -10,15 +10,16 @@ use shardlab_ui::views::matrix;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ring::Process>,
-    // The main drawing is the shared ring diagram; the empty closure adds nothing to it.
+    // `stage` is the main drawing: the shared ring diagram, here with an empty overlay.
     stage: |context| ring_layers(context, |_, _, _| ().into_any()),
     stage_label: Some("Ring"),
     legend: &LEGEND,
     charts: |player| view! { <Transfers player=player /> }.into_any(),
     time_series: &TIME_SERIES_METRICS,
-    // Event searches offered by the "run until" control.
+    // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["joined", "crash", "lost", "left", "suspected", "replaced"],
     supports_key_lookup: true,
+    // Suggested to the user as a starting point for a scenario.
     starter_declaration: "ring 4 nodes, 100 vnodes",
     ..LabUi::DEFAULT
 };

@@ -23,7 +23,7 @@ const MAX_ROWS: usize = 32;
 /// In SVG units.
 const CELL_WIDTH: usize = 10;
 const CELL_HEIGHT: usize = 12;
-/// Includes shade 0, for empty cells.
+/// The number of color shades, including shade 0 for empty cells.
 const SHADES: u32 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +102,7 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
 fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let map = player.watch(move |session| {
-        view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), None)
+        view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), /* zoom */ None)
     });
     let heat = Memo::new(move |_| {
         map.read().as_ref().map(|map| to_chart(map, metric.get())).unwrap_or_default()
@@ -252,6 +252,7 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let Some(busiest) = map.rows.iter().max_by_key(|row| row_value(row)) else {
         return String::new();
     };
+    // `overhead` is the CPU time that belongs to no key, and so to no cell.
     if max == 0.0 && metric == HeatMetric::Cpu && map.overhead.0 == 0 {
         return "This scenario has no CPU costs. Add a line such as \"node message 100us\" to set \
          one."

@@ -1,4 +1,7 @@
 //! Lists shard configurations, newest first, with their reasons and migrations.
+//!
+//! A configuration assigns shards to replica groups, and is numbered by its epoch. A scenario may
+//! run several stores side by side to compare their migration strategies.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::inspect::{MigrationView, ShardedStoreView};
@@ -90,7 +93,9 @@ fn migration_row(
     store_name: &str,
     migration: &MigrationView,
 ) -> impl IntoView + use<> {
-    let class = if labels::migration_commands(migration).is_empty() { "" } else { "waiting" };
+    // Only a running or paused migration has commands (pause, resume, cancel).
+    let is_unfinished = !labels::migration_commands(migration).is_empty();
+    let class = if is_unfinished { "waiting" } else { "" };
     let revert = migration
         .can_revert
         .then(|| (format!("move {} to {}", migration.shard, migration.from), "Revert"));

@@ -114,6 +114,8 @@ pub fn region(region: &RegionView) -> (String, String) {
     )
 }
 
+/// While *switching*, the source has stopped serving and the final chunk is outstanding. While
+/// *fetching*, the target already serves although keys are still arriving.
 fn phase(phase: MigrationPhase, percent: u64) -> String {
     match phase {
         MigrationPhase::Waiting => "pending".to_owned(),
@@ -125,7 +127,7 @@ fn phase(phase: MigrationPhase, percent: u64) -> String {
     }
 }
 
-/// The source or destination of a migrating shard, and the phase.
+/// A tile's short caption during a migration: `→ destination` or `← source`, and the phase.
 #[must_use]
 pub fn migration_hint(tile: &ShardTile) -> Option<String> {
     let arrow = if tile.role == ShardRole::HandedOff { '→' } else { '←' };
@@ -234,7 +236,8 @@ pub fn key_waits_summary(migration: &MigrationView) -> String {
     }
 }
 
-/// The longest time that a completed migration made a key unavailable, in microseconds.
+/// The longest time that a migration made a key unavailable, in microseconds. Counts only the
+/// migrations whose target has started serving.
 fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
     let moves = store.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
     let unavailability = moves.map(|migration| {
@@ -245,7 +248,7 @@ fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
 }
 
 /// Explains which store had the shortest unavailability. Returns `None` if all stores use the same
-/// strategy, or if one has not completed a migration yet.
+/// strategy, or if one has not yet handed a shard over to its target.
 #[must_use]
 pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
     let mut times: Vec<(u64, &ShardedStoreView)> = Vec::new();
@@ -301,7 +304,7 @@ mod tests {
                     load 400 keys, values 2kB\nat 1s move s0 to g2\nat 1500ms pause-move s0\n\
                     at 2s resume-move s0\nend 4s";
         let mut session = Session::open(LABS, text);
-        while !session.compute(10_000) {}
+        while !session.compute(/* max_events */ 10_000) {}
         let mut migration_at = |millis: u64| {
             session.seek(shardlab_ui::player::session::Time(millis * 1_000));
             let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
@@ -325,7 +328,7 @@ mod tests {
     fn describes_store_groups_and_machines() {
         let text = "shards a: 4 machines, 2 groups, 6 shards\nat 1s join g3\nend 2s";
         let mut session = Session::open(LABS, text);
-        while !session.compute(10_000) {}
+        while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
         let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
         assert_eq!(title(&store), "a: 6 shards on 3 groups, stop-copy migration");
@@ -334,6 +337,7 @@ mod tests {
         assert!(label.starts_with("Configuration 3: g3 is ready to receive shards"), "{label}");
         assert_eq!(store.configurations[0].moves.len(), 2);
         let tiles: usize = store.groups.iter().map(|it| it.tiles.len()).sum();
+        // The seven machines are the four declared ones and three controllers.
         assert_eq!((store.groups.len(), tiles, store.machines.len()), (3, 6, 7));
         assert!(group(&store.groups[0]).contains("led by"));
         assert!(machine(&store.machines[0]).contains("n1: "));
@@ -344,7 +348,7 @@ mod tests {
         let text = include_str!("../../../../static/scenarios/shards/region-locks.lab");
         let locks_at = |text: &str, millis: u64| {
             let mut session = Session::open(LABS, text);
-            while !session.compute(10_000) {}
+            while !session.compute(/* max_events */ 10_000) {}
             session.seek(shardlab_ui::player::session::Time(millis * 1_000));
             let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
             let group_locks = |group: &ShardGroupView| {
@@ -358,6 +362,7 @@ mod tests {
         // Before the lock, while it is held, after the split, after the move and after its release.
         let all = [800, 1_080, 1_250, 1_900, 2_400].map(|millis| locks_at(text, millis));
         assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
+        // This planted bug discards a region's locks when it splits.
         assert_eq!(locks_at(&format!("{text}bug split-loses-locks"), 1_250), "");
     }
 
@@ -365,7 +370,7 @@ mod tests {
     fn describes_region_key_ranges() {
         let text = "shards 3 machines, 2 groups, 1 region\nload 90 keys\nend 2s";
         let mut session = Session::open(LABS, text);
-        while !session.compute(10_000) {}
+        while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
         let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
         assert_eq!(title(&store), "1 region on 2 groups, stop-copy migration");

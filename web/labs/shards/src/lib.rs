@@ -1,8 +1,9 @@
 //! Views of the sharding lab: replica groups, machines and configuration history.
 //!
 //! A cluster is rendered as a *sheet*, an HTML panel, with one *tile* per shard of each group.
-//! Buttons act through `Player::inject_statement`, which adds a scenario statement at the current time.
-//! The `Player` controls playback of the simulation. With `is_thumbnail`, a sheet is drawn in a
+//! A *store* is one sharded cluster, and a *configuration* assigns its shards to groups. The
+//! `Player` controls playback of the simulation. Buttons act through `Player::inject_statement`,
+//! which adds a scenario statement at the current time. With `is_thumbnail`, a sheet is drawn in a
 //! compact form without controls.
 
 pub mod heat;
@@ -64,6 +65,7 @@ pub const UI: LabUi = LabUi {
     ],
     // "Run until" matches these terms against an event's kind instead of its text.
     run_until_event_kinds: &["leader", "candidate", "follower", "members"],
+    // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
     comparison: Some(&MIGRATION_METRICS),
     starter_declaration: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
@@ -73,7 +75,8 @@ pub const UI: LabUi = LabUi {
 /// The metrics shown when clusters are compared side by side.
 const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
-        // Each entry is a metric name and its label.
+        // Each entry is a metric name and its label. Shard downtime is the longest time that a
+        // migrating shard was unavailable; key downtime counts from a key's first blocked request.
         ("shard-downtime", "shard downtime"),
         ("key-downtime", "key downtime"),
         ("p99", "p99"),
@@ -81,6 +84,7 @@ const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
         ("shard-bytes", "copied"),
         ("wrong-shard-errors", "rejected"),
     ],
+    // Migrations can be compared even without client traffic.
     applies_without_workload: true,
     ..REQUEST_COMPARISON
 };
@@ -101,6 +105,7 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
     let machines = Memo::new(move |_| {
         store.read().as_ref().map(|store| store.machines.clone()).unwrap_or_default()
     });
+    // The page says "region" instead of "shard" under range sharding.
     let noun = Memo::new(move |_| store.read().as_ref().map_or("shard", labels::shard_noun));
     view! {
         <section class="sheet sharded" data-sheet="shards">
@@ -297,8 +302,8 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
         let group = if machine.is_controller { "controller".to_owned() } else { replica.group.clone() };
         view! { <span class="replica" class:is-leader=replica.is_leader>{group}{replica.is_leader.then(|| view! { <span class="visually-hidden">" leader"</span> })}</span> }
     });
-    // Draining moves all replicas off a machine. `is_drained` is `None` if the cluster does not
-    // support moving replicas, in which case there is no button.
+    // Draining moves all replicas off a machine. `is_marked_for_drain` is `None` if the cluster
+    // does not support moving replicas, in which case there is no button.
     let drain = machine.is_marked_for_drain.map(|is_drained| {
         let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
         let (command, accessible_label) = (format!("{command} {}", machine.name), format!("{label} {}", machine.name));

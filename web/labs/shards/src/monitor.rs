@@ -2,6 +2,8 @@
 //!
 //! `Player` controls the playback of a simulation. Its `watch` memoizes a query of the simulation,
 //! and `watch_text` one that depends only on the scenario text. Clusters are identified by index.
+//!
+//! A gauge's samples and threshold are raw integers; its `to_number` adds the unit for display.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE, alerts};
@@ -78,12 +80,12 @@ fn sparkline(samples: &[GaugeSample], gauge_index: usize) -> impl IntoView + use
     let max = samples.iter().map(|sample| sample.values[gauge_index]).max().unwrap_or(0);
     let height =
         |value: i64| (value as f64 * 100.0 / max.max(gauge.threshold).max(1) as f64) as u64;
-    let mut bars = [String::new(), String::new()];
+    // SVG paths of the bars, which are 0.9 wide and rise from the baseline at y = 100.
+    let (mut normal, mut alert) = (String::new(), String::new());
     for (second, sample) in samples.iter().enumerate() {
-        bars[usize::from(sample.is_alerting(gauge_index))] +=
-            &format!("M{second} 100v-{}h.9V100z", height(sample.values[gauge_index]));
+        let path = if sample.is_alerting(gauge_index) { &mut alert } else { &mut normal };
+        *path += &format!("M{second} 100v-{}h.9V100z", height(sample.values[gauge_index]));
     }
-    let [normal, alert] = bars;
     view! {
         <svg viewBox=format!("0 0 {count} 100") preserveAspectRatio="none" role="img" aria-label=format!("maximum {}", (gauge.to_number)(max).format())>
             <path d=normal></path>

@@ -26,6 +26,8 @@ pub(crate) fn NetworkDiagram(player: Player, cluster: usize) -> impl IntoView {
         let (container_width, _) = size.get();
         Rect { width: container_width.clamp(MIN_WIDTH, MAX_FRAME.width), ..MAX_FRAME }
     });
+    // Use the compact thumbnail layout, which reserves no room for a title. The marks drawn on it
+    // stay interactive (`thumbnail=false`). With `without_canvas`, messages are always SVG.
     let layout = ClusterLayout::watch(player, cluster, frame, /* thumbnail */ true);
     view! {
         <div class="network-container" node_ref=container><svg class="network" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines and messages in flight" data-role="network">

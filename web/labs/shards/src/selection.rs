@@ -1,6 +1,8 @@
 //! Selection of heat map cells, to zoom in or list their operations.
 //!
 //! The map's columns are time intervals, and its rows are ranges of shards or keys.
+//!
+//! The `Player` controls playback of the simulation and gives access to its event trace.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{HeatArea, HeatMap, RowRange};
@@ -183,6 +185,7 @@ fn area_label(area: &HeatArea) -> String {
     )
 }
 
+/// `count` is the number of operations that were in flight during the area's time interval.
 fn selection_summary(area: &HeatArea, count: usize) -> String {
     let count_label = match count {
         0 => "no operations in flight".to_owned(),

@@ -78,8 +78,8 @@ fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
     };
     let [done, limit] = [rows as f64, DEFAULT_WORK_LIMIT as f64].map(unit::count);
     let time = unit::time(elapsed_ms * 1000.0);
-    // The final row count is unknown, so the bar is scaled to the most rows that one node may
-    // process. Several nodes together can exceed that, in which case the bar starts over.
+    // The final row count is unknown, so the bar is scaled to `DEFAULT_WORK_LIMIT`, the most rows
+    // that one node may process. Several nodes together can exceed it; the bar then starts over.
     Either::Right(view! {
         <progress aria-label="Rows processed" max=DEFAULT_WORK_LIMIT value=rows % DEFAULT_WORK_LIMIT></progress>
         <p class="muted" data-role="sql-rows-processed">{format!("{done} rows processed in {time}. The limit is {limit} per node.")}</p>
@@ -123,7 +123,8 @@ pub fn panel(
             "Add to scenario",
         ),
     };
-    // For a halted scenario, declining undoes the last edit, so Cancel only stops the worker.
+    // For a halted scenario, `on_decision(false)` undoes the last edit. That has its own button, so
+    // Cancel only stops the worker.
     let cancel = move |_| match halted_at {
         Some(_) => worker.stop(),
         None => on_decision.run(false),

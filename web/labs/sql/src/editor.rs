@@ -97,8 +97,9 @@ pub(crate) fn QueryForm(
     let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
     let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission| {
         // The player normally halts and asks for confirmation before an event that would block the
-        // page; `continue_past_halt` disables that. If the whole run had already been simulated, only
-        // the new SQL could be slow, and its dry run was either fast or confirmed by the user.
+        // page; `continue_past_halt` disables that. This is safe if the whole run had already been
+        // simulated: only the new SQL can then be slow, and it was either fast in its dry run or
+        // confirmed by the user.
         let was_fully_simulated = player.read(Session::is_complete);
         submit_sql(player, &client, &text);
         if was_fully_simulated {
@@ -169,7 +170,7 @@ pub(crate) fn QueryForm(
     let insert_completion = move |word: &str| {
         let Some(field) = textarea.get_untracked() else { return };
         let (mut text, after) = split_at_caret(&field);
-        let (partial_word, _) = command::completions(&text, &[]);
+        let (partial_word, _) = command::completions(&text, /* tables */ &[]);
         let word_start = text.len() - partial_word.len();
         text.truncate(word_start);
         text += word;
@@ -189,7 +190,7 @@ pub(crate) fn QueryForm(
             event.prevent_default();
             run();
         } else if event.key() == "Escape" && awaiting_confirmation.get_untracked().is_some() {
-            on_slow_sql_decision(false);
+            on_slow_sql_decision(/* confirmed */ false);
         } else if let Some(first) = completions.get_untracked().first() {
             match &*event.key() {
                 "Tab" if !event.shift_key() => {

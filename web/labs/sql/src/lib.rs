@@ -25,14 +25,16 @@ pub const UI: LabUi = LabUi {
     }),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
     time_series: &["query-time", "bytes-moved"],
+    // Events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &["statement-completed", "statement-timed-out"],
     stage_label: Some("SQL"),
+    // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
     starter_declaration: "sql a: 4 shards",
     ..LabUi::DEFAULT
 };
 
-/// One gateway with its shards.
+/// One gateway (query coordinator) with its shards. Only the first SQL cluster has a query editor.
 #[component]
 fn ClusterPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let cluster_view = player.watch(move |session| view_model::cluster(session, cluster));
@@ -47,7 +49,8 @@ fn ClusterPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Into
     }
 }
 
-/// Shown while the run is suspended before a slow statement, which a worker runs instead.
+/// Shown while the simulation is halted before a statement slow enough to freeze the page. A web
+/// worker executes the statement as a dry run; the user then continues or undoes the last edit.
 #[component]
 fn Halted(player: Player) -> impl IntoView {
     // `confirmed` means that the user wants to run the statement on the main thread after all.
@@ -63,7 +66,9 @@ fn Halted(player: Player) -> impl IntoView {
         }
     };
     let panel = move || {
+        // Restart the dry run only when the scenario text changes.
         player.text.track();
+        // With no statement given, the panel runs the one that caused the halt.
         untrack(|| dry_run::panel(player, None, Callback::new(on_decision)))
     };
     let label = move || {

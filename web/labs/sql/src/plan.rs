@@ -70,6 +70,7 @@ fn baseline_name(baseline: &Baseline) -> String {
     format!("{} {} at {}", baseline.cluster, baseline.client, unit::time(baseline.at.0 as f64))
 }
 
+/// A table whose first column is headed by `title`. `role` is its `data-role`, not its ARIA role.
 #[component]
 fn Table(
     role: &'static str,
@@ -121,7 +122,8 @@ fn plan_rows(
         } else {
             Either::Right(text)
         };
-        // A line for an alternative that the planner rejected offers to rerun the query with it.
+        // A line for a join strategy that the planner rejected (`line.rejected`) offers to rerun
+        // the query with it.
         let force_button = line.rejected.filter(|_| statement.is_rerunnable).map(|strategy| {
             let text = format!("set join_strategy = {strategy};\n{}", statement.text);
             let force = move |event: MouseEvent| {

@@ -41,6 +41,7 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
     });
     let on_scroll = move |_| {
         let Some(viewport) = viewport.get_untracked() else { return };
+        // One pixel of slack lets a rounded scroll position still reach the last row.
         let range = (viewport.scroll_height() - viewport.client_height() - 1).max(1);
         scroll_fraction.set((f64::from(viewport.scroll_top()) / f64::from(range)).min(1.0));
     };

@@ -210,6 +210,7 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
             (false, true) => ("slowest", format!("{time}, the slowest; {}", work_summary(&stats))),
             (false, false) => ("done", format!("{time}; {}", work_summary(&stats))),
         };
+        // `hedged` is set if a backup request was sent, and says whether it answered first.
         let label = match shard.hedged {
             None => label,
             Some(false) => format!("{label}; hedged, the original request won"),

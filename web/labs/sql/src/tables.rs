@@ -12,12 +12,16 @@ use shardlab_ui::views::display::short_name;
 use super::editor;
 
 const MAX_BAR_HEIGHT: u64 = 16;
+/// Horizontal distance between the starts of adjacent bars. All sizes are in pixels.
 const BAR_PITCH: usize = 44;
 /// A chart with more bars than this has narrow bars without labels.
 const MAX_LABELED_BARS: usize = 16;
 const UNLABELED_BAR_PITCH: usize = 12;
 /// Space above the tallest bar for its row count.
 const TOP_MARGIN: u64 = 14;
+/// Distance from the foot of the bars to the baseline of the node names.
+const NODE_LABEL_OFFSET: u64 = 12;
+const BOTTOM_MARGIN: u64 = 16;
 
 pub fn node_status_list(player: Player, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
     let node_button = |name: &str, is_up: bool, activity: &str| {
@@ -42,6 +46,7 @@ pub fn node_status_list(player: Player, cluster_view: &SqlClusterView) -> impl I
     let (gateway, is_up) = &cluster_view.gateway;
     let (in_flight, queued) = cluster_view.statement_counts;
     let gateway_activity = if in_flight + queued > 0 { "busy" } else { "" };
+    // `shards` has one entry per storage node, that is, per replica of a shard.
     let shards = cluster_view.shards.iter().map(|shard| {
         node_button(&shard.name, shard.is_up, if shard.pending_reads > 0 { "reading" } else { "" })
     });
@@ -120,16 +125,17 @@ fn table_chart(table: &TableView, shards: &[SqlShardView]) -> impl IntoView + us
             <rect class=is_down(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(table.bytes[index]))}</rect>
             {show_labels.then(|| view! {
                 <text x=middle y=top - 3>{unit::count(*rows as f64)}</text>
-                <text x=middle y=MAX_BAR_HEIGHT + 26>{format!("n{}", index + 1)}</text>
+                <text x=middle y=TOP_MARGIN + MAX_BAR_HEIGHT + NODE_LABEL_OFFSET>{format!("n{}", index + 1)}</text>
             })}
         }
     });
-    let (width, height) = (table.rows.len() * pitch, MAX_BAR_HEIGHT + 30);
+    let (width, height) = (table.rows.len() * pitch, TOP_MARGIN + MAX_BAR_HEIGHT + BOTTOM_MARGIN);
     let per_node = table.rows.iter().enumerate();
     let per_node: Vec<String> = per_node
         .map(|(index, rows)| format!("n{}: {rows} ({})", index + 1, bytes(table.bytes[index])))
         .collect();
     let label = format!("Rows of {} on each node: {}", table.name, per_node.join(", "));
+    // Unlike `table.total_rows`, this sum counts every copy of a replicated row.
     let total: u64 = table.rows.iter().sum();
     let skew = (total > 0).then(|| {
         format!("; max/mean {:.2}", (max * table.rows.len() as u64) as f64 / total as f64)

@@ -8,13 +8,16 @@ use shardlab_lab_storage::inspect::{BtreeView, PageState};
 use super::labels::bytes;
 use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
 
-/// Pairs of CSS class and label.
+/// Pairs of CSS class and label. The classes only set colors and are named for the LSM diagram.
 pub const LEGEND: &[(&str, &str)] =
     &[("table", "page on disk"), ("memory", "cached page"), ("merging", "dirty page")];
 
 const ROW_HEIGHT: u32 = 26;
 const LEVEL_HEIGHT: u32 = 34;
+/// A level with more pages than this draws several pages per bar.
 const MAX_BARS: usize = 110;
+/// The default WAL size that triggers a checkpoint. The WAL gauge is full from this size on.
+const WAL_GAUGE_BYTES: u64 = 1_000_000;
 
 pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
     let (cached, capacity) = tree.cache;
@@ -24,7 +27,7 @@ pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
         tree.checkpoint.map_or_else(String::new, |(done, total)| format!("{done} of {total}"));
     // `bar` takes the top edge, a title, (value, full scale), a CSS class and a caption.
     let gauges = vec![
-        bar(2, "WAL", (wal_bytes, wal_bytes.max(1_000_000)), "table", bytes(wal_bytes)),
+        bar(2, "WAL", (wal_bytes, wal_bytes.max(WAL_GAUGE_BYTES)), "table", bytes(wal_bytes)),
         bar(2 + ROW_HEIGHT, "cache", tree.cache, "memory", format!("{cached} of {capacity} pages")),
         bar(2 + ROW_HEIGHT * 2, "checkpoint", checkpoint, "merging", label),
     ];

@@ -19,6 +19,7 @@ pub fn title(engine: &EngineView) -> String {
 }
 
 /// The CSS class and text of the status line.
+/// A worker is one of the concurrent clients of the engine's workload.
 #[must_use]
 pub fn status(engine: &EngineView) -> (&'static str, String) {
     match (engine.is_up, engine.stalled_writes) {
@@ -29,7 +30,8 @@ pub fn status(engine: &EngineView) -> (&'static str, String) {
     }
 }
 
-/// The measured value and the theoretical range for an entry of `AMPLIFICATIONS`.
+/// The measured value and the theoretical range of `AMPLIFICATIONS[index]`, as text. `engine`
+/// holds both as factors in millionths.
 #[must_use]
 pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
     let format_factor =
@@ -47,6 +49,7 @@ pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
     );
     (measured, expected)
 }
+/// The length of a bar that shows `part` of `total`, where `width` is the length of a full bar.
 
 #[must_use]
 pub fn scaled_width(part: u64, total: u64, width: u32) -> u32 {
@@ -71,12 +74,16 @@ mod tests {
     fn describes_status_and_amplification() {
         let mut session =
             Session::open(LABS, "engine a: lsm tiered, memtable 8kB, 1000 keys, reads 50%\nend 1s");
-        while !session.compute(10_000) {}
+        let events_per_call = 10_000;
+        // `compute` returns true once the simulation has finished.
+        while !session.compute(events_per_call) {}
         session.seek(session.end());
         let engine = view_model::engine(&session, 0).expect("cluster 0 is a storage engine");
         assert_eq!(title(&engine), "a: LSM, tiered");
-        assert_eq!(status(&engine).1, "Accepting writes");
-        let (measured, expected) = amplification(&engine, 0);
+        let (_class, status_text) = status(&engine);
+        assert_eq!(status_text, "Accepting writes");
+        let write_amplification_index = 0;
+        let (measured, expected) = amplification(&engine, write_amplification_index);
         assert!(measured.ends_with('×') && expected.contains(" to "), "{measured}, {expected}");
         assert_eq!(
             (scaled_width(1, 4, 100), scaled_width(9, 4, 100), scaled_width(0, 0, 100)),

@@ -20,7 +20,9 @@ pub const UI: LabUi = LabUi {
         view! { <EnginePanel player cluster is_thumbnail /> }.into_any()
     }),
     time_series: &["write-amplification", "space-amplification", "read-amplification"],
+    // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
+    // Metrics are shown as of the playback position rather than for the whole run.
     has_live_metrics: true,
     // Suggested to the user as a starting point for a scenario.
     starter_declaration: "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%",

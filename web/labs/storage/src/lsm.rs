@@ -6,7 +6,7 @@ use shardlab_lab_storage::inspect::{LsmLevelView, LsmView};
 use super::labels::{bytes, scaled_width};
 use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
 
-/// Pairs of CSS class and label.
+/// Pairs of CSS class and label. The gauges reuse the classes for their colors.
 pub const LEGEND: &[(&str, &str)] =
     &[("memory", "in memory"), ("table", "SSTable"), ("merging", "being compacted")];
 
@@ -23,10 +23,11 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
         y - height
     };
     let format_usage = |(part, total): (u64, u64)| format!("{} of {}", bytes(part), bytes(total));
-    // Each gauge takes a pair: bytes used and capacity, or work done and total work.
+    // `bar` draws a gauge from its top edge, a title, a pair, a CSS class and a caption. The pair
+    // is bytes used and capacity, or work done and total work.
     let memtable = lsm.memtable;
     let (_, memtable_capacity) = memtable;
-    // The WAL covers the active memtable and the one being flushed.
+    // The WAL has no fixed capacity; its gauge is scaled to two memtables.
     let wal_capacity = memtable_capacity * 2;
     let mut gauges = vec![
         bar(allocate_row(ROW_HEIGHT), "memtable", memtable, "memory", format_usage(memtable)),

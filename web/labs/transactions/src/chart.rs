@@ -14,6 +14,7 @@ use shardlab_lab_transactions::step::SessionStep;
 use shardlab_layout::unit;
 
 const STEP_WIDTH: u32 = 34;
+/// The space between the labels and the first step, where each row's initial value is drawn.
 const INITIAL_VALUE_WIDTH: u32 = 32;
 const LANE_HEIGHT: u32 = 30;
 const LABEL_WIDTH: u32 = 64;
@@ -31,6 +32,7 @@ fn lane_y(lane: usize) -> u32 {
 
 pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
     let (session_count, step_count) = (db.sessions.len(), db.steps.len() as u32);
+    // The chart is always at least four steps wide.
     let (width, height) =
         (step_x(step_count.max(4)), (session_count + db.rows.len()) as u32 * LANE_HEIGHT);
     let label = format!("{} transactions on {} rows", db.transactions.len(), db.rows.len());

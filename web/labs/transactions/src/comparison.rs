@@ -4,8 +4,9 @@ use shardlab_layout::comparison::{self, ComparedMetric};
 use shardlab_layout::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
 use shardlab_layout::summary::join_names;
 
-/// `primary` lists (metric, label) pairs. The metric `drift` is the difference between the actual
-/// and expected sum of all rows, which reveals lost updates. `scale` converts a value to `unit`.
+/// `primary_metrics` lists the headline (metric, label) pairs. The metric `drift` is the difference
+/// between the actual and expected sum of all rows, which reveals lost updates. `sweep_curves` are
+/// plotted against a swept parameter; `scale` converts a value to `unit`.
 pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
         ("throughput", "commits"),
@@ -27,6 +28,8 @@ pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
 /// Names the highest throughput without lost updates, the highest abort rate, and any database that
 /// lost updates.
 fn summarize_commits(metrics: &[ComparedMetric], database_names: &[String]) -> String {
+    // A cell is one database's value of a metric, as text and as a fixed-point number
+    // (`millionths`).
     let cells = |metric: &str| {
         database_names.iter().zip(comparison::find_cells(metrics, metric)).collect::<Vec<_>>()
     };

@@ -1,4 +1,5 @@
-//! Sliders for row count and Zipf skew. Each edits the scenario for all databases.
+//! Sliders for row count and Zipf skew, which determine how often transactions conflict. Each edits
+//! its option in all `database` statements of the scenario.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::view_model;
@@ -8,6 +9,7 @@ use shardlab_ui::player::session::Edit;
 use web_sys::Event;
 
 struct SliderSpec {
+    /// The name of the `database` option, which is also the slider's label.
     keyword: &'static str,
     /// The values that the slider snaps to.
     stops: &'static [u32],
@@ -51,6 +53,7 @@ fn format_exponent(thousandths: u32) -> String {
 /// A slider is shown only if the scenario sets its option.
 #[component]
 pub(crate) fn Sliders(player: Player) -> impl IntoView {
+    // `watch_text` memoizes a query and reruns it when the scenario text changes.
     let rows = player.watch_text(|session| session.option_value("database", "rows"));
     let zipf = player.watch_text(view_model::zipf_thousandths);
     view! {

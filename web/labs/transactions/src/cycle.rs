@@ -150,6 +150,7 @@ fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl I
             <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}</text>
         }
     });
+    // The boxes span y = 9 to 31, so straight edges run at y = 20 and detours start below 31.
     let (mut detour_y, mut description) = (34_usize, title.to_owned());
     let arrows = edges.iter().map(|edge| {
         let (from, to) = (center_x(edge.from), center_x(edge.to));

@@ -30,12 +30,14 @@ struct Exploration {
 
 impl Exploration {
     fn run_next(&mut self, labs: Registry, interleavings: &Interleavings) {
-        let (text, mut classes) =
-            (interleavings.text(self.completed, self.limit < self.total), Vec::new());
+        let is_sampled = self.limit < self.total;
+        let (text, mut classes) = (interleavings.text(self.completed, is_sampled), Vec::new());
         let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
+        // `seek` only sets the target time; `compute` simulates, and returns true when finished.
         session.seek(session.end());
         while !session.compute(EVENTS_PER_STEP) {}
-        // One event exceeded the wall-clock limit `EXECUTION_BUDGET`. The main view reports that.
+        // A session halts if one event takes longer than the wall-clock limit `EXECUTION_BUDGET`.
+        // Stop exploring; the page's main view reports the halt.
         if session.halted_at().is_some() {
             self.limit = self.completed;
             return;
@@ -136,9 +138,10 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
 /// One row per outcome, linked to the first interleaving that produced it.
 fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + use<> {
     let interleavings = Interleavings::from_source(labs, &exploration.text);
+    let is_sampled = exploration.limit < exploration.total;
     let sections = exploration.databases.iter().enumerate().map(|(index, (name, tally))| {
         let outcome_row = |(outcome, count, first_interleaving): &(InterleavingOutcome, u64, u64)| {
-            let text = interleavings.as_ref().map(|interleavings| interleavings.text(*first_interleaving, exploration.limit < exploration.total));
+            let text = interleavings.as_ref().map(|interleavings| interleavings.text(*first_interleaving, is_sampled));
             let href = format!("#{}", encode_link(&text.unwrap_or_default()));
             let class = outcome_class(outcome);
             let (label, count) = (outcome.text(), count.to_string());

@@ -144,6 +144,7 @@ pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
         DependencyKind::PredicateReadWrite => {
             format!("{from}'s predicate read missed {version}, which {to} wrote")
         }
+        // Session order or real-time order.
         DependencyKind::Order => format!("{to} came after {from}"),
     }
 }
@@ -176,15 +177,15 @@ mod tests {
             |names: &[&str]| RowPredicate::Named(names.iter().map(|name| (*name).into()).collect());
         let row = |name: &str, value| NamedRow { name: name.into(), value };
         let single_row =
-            step(SessionStep::Read(rows(&["x"]), None), StepResult::Rows(vec![row("x", 7)]), &[]);
+            step(SessionStep::Read(rows(&["x"]), /* for_update */ None), StepResult::Rows(vec![row("x", 7)]), &[]);
         assert_eq!(step_result(&single_row), ("", "7".to_owned()));
         let two_rows = StepResult::Rows(vec![row("x", 7), row("y", -1)]);
         assert_eq!(
-            step_result(&step(SessionStep::Read(rows(&["x", "y"]), None), two_rows, &[])).1,
+            step_result(&step(SessionStep::Read(rows(&["x", "y"]), /* for_update */ None), two_rows, &[])).1,
             "x = 7, y = -1"
         );
         let no_rows = step(
-            SessionStep::Read(RowPredicate::Value(3), None),
+            SessionStep::Read(RowPredicate::Value(3), /* for_update */ None),
             StepResult::Rows(Vec::new()),
             &[],
         );
@@ -193,7 +194,7 @@ mod tests {
 
     #[test]
     fn summary_omits_repeated_waits_and_steps_after_abort() {
-        let begun = step(SessionStep::Begin(None), StepResult::Begun, &[]);
+        let begun = step(SessionStep::Begin(/* isolation_level */ None), StepResult::Begun, &[]);
         let waited = step(SessionStep::Commit, StepResult::RowsAffected(1), &["t2"]);
         let failed = |error| step(SessionStep::Commit, StepResult::Failed(error), &[]);
         let steps = vec![begun, waited.clone(), waited, failed(StepError::Deadlock)];

@@ -43,7 +43,7 @@ struct Table {
 
 fn run_scenario(labs: Registry, text: &str) -> Option<DatabaseView> {
     let mut session = Session::open(labs, text);
-    while !session.compute(10_000) {}
+    while !session.compute(/* max_events */ 10_000) {}
     session.seek(session.end());
     view_model::databases(&session).pop()
 }
@@ -51,7 +51,7 @@ fn run_scenario(labs: Registry, text: &str) -> Option<DatabaseView> {
 impl Table {
     /// Computes the next level's row; `None` when finished or on failure.
     fn compute_next_row(&mut self, labs: Registry) -> Option<()> {
-        let (_, level, _) = *LEVELS.get(self.rows.len())?;
+        let (_product, level, _keyword_doc) = *LEVELS.get(self.rows.len())?;
         let href = |text: &str| format!("#{}", encode_link(text));
         if let Some(pasted_sessions) = &self.pasted_sessions {
             let (initial_rows, steps) = columns::parse(pasted_sessions);
@@ -136,6 +136,7 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
 fn legend() -> impl IntoView {
     let mut text = "✓ prevented, — not prevented. In parentheses: the result published in Martin Kleppmann's Hermitage (CC BY 4.0).".to_owned();
     for (_, level, _) in LEVELS {
+        // Explain each cell in which the emulation differs from the published result.
         for reason in
             ANOMALIES.iter().filter_map(|anomaly| hermitage::known_difference(*level, anomaly))
         {

@@ -88,7 +88,7 @@ fn replica_list(player: Player, replicas: &[DatabaseReplicaView]) -> impl IntoVi
             .map(|_| view! { <small>{format!("applied index {}", replica.applied)}</small> });
         view! {
             <li class=class data-node=replica.name.clone()>
-                <button type="button" class="link" on:click=move |_| player.toggle_selection(SelectedItem::Node(name.clone()), false)>{text}</button>
+                <button type="button" class="link" on:click=move |_| player.toggle_selection(SelectedItem::Node(name.clone()), /* extend */ false)>{text}</button>
                 {applied_index}
             </li>
         }

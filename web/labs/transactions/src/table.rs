@@ -12,7 +12,7 @@ use shardlab_ui::views::chart::Tables;
 
 use super::labels;
 
-/// A read shows which version it saw for at most this many table rows.
+/// A read shows which version it saw for at most this many of the database rows that it read.
 const MAX_READ_EXPLANATIONS: usize = 4;
 
 #[component]

@@ -1,7 +1,8 @@
 //! Draws the ownership arcs and token ticks of a hash ring.
 //!
 //! A *slice* is a contiguous part of the ring with one owner, which is an index into the layout's
-//! storage nodes (`storage_ids`). Ticks also mark the `partition_starts` at which partitions start.
+//! storage nodes (`storage_ids`). Ticks mark each node's tokens (its ring positions) and, if the
+//! ring is divided into partitions, their boundaries.
 
 use leptos::either::Either;
 use leptos::prelude::*;

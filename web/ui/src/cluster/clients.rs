@@ -1,4 +1,5 @@
-//! Draws the clients and the controller inside the ring.
+//! Draws the clients and the controller inside the ring of data nodes. With
+//! `layout.is_replica_group`, those nodes are replicas of one log instead of a hash ring.
 
 use leptos::either::Either;
 use leptos::prelude::*;

@@ -12,6 +12,7 @@ const MAX_SAMPLED_KEYS: usize = 360;
 #[component]
 pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let keys = Memo::new(move |_| {
+        // Refresh only a few times a second during playback.
         player.coarse_revision.track();
         player.read(|session| {
             session
@@ -25,6 +26,7 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
         let keys = keys.get();
         layout.with(|layout| {
             let geometry = &layout.geometry;
+            // Ticks point inward, starting 3 px inside the ring's colored band.
             let outer_radius = geometry.radius - geometry.band_width / 2.0 - 3.0;
             let tick_length = (geometry.radius * 0.06).clamp(3.0, 9.0);
             let tokenless = layout.tokens.iter().all(Vec::is_empty);
@@ -80,6 +82,7 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
 fn angle_within_owner(layout: &ClusterLayout, owner: usize, position: u64) -> f64 {
     ring::angle_within(&layout.slices, owner, ring_angle(position) / std::f64::consts::TAU)
 }
+/// The fraction of the ring drawn for `owner`, an index into `layout.storage_ids`.
 
 #[must_use]
 pub fn owned_fraction(layout: &ClusterLayout, owner: usize) -> f64 {

@@ -2,6 +2,7 @@
 //!
 //! A *token* is a node's position on a hash ring. A *partition* is a fixed part of the key space,
 //! used by strategies without tokens. A *slice* is an arc of the drawn ring with one owner.
+//! The simulation's snapshot calls tokens `points`, and runs of partitions `slot_runs`.
 
 use std::collections::BTreeMap;
 
@@ -61,6 +62,8 @@ pub const COMPACT_HEIGHT: f64 = 140.0;
 const MAX_CLIENT_MARKS: usize = 3;
 
 impl ClusterLayout {
+    /// The layout of the cluster with index `cluster` within `frame`, kept current during playback.
+    /// A `thumbnail` is a miniature that leaves no room for a title or Raft logs.
     pub fn watch(
         player: Player,
         cluster: usize,
@@ -179,7 +182,7 @@ impl ClusterLayout {
         let count = ungrouped.len() + usize::from(group_clients);
         let positions = if topology.is_replica_group {
             let height = (geometry.center.y - geometry.top) * 2.0;
-            replica_group::client_positions(Rect { y: geometry.top, height, ..frame }, 0.0, count)
+            replica_group::client_positions(Rect { y: geometry.top, height, ..frame }, /* title_height */ 0.0, count)
         } else {
             ring_layout::inner_positions(geometry.center, geometry.radius, count)
         };

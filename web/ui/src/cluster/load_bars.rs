@@ -1,5 +1,10 @@
-//! Compact drawing of a large ring: one radial load bar per node, batched into one path per status.
-//! The ring is a single tab stop; arrow keys move between nodes.
+//! Compact drawing of a large hash ring: one radial bar per node, whose length shows its key count.
+//! Bars are batched into one SVG path per node status. The ring is a single tab stop; arrow keys
+//! move between nodes.
+//!
+//! The `Player` holds the user's selection and a `Snapshot` of the simulation at the playback
+//! position. `layout.storage_ids` lists the data nodes, and `layout.geometry.nodes` holds their
+//! positions in the same order. A `thumbnail` is a preview that takes no input.
 
 use leptos::prelude::*;
 use std::f64::consts::TAU;
@@ -85,7 +90,7 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
                     .min((pointer_angle - angle).rem_euclid(TAU))
             };
             let distances =
-                layout.geometry.nodes.iter().map(|placement| distance(placement.angle)).enumerate();
+                layout.geometry.nodes.iter().map(|position| distance(position.angle)).enumerate();
             distances.min_by(|(_, a), (_, b)| a.total_cmp(b)).map(|(index, _)| index)
         });
         if let Some(nearest) = nearest {
@@ -113,10 +118,10 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
     let selection_path = move || {
         let index = selected_index.get()?;
         layout.with(|layout| {
-            let (center, placement) = (layout.geometry.center, layout.geometry.nodes.get(index)?);
+            let (center, position) = (layout.geometry.center, layout.geometry.nodes.get(index)?);
             let (start, end) = (
-                center.polar(placement.angle, layout.geometry.radius - layout.geometry.band_width),
-                center.polar(placement.angle, outer_radius(layout)),
+                center.polar(position.angle, layout.geometry.radius - layout.geometry.band_width),
+                center.polar(position.angle, outer_radius(layout)),
             );
             Some(format!(
                 "M{} {}L{} {}",
@@ -182,11 +187,11 @@ fn node(snapshot: &Snapshot, id: u32) -> Option<&NodeSnapshot> {
     snapshot.nodes.get(id as usize).filter(|node| node.id.0 == id)
 }
 
-/// Distance from the center to the tip of the longest bar.
+/// Distance from the center to the tip of a full bar, which ends where a node's symbol would.
 fn outer_radius(layout: &ClusterLayout) -> f64 {
-    let placement = layout.geometry.nodes.first();
-    placement.map_or(layout.geometry.radius, |placement| {
-        layout.geometry.center.distance(placement.center) + layout.geometry.node_radius
+    let position = layout.geometry.nodes.first();
+    position.map_or(layout.geometry.radius, |position| {
+        layout.geometry.center.distance(position.center) + layout.geometry.node_radius
     })
 }
 
@@ -201,7 +206,7 @@ fn bars_path(
     let start = layout.geometry.radius + layout.geometry.band_width / 2.0 + 3.0;
     let max_length = (outer_radius(layout) - start).max(4.0);
     let mut path = String::new();
-    for (index, placement) in layout
+    for (index, position) in layout
         .geometry
         .nodes
         .iter()
@@ -218,7 +223,7 @@ fn bars_path(
         ring::push_spoke(
             &mut path,
             layout.geometry.center,
-            placement.angle,
+            position.angle,
             start,
             // Even a node without keys gets a short stub.
             start + max_length * fraction.max(0.08),

@@ -20,6 +20,7 @@ pub const MAX_MESSAGE_MARKS: usize = 160;
 pub fn MessageMarks(
     player: Player,
     layout: Memo<ClusterLayout>,
+    /// Whether the drawing is a small preview, whose marks take no keyboard focus.
     thumbnail: bool,
     /// A throttled player (too many events to animate) paints messages on a canvas instead. Set
     /// this if there is no canvas, so that SVG marks are drawn regardless.
@@ -122,6 +123,7 @@ fn MessageMark(
         let position = chord.get().at(transit_fraction(sent_at, due, player.render_time()));
         format!("translate({},{})", format_px(position.x), format_px(position.y))
     };
+    // Directional glyphs are turned to point along the message's path.
     let rotation = move || {
         if matches!(
             message_class,

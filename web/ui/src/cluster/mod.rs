@@ -111,7 +111,7 @@ pub fn RingView(
                 let named = !name.is_empty() && name != strategy;
                 let heading =
                     if named { format!("{name} · {strategy}") } else { strategy.clone() };
-                // Reserve space for the activity label.
+                // Reserve space for the activity label and the two spaces before it.
                 let max_chars = (frame.get().width / CHAR_WIDTH) as usize;
                 let max_chars =
                     max_chars.saturating_sub(activity.map_or(0, |activity| activity.len() + 2));
@@ -141,7 +141,7 @@ pub fn RingView(
             if is_narrow.get() { "unavail." } else { "unavailable" },
         );
         push_count(lost, "fault", "lost");
-        // Drop the total first when space is short.
+        // When space is short, drop the total key count and the separator that follows it.
         if is_narrow.get() && parts.len() > 2 {
             parts.remove(0);
             parts[0].1 = parts[0].1.replace(" · ", "");

@@ -3,8 +3,8 @@
 //! `share` of the key space, which the snapshot gives in millionths.
 //!
 //! The *snapshot* is the simulation's state at the playback position. A `thumbnail` is a small,
-//! non-interactive preview. A node's `badges` are short texts such as `2 hints`, whereas the
-//! `Badge` component draws its status symbol.
+//! non-interactive preview. A node's `badges` are short texts for its label, such as `2 hints` for
+//! pending hinted handoffs. The unrelated `Badge` component draws its status symbol.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -57,6 +57,7 @@ pub fn NodeMark(
         })
     });
     let radius = Memo::new(move |_| layout.with(|layout| layout.geometry.node_radius));
+    // `None` hides a name that would overlap its neighbor's.
     let font_size = Memo::new(move |_| {
         let size = |name: &String| {
             layout.with(|layout| layout.geometry.name_font_size(display::short_name(name)))
@@ -65,6 +66,7 @@ pub fn NodeMark(
     });
     let show_labels =
         Memo::new(move |_| !thumbnail && layout.with(|layout| layout.geometry.show_labels));
+    // One-based, or 0 if the layout does not include the node.
     let palette_index = Memo::new(move |_| layout.with(|layout| layout.palette_index(id)));
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
@@ -102,9 +104,9 @@ pub fn NodeMark(
             ring::push_sector(
                 &mut path,
                 Point::default(),
-                radius.get() + 2.0,
-                radius.get() + 5.0,
-                0.0,
+                /* inner_radius */ radius.get() + 2.0,
+                /* outer_radius */ radius.get() + 5.0,
+                /* start */ 0.0,
                 arc_angle,
             );
         }

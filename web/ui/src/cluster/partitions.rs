@@ -8,6 +8,11 @@ use shardlab_layout::chord::Chord;
 use shardlab_layout::point::format_px;
 
 const MAX_DRAWN_PAIRS: usize = 60;
+const NODE_GAP_PX: f64 = 6.0;
+const SIDEWAYS_OFFSET_PX: f64 = 0.0;
+/// SVG paths for the middle of a line: an arrowhead against a bar, or two bars.
+const ONE_WAY_MARK: &str = "M-4 -6L4 0L-4 6M7 -7V7";
+const TWO_WAY_MARK: &str = "M-3 -7V7M3 -7V7";
 
 /// `layout.node_circles` holds the center and radius of each drawn node, by node ID.
 #[component]
@@ -63,7 +68,7 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                         layout.with(|layout| {
                             let (source, source_radius) = *layout.node_circles.get(&from)?;
                             let (target, target_radius) = *layout.node_circles.get(&to)?;
-                            let chord = Chord::between(source, source_radius + 6.0, target, target_radius + 6.0, 0.0);
+                            let chord = Chord::between(source, source_radius + NODE_GAP_PX, target, target_radius + NODE_GAP_PX, SIDEWAYS_OFFSET_PX);
                             let middle = chord.at(0.5);
                             let rotation = chord.angle_degrees();
                             Some(
@@ -71,7 +76,7 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
                                     <g class="partition" class:one-way=one_way>
                                         <path class="partition-line" d=chord.path()></path>
                                         <g transform=format!("translate({},{}) rotate({})", format_px(middle.x), format_px(middle.y), format_px(rotation))>
-                                            <path class="partition-mark" d=if one_way { "M-4 -6L4 0L-4 6M7 -7V7" } else { "M-3 -7V7M3 -7V7" }></path>
+                                            <path class="partition-mark" d=if one_way { ONE_WAY_MARK } else { TWO_WAY_MARK }></path>
                                         </g>
                                     </g>
                                 },

@@ -1,7 +1,7 @@
 //! Draws data transfers between nodes as ribbons whose width shows the rate.
 //!
-//! `layout.node_circles` holds the center and radius of each drawn node, by node ID. A ribbon has three
-//! paths: a wide invisible click target, a translucent band and moving dashes.
+//! `layout.node_circles` holds the center and radius of each drawn node, by node ID. A ribbon has
+//! three paths: a wide invisible click target, a translucent band and moving dashes.
 
 use std::collections::BTreeSet;
 
@@ -16,6 +16,7 @@ use shardlab_layout::unit;
 
 /// Negative, so that ribbons curve toward the center of the cluster.
 const RIBBON_BEND: f64 = -0.22;
+const NO_SIDEWAYS_SHIFT: f64 = 0.0;
 const DASH_SPEED_PX_PER_SECOND: f64 = 48.0;
 /// The dash animation repeats with this period.
 const DASH_CYCLE_MICROS: u64 = 4_000_000;
@@ -77,7 +78,7 @@ fn StreamMark(
         layout.with(|layout| {
             match (layout.node_circles.get(&pair.0), layout.node_circles.get(&pair.1)) {
                 (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
-                    Chord::between(source, source_radius, target, target_radius, 0.0)
+                    Chord::between(source, source_radius, target, target_radius, NO_SIDEWAYS_SHIFT)
                         .curved_path(layout.geometry.center, RIBBON_BEND)
                 }
                 _ => String::new(),

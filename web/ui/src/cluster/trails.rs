@@ -38,7 +38,7 @@ pub fn TrailCanvas(
             let client_group = layout.client_group.iter().map(|(_, position)| *position);
             let clients =
                 layout.inner_nodes.iter().map(|(_, position)| *position).chain(client_group);
-            // A ring encloses its clients. Only those of a replica group can lie farther out.
+            // Clients are drawn inside a hash ring, but beside a Raft group, which needs room.
             let clients = clients.filter(|_| layout.is_replica_group);
             let endpoints = geometry.nodes.iter().map(|placement| placement.center).chain(clients);
             let radius = endpoints.map(extent).fold(geometry.radius, f64::max);
@@ -60,6 +60,7 @@ pub fn TrailCanvas(
             let use_dots = paths.len() > MAX_MESSAGE_MARKS || throttled;
             layout.with_untracked(|layout| {
                 // `fraction` is how far along its link a message is, or `None` once delivered.
+                // A `Chord` is the link's line between the two nodes' circles.
                 let trail =
                     |from: NodeId, to: NodeId, class: MessageClass, fraction: Option<f64>| {
                         let &(source, source_radius) = layout.node_circles.get(&from.0)?;
@@ -116,7 +117,9 @@ pub fn TrailCanvas(
 /// Per-frame message data shared by all canvases of a run.
 #[derive(PartialEq)]
 struct Traffic {
+    /// Simulated time, in microseconds.
     now: u64,
+    /// The messages in flight.
     paths: Vec<MessagePathView>,
     /// Deliveries since the last frame, drawn once at full length so that fast messages still show.
     /// Each is a sender, a receiver and a message class.

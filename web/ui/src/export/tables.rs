@@ -31,13 +31,15 @@ pub fn text_rows(root: &Element) -> Vec<Vec<String>> {
             .to_owned()
     };
     let cells = |row: &Element| match &query_all(row, "th, td:not(.bar-track)")[..] {
+        // A caption has no cells, and becomes a row with a single entry.
         [] => vec![text(row)],
         cells => cells.iter().map(text).collect(),
     };
     query_all(root, ROW_SELECTOR).iter().map(cells).collect()
 }
 
-/// One row per bar, with times in seconds and ratios as fractions. `None` if there are no bars.
+/// A header and one row per bar; `None` if there are no bars. The `value` column copies the row's
+/// `data-value` attribute, which gives times in seconds and ratios as fractions.
 #[must_use]
 pub fn numeric_rows(root: &Element) -> Option<Vec<Vec<String>>> {
     let header = ["metric", "cluster", "value", "formatted", "min – median – max over seeds"];
@@ -78,6 +80,7 @@ impl SvgImage {
         Self { text, width: width as f64, height: height as f64 }
     }
 
+    /// Draws the tables under `root` as monospace text, with each bar to the right of its row.
     #[must_use]
     pub fn from_tables(root: &Element, captions: Captions<'_>) -> Self {
         let lines = text_rows(root);

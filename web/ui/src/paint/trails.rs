@@ -6,7 +6,7 @@ use web_sys::{CanvasRenderingContext2d, HtmlCanvasElement};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Trail {
-    /// The sender's (x, y) position, in canvas pixels.
+    /// The sender's (x, y) position, in CSS pixels from the canvas's top left corner.
     pub start: (f64, f64),
     /// The message's current (x, y) position.
     pub position: (f64, f64),
@@ -58,7 +58,8 @@ impl TrailPainter {
         })
     }
 
-    /// Fades or clears the previous frame, then draws `trails`.
+    /// Erases the previous frame if `clear` is set and otherwise fades it, then draws `trails`.
+    /// Lines are thinner in a `thumbnail`.
     pub fn paint(&mut self, trails: &[Trail], thumbnail: bool, clear: bool) {
         if trails.is_empty() && self.last_frame_was_empty {
             return;
@@ -131,6 +132,7 @@ impl TrailPainter {
         }
         self.colors_read_at_ms = now;
         let Ok(Some(style)) = window().get_computed_style(&self.canvas) else { return };
+        // The theme colors used for requests, responses, data and control messages, in that order.
         for (index, name) in
             ["--text-secondary", "--good", "--moved", "--waiting"].into_iter().enumerate()
         {
@@ -139,7 +141,7 @@ impl TrailPainter {
     }
 }
 
-/// The custom properties are registered as colors, so the browser has already resolved them.
+/// Reads a CSS variable that is declared with `@property`, and so computes to a plain color.
 fn resolve_color(style: &web_sys::CssStyleDeclaration, name: &str) -> String {
     style.get_property_value(name).unwrap_or_default().trim().to_owned()
 }

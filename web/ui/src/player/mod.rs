@@ -25,7 +25,8 @@ use crate::lab::Labs;
 use crate::widgets::media::{REDUCED_MOTION, use_media_query};
 use session::{Edit, ExecutionBudget, Progress, Snapshot, Time, TimelineLanes};
 
-/// Limits how long work that cannot be time-sliced may block the page.
+/// Limits the wall-clock time for which one simulated event may block the page. The closure is the
+/// budget's clock; its argument, the amount of work done, matters only to fake clocks in tests.
 pub static EXECUTION_BUDGET: ExecutionBudget =
     ExecutionBudget::new(|_| playback::wall_clock_ms() as u32);
 
@@ -38,15 +39,16 @@ impl<T: Serialize + PartialEq + Send + Sync + 'static> ViewModel for T {}
 #[derive(Clone, Copy)]
 pub struct Player {
     session: StoredValue<Session, LocalStorage>,
+    /// The kinds of simulated system that a scenario may use.
     pub labs: &'static Labs,
     /// Changes when the simulated state does.
     pub revision: RwSignal<u64>,
     /// Current simulated time, in microseconds.
     pub clock: RwSignal<u64>,
-    /// Changes a few times a second while the run is simulated ahead.
+    /// Changes when more of the run has been simulated ahead (a few times a second), and on edits.
     pub run_revision: RwSignal<u64>,
-    /// Follows `revision` a few times a second during playback, whether or not `rendering_throttled` is set.
-    /// For labels and tables, which need not update every frame.
+    /// Follows `revision` a few times a second during playback, even if `rendering_throttled` is
+    /// unset. For labels and tables, which need not update every frame.
     pub coarse_revision: RwSignal<u64>,
     /// Scenario source.
     pub text: RwSignal<String>,
@@ -54,7 +56,7 @@ pub struct Player {
     /// Set when there are too many events to animate individually. `revision` is then rate-limited
     /// and messages are painted on the canvas.
     pub rendering_throttled: RwSignal<bool>,
-    /// Index into `SPEEDS`.
+    /// The playback speed, as an index into `SPEEDS`.
     pub speed_index: RwSignal<usize>,
     pub breakpoint: RwSignal<Option<playback::Breakpoint>>,
     /// A "run until" query that had not matched by the end of the run.
@@ -247,19 +249,19 @@ impl Player {
         if self.clock.get_untracked() != now {
             self.clock.set(now);
         }
-        // Both polls are wall-clock rate limiters. "Text" means textual views, not the scenario.
+        // Both polls are wall-clock rate limiters: they return whether an update is due.
         let refresh_due = self.poll_refresh();
         if self.revision.get_untracked() != revision
             && (refresh_due || !self.rendering_throttled.get_untracked())
         {
             self.revision.set(revision);
         }
-        let text_refresh_due = if self.rendering_throttled.get_untracked() {
+        let coarse_refresh_due = if self.rendering_throttled.get_untracked() {
             self.poll_text_refresh()
         } else {
             refresh_due
         };
-        if self.coarse_revision.get_untracked() != revision && text_refresh_due {
+        if self.coarse_revision.get_untracked() != revision && coarse_refresh_due {
             self.coarse_revision.set(revision);
         }
         // Playback or simulating ahead may have finished the work that `progress` reports.
@@ -374,15 +376,15 @@ impl Player {
         })
     }
 
-    /// Saves a copy of the current run, a *branch*, that the user can return to after editing.
+    /// Saves the scenario text as a *branch*, which the user can return to after editing.
     pub fn save_branch(self) {
         self.mutate(Session::fork);
         self.notify_run_changed();
     }
 
-    /// Swaps the current run with a saved branch.
-    pub fn switch_branch(self, branch: u32) {
-        self.mutate(|session| session.switch_branch(branch));
+    /// Swaps the scenario text with that of the saved branch at this index.
+    pub fn switch_branch(self, branch_index: u32) {
+        self.mutate(|session| session.switch_branch(branch_index));
         self.sync_text();
     }
 }

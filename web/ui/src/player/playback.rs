@@ -6,9 +6,9 @@
 //! that it would freeze the page. `seq` is the sequence number of a trace event.
 //!
 //! A `Session` is the simulated run; it has *pending work* while it starts up or completes a seek.
-//! `Player::clock` is the displayed time in simulated microseconds, and `Player::speed` indexes
-//! `SPEEDS`, the ratios of simulated to wall-clock time. `sync_signals` notifies the views of the
-//! session's current state.
+//! `Player::clock` is the displayed time in simulated microseconds, and `Player::speed_index`
+//! indexes `SPEEDS`, the ratios of simulated to wall-clock time. `sync_signals` notifies the views
+//! of the session's current state; `mutate` calls it, and `mutate_untracked` does not.
 
 use leptos::prelude::*;
 use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
@@ -73,6 +73,7 @@ pub struct FrameState {
     refreshed_seq: u32,
     /// No refresh has happened since playback started.
     just_started: bool,
+    /// When textual views were last updated while throttled.
     text_refreshed_at: f64,
     /// Another player drives the clock.
     is_follower: bool,
@@ -98,7 +99,7 @@ impl Player {
     }
 
     /// Whether a refresh is due: always while paused, otherwise every `REFRESH_MS`. Each refresh
-    /// also re-evaluates `throttled`.
+    /// also re-evaluates `rendering_throttled`.
     pub(crate) fn poll_refresh(self) -> bool {
         let now = wall_clock_ms();
         let Some(state) = self.frame_state.try_get_value() else { return false };
@@ -108,7 +109,7 @@ impl Player {
         }
         let (seq, nodes) =
             self.read(|session| (session.seq_after(session.now()), session.node_count()));
-        // There is no history at the start, so estimate the rate from look-ahead.
+        // Playback has only just started, so count the coming events that look-ahead has computed.
         let (events, millis) = if state.just_started {
             let interval = Duration(
                 (REFRESH_MS * 1000.0 * speed::SPEEDS[self.speed_index.get_untracked()]) as u64,
@@ -209,7 +210,7 @@ impl Player {
 
     /// Simulates ahead for about `millis` of wall-clock time; returns true once the whole run is
     /// computed. Views of the current state are notified only if startup or a seek was in progress,
-    /// or if the halt changed.
+    /// or if the time at which the run halts has changed.
     fn look_ahead(self, millis: f64) -> bool {
         let is_starting_or_seeking = self.read(Session::has_pending_work);
         let end =
@@ -339,6 +340,7 @@ impl Player {
     /// where possible.
     pub fn follow(self, leader: Self) {
         let (micros, playing) = (leader.clock.get(), leader.playing.get());
+        // Rerun the calling effect when this player's run halts or resumes.
         self.halted_at.track();
         self.frame_state.update_value(|state| state.is_follower = true);
         if self.playing.get_untracked() != playing {

@@ -55,7 +55,8 @@ impl SelectedItem {
 }
 
 impl Player {
-    /// Toggles `item`. With `extend`, the first selected item is kept for comparison.
+    /// Deselects `item` if it is selected, and otherwise makes it the selection. With `extend`, the
+    /// first selected item stays too, so that the two can be compared.
     pub fn toggle_selection(self, item: SelectedItem, extend: bool) {
         self.selection.update(|selection| {
             if let Some(index) = selection.iter().position(|selected| *selected == item) {

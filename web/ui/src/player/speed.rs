@@ -1,4 +1,5 @@
-//! Playback speeds and the threshold for throttled rendering.
+//! Playback speeds and the threshold for throttled rendering, in which views refresh less often
+//! because there are too many events to animate individually.
 
 /// Simulated seconds per wall-clock second.
 pub const SPEEDS: [f64; 19] = [

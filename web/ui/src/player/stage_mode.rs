@@ -32,7 +32,7 @@ impl StageMode {
         all.into_iter().find(|mode| mode.encode() == name)
     }
 
-    /// Returns `self`, or `Nodes` if `self` is already shown.
+    /// The mode after toggling `self`: `self`, or the default `Nodes` if it is already `current`.
     #[must_use]
     pub fn toggled(self, current: Self) -> Self {
         if self == current { Self::Nodes } else { self }

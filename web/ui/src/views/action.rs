@@ -95,7 +95,8 @@ pub fn Actions(
     }
 }
 
-/// Buttons that crash a node 1 µs before or after `micros`.
+/// Buttons that crash a node 1 µs before or after the trace event `event_label`, which occurs at
+/// simulated time `micros`.
 pub fn crash_buttons(
     player: Player,
     node: &str,

@@ -25,6 +25,8 @@ const MARGIN_RIGHT: f64 = 92.0;
 const MARGIN_TOP: f64 = 10.0;
 const MARGIN_BOTTOM: f64 = 34.0;
 const LABEL_GAP: f64 = 15.0;
+/// The part of the right margin that series labels leave free, mostly for their connector lines.
+const LABEL_INSET: f64 = 20.0;
 const CHAR_WIDTH: f64 = 6.6;
 const MIN_X_TICK_GAP_PX: f64 = 74.0;
 const MIN_Y_TICK_GAP_PX: f64 = 32.0;
@@ -33,7 +35,7 @@ const FINE_CURSOR_STEPS: f64 = 60.0;
 const COARSE_CURSOR_STEPS: f64 = 10.0;
 const VERTICAL_CURSOR_STEP_PX: f64 = 12.0;
 
-/// Further series reuse the colors with dashed lines.
+/// Number of series colors. Further series reuse them with dashed lines.
 const PALETTE_SIZE: usize = 8;
 
 fn line_class(color: usize) -> String {
@@ -45,7 +47,7 @@ fn line_class(color: usize) -> String {
 /// and a variant of the run) becomes `baseline 2`, so that the variants stay distinguishable.
 fn series_label(name: &str) -> String {
     let (truncate, max_chars) =
-        (shardlab_layout::history::truncate, ((MARGIN_RIGHT - 20.0) / CHAR_WIDTH) as usize);
+        (shardlab_layout::history::truncate, ((MARGIN_RIGHT - LABEL_INSET) / CHAR_WIDTH) as usize);
     match name.split_once(", ").zip(name.rsplit(' ').next()) {
         Some(((cluster, _), last)) => truncate(
             &format!("{} {last}", truncate(cluster, max_chars.saturating_sub(last.len() + 1))),
@@ -91,7 +93,7 @@ fn ExportMenu(
         let mut rows = table.run(());
         // Comparison tables mark their best and worst values with these symbols.
         rows.iter_mut().flatten().for_each(|cell| cell.retain(|ch| !['★', '▼'].contains(&ch)));
-        // Append the title and the share link as extra columns.
+        // Append two columns: the chart's title and, under `run`, the link that replays the run.
         let width = rows.iter().map(Vec::len).max().unwrap_or(0);
         for (index, line) in rows.iter_mut().enumerate() {
             line.resize(width, String::new());
@@ -124,6 +126,7 @@ pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl I
     let node = NodeRef::<html::Div>::new();
     let table = move |()| {
         node.get_untracked().map_or_else(Vec::new, |it| {
+            // Tables that contain bar charts export raw numbers; others export the displayed text.
             export::tables::numeric_rows(&it).unwrap_or_else(|| export::tables::text_rows(&it))
         })
     };
@@ -146,6 +149,7 @@ fn ChartFrame(
     /// Values at the cursor, or the legend if there is no cursor.
     #[prop(into)]
     readout: Signal<String>,
+    /// Receives the element around the drawing, so that the caller can measure it.
     node: NodeRef<html::Div>,
     #[prop(into)] height: Signal<f64>,
     /// In pixels from the top left corner.
@@ -287,7 +291,8 @@ fn x_tick_labels(
     ticks.into_iter().map(label).collect_view()
 }
 
-/// The parts of a chart that depend on neither the clock nor the cursor.
+/// The parts of a chart that depend on neither the playhead nor the cursor. The y axis runs upward,
+/// from `start_px` at the bottom to `end_px` at the top.
 fn plot_body(plot: &Plot, (x_axis, y_axis): (Axis, Axis)) -> impl IntoView + use<> {
     let (left, right) = (x_axis.start_px, x_axis.end_px);
     // Shading marks the periods of active faults, and a band marks an expected range of values.
@@ -381,7 +386,7 @@ pub struct HeatMapData {
     pub title: &'static str,
     pub scale: HeatScale,
     pub row_names: Vec<String>,
-    /// One value per time bucket.
+    /// Each row holds one total per time bucket.
     pub rows: Vec<Vec<u64>>,
     pub bucket_micros: f64,
     /// End of the last bucket, in microseconds.
@@ -452,6 +457,7 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
             lines[0].extend(heat.row_names.iter().map(|name| format!("{name} ({unit})")));
             let columns = heat.rows.iter().map(Vec::len).max().unwrap_or(0);
             lines.extend((0..columns).map(|column| {
+                // The bucket's start time. `format_px` only rounds to one decimal and adds no unit.
                 let mut line = vec![format_px(column as f64 * heat.bucket_micros)];
                 let count = |row: &Vec<u64>| row.get(column).copied().unwrap_or(0).to_string();
                 line.extend(heat.rows.iter().map(count));

@@ -27,7 +27,7 @@ pub fn is_serving(node: &NodeSnapshot) -> bool {
 }
 
 /// The CSS class that colors a node: `fault` (crashed), `waiting` (unresponsive), `moved`
-/// (transferring data), `good` (serving) or `rest` (neutral).
+/// (transferring data), `good` (serving) or `neutral` (not a member).
 #[must_use]
 pub fn status_class(node: &NodeSnapshot) -> &'static str {
     match (node.power, node.member_status) {

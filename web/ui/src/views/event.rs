@@ -1,4 +1,6 @@
 //! Trace event lists and causal chains.
+//!
+//! `Player` controls the playback of a simulation. Times (`at.0`) are simulated microseconds.
 
 use leptos::prelude::*;
 
@@ -78,6 +80,7 @@ fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
 /// The causal chain of an event, root cause first.
 #[component]
 pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
+    // `watch_whole_run` memoizes a query over the entire trace, regardless of playback position.
     let chain = player.watch_whole_run(move |session| session.causal_chain(seq));
     let summary = move || {
         chain.with(|chain| match chain.as_slice() {

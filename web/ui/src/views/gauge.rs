@@ -26,6 +26,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
         Some(Load { utilization_percent: node.utilization / PPM_PER_PERCENT, queue_lines })
     });
     let bar_path = move |percent: u32| {
+        // A horizontal line below the node's centre, as long as the radius at 100 %.
         let (radius, fraction) = (radius.get(), f64::from(percent) / 100.0);
         format!(
             "M{} {}h{}",

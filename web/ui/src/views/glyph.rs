@@ -4,8 +4,9 @@ use crate::player::session::MessageClass;
 use shardlab_layout::point::format_px;
 
 /// An SVG path centered on the origin: arrowhead for a request, circle for a reply, square for
-/// data, diamond for control, triangle for a vote request, tick or dash for a vote, double square
-/// for a snapshot, and dot for a heartbeat or acknowledgement.
+/// data, diamond for control, triangle for a vote request (`Election`), tick or dash for a granted
+/// or denied vote (`Accept`, `Reject`), double square for a snapshot (`Bulk`), and dot for a
+/// heartbeat or acknowledgement.
 #[must_use]
 pub fn glyph_path(class: MessageClass, radius: f64) -> String {
     let r = format_px(radius);

@@ -57,5 +57,6 @@ fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
         </table></div>
         {omitted_note}
     };
+    // `Tables` adds a title and an export menu.
     view! { <div class="chart"><Tables title="Keys moved">{table}</Tables></div> }
 }

@@ -1,6 +1,7 @@
-//! Shared components that render view models.
+//! Shared components that render view models: plain data that the simulator prepares for display.
 //!
-//! Views never derive protocol state themselves, and never convey information by color alone.
+//! Views show state such as a node's role as given, without inferring it from events. They never
+//! convey information by color alone.
 
 pub mod action;
 pub mod badge;

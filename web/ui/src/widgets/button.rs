@@ -11,7 +11,7 @@ pub fn Button(
     /// Shows only the icon; the label remains available to screen readers.
     #[prop(optional)]
     icon_only: bool,
-    /// Extra CSS classes: `main`, `plain`, `small`.
+    /// Extra CSS classes: `main` (the primary action), `plain` (no border or fill), `small`.
     #[prop(into, optional)]
     class: String,
     /// Keyboard shortcut to advertise; the caller binds it.

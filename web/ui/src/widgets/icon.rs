@@ -72,6 +72,8 @@ pub fn Icon(#[prop(into)] name: Signal<String>) -> impl IntoView {
     }
 }
 
+/// The logo and product name. The class `name-in-lab` hides the name in the header on narrow
+/// screens.
 #[component]
 pub fn Wordmark() -> impl IntoView {
     view! {

@@ -1,4 +1,7 @@
 //! General-purpose UI controls.
+//!
+//! `term` shows a glossary term with a tooltip, `seed` picks a new random seed, `measure` tracks
+//! element sizes, `media` wraps media queries, and `deferred` postpones rendering.
 
 pub mod button;
 pub mod collapsible;

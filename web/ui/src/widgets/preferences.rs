@@ -8,7 +8,7 @@ use leptos_use_storage::{UseStorageOptions, use_local_storage_with_options};
 /// memory.
 #[must_use]
 pub fn use_preference(name: &str) -> (Signal<String>, WriteSignal<String>) {
-    // Rearranging one tab must not rearrange the others.
+    // Changing the layout in one browser tab must not change it in the others.
     let options = UseStorageOptions::default().listen_to_storage_changes(false);
     let (value, set_value, _) = use_local_storage_with_options::<String, FromToStringCodec>(
         format!("shardlab.{name}"),

@@ -111,7 +111,7 @@ pub fn Scrubber(
     }
 }
 
-/// Clamps negative values to zero.
+/// Formats `value` with three decimal places, clamping negative values to zero.
 fn three_decimals(value: f64) -> String {
     let thousandths = (value.max(0.0) * 1000.0).round() as u64;
     format!("{}.{:03}", thousandths / 1000, thousandths % 1000)

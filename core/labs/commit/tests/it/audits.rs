@@ -1,17 +1,22 @@
 //! Cost and crash recovery of audits, clocks, Raft groups, Calvin and escrow.
 //!
 //! `transfers` declares a bank whose accounts start at 100. Node `c` runs the clients. An *audit*
-//! reads and sums all balances. `hybrid 2ms` selects hybrid logical clocks with that maximum error,
-//! and the *oracle* is the timestamp oracle. `fresh-audits` requires an audit to see the transfers
-//! committed before it began. The metrics `audits` and `transferred` count successful audits and
-//! transfers.
+//! reads and sums all balances; `audit_subtotals` are the last audit's sums per shard. `hybrid 2ms`
+//! selects hybrid logical clocks with that maximum error, and the *oracle* is the timestamp oracle.
+//! `parallel` is CockroachDB's parallel commits, and `lock-order` acquires locks in shard order.
+//!
+//! `consistent-audits` requires an audit to see the correct total, and `fresh-audits` to see the
+//! transfers committed before it began. The metrics `audits` and `transferred` count successful
+//! audits and transfers.
 //!
 //! `single_transfer(options, shards, extra_lines)` builds a scenario with 1 ms links and the line
 //! `at 10ms pay 60 from 1 to ...`, which touches one account on each shard.
 //!
-//! Under `escrow` and `counters`, all shards withdraw from account 1. `stock-drift` is the largest
-//! withdrawn amount that some shard has not learned of, and `oversold` is the overdraft.
-//! Under `escrow`, each shard may spend only its *share*, and can *grant* part of it to another.
+//! Under `escrow` and `counters`, all shards withdraw from account 1, the shared *stock*. With
+//! `counters`, each shard counts its own withdrawals and learns of the others' by gossip. With
+//! `escrow`, each may spend only its *share*, and can *grant* part of it to another. `stock-drift`
+//! is the largest withdrawn amount that some shard has not learned of, and `oversold` is the
+//! overdraft.
 
 use shardlab_base::Time;
 use shardlab_lab_commit::{Process, inspect};
@@ -29,9 +34,9 @@ const NO_VIOLATIONS: [String; 0] = [];
 #[test]
 fn replicated_protocols_have_expected_latency_messages_and_writes() {
     for (shards, replicas) in [(2, 3), (5, 3), (3, 5)] {
-        // `delays` (between groups) and consensus `rounds` are those before the client's response.
-        // `messages` counts all messages between groups. `forced_writes` counts forced log writes,
-        // and `total_rounds` all replicated writes (`None` skips that check).
+        // `delays` (one-way messages between groups) and consensus `rounds` count the sequential
+        // steps before the client's response. The rest are totals: `messages` between groups,
+        // `forced_writes` to the log, and `total_rounds` of consensus (`None` skips that check).
         for (protocol, delays, rounds, messages, forced_writes, total_rounds) in [
             ("two-phase", 4, 2, 4 * shards, 2 * shards + 1, Some(2 * shards + 2)),
             ("two-phase, client-coordinated", 2, 1, 4 * shards, 2 * shards + 1, Some(2 * shards)),
@@ -86,7 +91,7 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
     crash_points.retain(|(node, _)| !node.is_empty());
     crash_points.sort_unstable();
     crash_points.dedup();
-    let mut outcome_counts = [0, 0];
+    let (mut aborted_runs, mut committed_runs) = (0, 0);
     for (node, at) in &crash_points {
         let is_replica = options.contains("replicas") && *node != "c";
         // Try a 2 ms outage and a long one. The long one lasts 900 ms, or forever for a replica.
@@ -106,11 +111,16 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
             assert!(balance == 101 || balance == 141, "account 2 has {balance}\n{scenario}");
             let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
             assert_eq!(bank.audit_subtotals, sums.collect::<Vec<i64>>(), "{scenario}");
-            outcome_counts[usize::from(balance == 141)] += 1;
+            if balance == 141 {
+                committed_runs += 1;
+            } else {
+                aborted_runs += 1;
+            }
         }
     }
-    println!("{options}: [aborted, committed] = {outcome_counts:?}");
-    assert!(outcome_counts[0] > 0 && outcome_counts[1] > 0, "{options}: {outcome_counts:?}");
+    let summary = format!("{options}: {aborted_runs} aborted, {committed_runs} committed");
+    println!("{summary}");
+    assert!(aborted_runs > 0 && committed_runs > 0, "{summary}");
 }
 
 const AUDIT_INVARIANTS: &str = "expect consistent-audits\nexpect fresh-audits\n";
@@ -168,8 +178,9 @@ fn commit_wait_costs_twice_the_clock_error_and_oracle_two_round_trips() {
 }
 
 /// n1 serves an audit at a timestamp from the auditor's clock, which is 1 s ahead, and then
-/// crashes. If n1 forgot that timestamp and voted by its own clock, the transfer would commit below
-/// it. The audit, which reaches n2 later, would then see the credit without the debit.
+/// crashes. A shard's prepare vote proposes a commit timestamp. If n1 forgot the audit and proposed
+/// one from its own clock, the transfer would commit below the audit's timestamp. The audit, which
+/// reaches n2 later, would then see the credit without the debit.
 #[test]
 fn vote_timestamp_exceeds_read_served_before_crash() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
@@ -296,7 +307,8 @@ fn escrow_grant_is_durable_before_it_is_sent() {
     assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
-/// All withdrawals go to n2, which holds half of the balance.
+/// All withdrawals go to n2, whose share is 50. The first exhausts it, the second is refused, and
+/// the third succeeds after a grant from n1.
 #[test]
 fn escrow_refuses_beyond_its_share_until_it_is_granted_more() {
     let scenario = "transfers 2 shards, 2 accounts, escrow

@@ -1,8 +1,10 @@
-//! The transaction tests of DSLabs lab 4, under their original names.
+//! The transaction tests of lab 4 of DSLabs, a distributed systems course, by original name.
 //!
 //! In the scenarios, an `auditor` sums all accounts and `movers` migrate accounts between shards.
 //! `transferred` and `relocated` count committed transfers and migrations, and `misrouted` counts
 //! attempts sent to an account's former shard. `bank-total` checks that money is conserved.
+//! `consistent-audits` checks that every audit reads the correct total, and `outcome-matches-reply`
+//! that clients are told what the shards did. `12 accounts = 100` sets each initial balance.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{assert_holds, run, scale};
@@ -28,7 +30,7 @@ fn run_bank(seed: u64, network: &str, topology: &str, script: &str) -> Session {
 
 #[test]
 fn transactions_test01_single_basic() {
-    // Both accounts are on one shard.
+    // Accounts are assigned round-robin, so accounts 1 and 3 are on the same shard.
     run_bank(
         1,
         RELIABLE,
@@ -50,6 +52,7 @@ fn transactions_test02_multi_basic() {
 #[test]
 fn transactions_test03_no_progress() {
     // The partition between the two shards blocks the second transfer.
+    // `shard-coordinated` makes a transfer's first shard its coordinator.
     let script = "at 1s pay 30 from 1 to 2\nat 2s partition n1 | n2\nat 3s pay 30 from 1 to 2\nexpect transferred = 1";
     run_bank(1, RELIABLE, "2 shards, shard-coordinated", script);
 }
@@ -71,15 +74,17 @@ fn transactions_test07_constant_movement() {
             "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
         let session = run_bank(1, network, topology, script);
         let balances: Vec<i64> =
-            final_accounts(&session).iter().map(|(_, _, balance)| *balance).collect();
+            final_accounts(&session).iter().map(|(_account, _shard, balance)| *balance).collect();
         let (account_count, initial_balance) = (12, 100);
         assert_eq!(balances, balances_from_trace(&session, account_count, initial_balance));
     }
 }
+/// The DSLabs "search" tests model-check message orders. This test samples orders by seed instead.
 
 #[test]
 fn transactions_test08_to_test12_searches() {
-    for seed in scale::seeds(8, 0..=19) {
+    let quick_run_seed_count = 8;
+    for seed in scale::seeds(quick_run_seed_count, 0..=19) {
         let topology =
             ["2 shards, 2 clients, 1 auditor", "2 shards, 3 replicas, 2 clients, 1 auditor"]
                 [seed as usize % 2];

@@ -1,12 +1,13 @@
 //! Account migration concurrent with transfers.
 //!
-//! `relocate 1 to n2` migrates account 1 to the shard on node `n2`, and a `mover` does so in the
-//! background. Node `c` runs the clients. The metric `relocated` counts committed migrations, and
-//! `misrouted` counts transfer attempts sent to an account's former shard.
+//! `relocate 1 to n2` migrates account 1 to the shard on node `n2`. The option `1 mover` adds a
+//! client that keeps migrating accounts. Node `c` runs the clients. The metric `relocated` counts
+//! committed migrations, and `misrouted` counts transfer attempts sent to an account's former
+//! shard.
 //!
-//! `transfers` declares the bank, and its `until` ends the background workload. `transferred`
-//! counts committed transfers. Metrics are in millionths, so `2_000_000` is 2. Times are in
-//! microseconds.
+//! The statement `transfers` declares the bank, and its option `until` ends the background
+//! workload. `pay 30 from 1 to 2` is one transfer, and `transferred` counts the committed ones.
+//! Metrics are in millionths, so `2_000_000` is 2. Times without a unit are in microseconds.
 
 use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
@@ -52,19 +53,19 @@ pub(crate) fn balances_from_trace(
     let events = events(session);
     let (mut requested, mut balances) =
         (std::collections::BTreeMap::new(), vec![initial_balance; account_count]);
-    // Matches each `requests <transfer>: <legs>` event with `<transfer> is committed`. The legs
-    // name the amount, the source account and the destination account.
+    // Matches each `requests <transfer>: <details>` event with `<transfer> is committed`. The
+    // details name the amount, the source account and the destination account.
     for event in &events {
-        if let Some((name, legs)) =
+        if let Some((name, details)) =
             event.text.strip_prefix("requests ").and_then(|it| it.split_once(": "))
         {
-            requested.insert(name, legs);
+            requested.insert(name, details);
         }
         let name = event.text.strip_suffix(" is committed").filter(|it| it.starts_with("transfer"));
-        let Some(legs) = name.and_then(|name| requested.remove(name)) else { continue };
-        let numbers: Vec<usize> = legs.split(' ').filter_map(|word| word.parse().ok()).collect();
+        let Some(details) = name.and_then(|name| requested.remove(name)) else { continue };
+        let numbers: Vec<usize> = details.split(' ').filter_map(|word| word.parse().ok()).collect();
         let [amount, from, to] = numbers[..] else {
-            panic!("expected a two-account transfer, found {legs}")
+            panic!("expected a two-account transfer, found {details}")
         };
         balances[from - 1] -= amount as i64;
         balances[to - 1] += amount as i64;
@@ -103,8 +104,10 @@ fn migration_back_succeeds_and_to_same_shard_is_noop() {
 fn concurrent_migration_and_transfer_both_commit() {
     for options in [
         "",
+        // Wait for locks, breaking deadlocks by timeout or avoiding them by locking in shard order.
         ", lock-wait",
         ", lock-order",
+        // The first shard or the client coordinates, instead of a dedicated node.
         ", shard-coordinated",
         ", client-coordinated",
         // Snapshot reads by hybrid logical clocks with this maximum error.
@@ -185,6 +188,7 @@ fn drained_shard_can_be_shut_down() {
 }
 
 #[test]
+/// Only n1 knows where account 1 went once the clients have restarted, and `wipe` erases its disk.
 fn lost_forwarding_address_reports_missing_account() {
     let session = run_checked(&format!(
         "{BANK}\nat 100ms relocate 1 to n2\nat 200ms crash c\nat 300ms wipe n1\nat 400ms restart n1\n\
@@ -211,5 +215,6 @@ fn heuristic_commit_at_source_loses_account() {
         "{:?}",
         violations(&session)
     );
+    // Between 3 and 29 redirects: the client went around the loop, but not forever.
     assert!((3_000_000..30_000_000).contains(&metric_millionths(&session, "misrouted")));
 }

@@ -9,6 +9,7 @@
 //!   own withdrawals and gossips them, so the account can be overdrawn.
 //! - `queued` is a saga with asynchronous credits, and `parallel` is parallel commits.
 //! - `lock-wait` breaks deadlocks by timeout; `lock-order` avoids them by locking in shard order.
+//! - `shard-coordinated` and `client-coordinated` replace the dedicated `coordinator` node.
 //! - `hybrid 20ms` and `commit-wait 20ms` take snapshots from clocks with that error bound, so the
 //!   tests search for `20ms` to detect either.
 //!
@@ -16,6 +17,9 @@
 //! An *audit* is one sum of all balances. `consistent-audits` requires the correct total, and
 //! `fresh-audits` forbids stale balances. `bug NAME` plants a deliberate protocol bug, which an
 //! invariant must then detect.
+//!
+//! `scale::seeds(n, range)` yields `n` seeds of the range in a quick test run, and all in a full
+//! one. A parameter named `extra` holds additional scenario lines.
 
 use shardlab_base::{Rng, Time};
 use shardlab_lab_commit::{Process, inspect};
@@ -113,7 +117,7 @@ const NETWORKS: [&str; 3] = [
 
 /// Crashes of the coordinator and oracle, which the nemesis does not target.
 fn coordinator_crashes(seed: u64, bank: &str) -> String {
-    let (mut rng, mut scenario, mut at_millis) = (Rng::derive(seed, 0x7466), String::new(), 300);
+    let (mut rng, mut scenario, mut at_millis) = (Rng::derive(seed, /* stream */ 0x7466), String::new(), 300);
     let has_any_option = |options: &[&str]| options.iter().any(|option| bank.contains(option));
     let coordinator = match () {
         () if has_any_option(&["client-coordinated"]) => "c",
@@ -160,7 +164,7 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
         format!("transfers 3 shards, 12 accounts = 20, 4 clients, 2 auditors, {options}, until 7s");
     let mut scenario = fault_scenario(seed, &bank, extra).replace("end      20s", "end      15s");
     let uses_clock_snapshots = options.contains("20ms");
-    let mut rng = Rng::derive(seed, 0x636c);
+    let mut rng = Rng::derive(seed, /* stream */ 0x636c);
     for node in ["n1", "n2", "n3", "c"].iter().filter(|_| uses_clock_snapshots) {
         let mut offset = 0;
         for at_millis in [100, 1_500, 3_000, 4_500] {
@@ -191,7 +195,7 @@ const FAULTS_END: Time = Time(7_000_000);
 /// partition. Returns the scenario with its end and final audits postponed by the time that the
 /// message outlasts `FAULTS_END`, or `None` if that is less than 3 s.
 fn extend_for_late_message(scenario: &str) -> Option<String> {
-    let mut session = run_events(LABS, scenario, u32::MAX);
+    let mut session = run_events(LABS, scenario, /* event limit */ u32::MAX);
     session.seek(FAULTS_END);
     let last_arrival = session.snapshot().in_flight.iter().map(|it| it.due).max()?;
     let extra_seconds =
@@ -205,8 +209,9 @@ fn extend_for_late_message(scenario: &str) -> Option<String> {
     ))
 }
 
-/// Whether the balances add up, no Calvin transfer waits for locks (`queued`), each of the 12
-/// accounts exists once, and the last audit matches the final state.
+/// Whether the balances add up, no Calvin transfer waits for locks (a shard's `queued` count), each
+/// of the 12 accounts exists once, and the last audit matches the final state. The account list is
+/// not checked if the bank has a shared (`stock`) account.
 fn has_recovered(session: &mut Session) -> bool {
     session.seek(session.end());
     let bank = session
@@ -266,7 +271,7 @@ fn run_and_diagnose(scenario: &str) -> (u64, Vec<String>) {
 /// The difference between the true total and the total that a reader would see at the end. The
 /// metric is derived from trace events, some of which a crashed or deposed leader never emits.
 fn final_imbalance(scenario: &str) -> Option<u64> {
-    let session = run_events(LABS, scenario, u32::MAX);
+    let session = run_events(LABS, scenario, /* event limit */ u32::MAX);
     let view = session.final_lab_views::<Process>().next()?;
     view.lab_metrics()?.imbalance_series(view.cluster.now()).peaks.last().copied()
 }
@@ -323,7 +328,8 @@ fn random_faults_keep_parallel_commit_snapshots_consistent() {
 }
 
 fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
-    // Where locks hide partial transfers, readers must never see a wrong total.
+    // Where locks hide partial transfers, readers must never see a wrong total. The metric
+    // `inconsistent-time` measures for how long they would have.
     let scenario_for = |seed| {
         let scenario = fault_scenario(seed);
         let exposes_partial_state =
@@ -334,7 +340,7 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
         let (transfers, violations) = run_and_diagnose(&scenario_for(seed));
         ([transfers], violations)
     });
-    // The sweep must do real work, unless only a single seed is being replayed.
+    // The runs must average over 50 committed transfers, unless a single seed is being replayed.
     assert!(scale::is_replay() || transfers > seeds.len() as u64 * 50);
 }
 

@@ -5,6 +5,10 @@
 //! are asynchronous, and `movers` are clients that migrate accounts. `resolve` forces a heuristic
 //! decision, and `tear` makes a crash tear the node's pending writes.
 //!
+//! `pay 60 from 1 2 to 3` moves a total of 60 from accounts 1 and 2 to account 3. `when n1 applied`
+//! runs the rest of its line once n1 applies its part of a transfer. `bug` enables a deliberate
+//! defect. `hybrid 2ms` selects hybrid logical clocks with that maximum error.
+//!
 //! The metric `transferred` counts acknowledged commits; `transfer-messages` and `transfer-writes`
 //! count messages and forced log writes per commit. *Imbalance* is the difference between the sum
 //! of all balances and the initial total.
@@ -139,12 +143,14 @@ fn cost_formulas_and_imbalance_match_measurements() {
         let sent = metric_millionths(&session, "transfer-messages") / 1_000_000;
         assert_eq!(sent, sent_messages);
     }
+    // Transfers over three shards and over two have no single predicted cost.
     let mixed = run(LABS, &single_transfer("two-phase", 3, "at 500ms pay 1 from 2 to 3\nend 1s\n"));
     let cost = mixed
         .final_lab_views::<Process>()
         .find_map(TransferCost::from_view)
         .expect("two transfers committed");
     assert_eq!((cost.shards, cost.formulas), ((2, 3), None));
+    // A saga exposes the debit of 60 before the credit; two-phase commit never does.
     for (options, peak) in [("two-phase", 0), ("saga", 60)] {
         let session = run(LABS, &single_transfer(options, 2, "end 1s\n"));
         let view =
@@ -232,6 +238,7 @@ fn only_saga_and_queued_protocols_are_not_serializable() {
         let bank = format!("transfers 3 shards, 6 accounts = 1000, 8 clients, {protocol}");
         let actual = anomaly(&format!("network latency 1ms..9ms\n{bank}\nend 3s"));
         let is_saga = ["saga", "queued"].contains(&protocol);
+        // G1c is Adya's circular information flow: a cycle of write and read dependencies.
         assert_eq!(
             actual.as_ref().map(|it| it.contains("G1c")),
             is_saga.then_some(true),
@@ -243,6 +250,7 @@ fn only_saga_and_queued_protocols_are_not_serializable() {
 #[test]
 fn cross_shard_anomalies_are_classified() {
     let bank = "network latency 2ms\nend 1s\ntransfers 4 shards, 8 accounts = 100";
+    // In the messages, `1.1` is the first attempt of client 1, and G1a is an aborted read.
     for (extra, expected) in [
         (
             "two-phase\nbug unlock-at-prepare\nat 100ms pay 8 from 1 to 2\nat 101ms pay 8 from 1 to 3",
@@ -369,7 +377,7 @@ fn queued_transfer_is_not_acknowledged_if_its_last_debit_fails() {
     assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
-/// A planted bug or heuristic decision leaves a transfer partial, and no later event mentions it.
+/// Each case leaves a transfer unfinished. The checkers must notice without any further event.
 #[test]
 fn invariants_detect_partial_commits_and_leaked_locks() {
     let assert_violates = |scenario: &str, invariant: &str| {
@@ -490,6 +498,8 @@ fn write_after_batched_resolve_survives_crash() {
 #[test]
 fn silent_loss_appears_in_imbalance_metrics() {
     use shardlab_lab_commit::Process;
+    // Both bugs lose the credit of 30: n2 forgets its prepare, or account 2 migrates while locked.
+    // `inconsistent-time` is how long readers would have seen a wrong total.
     for script in [
         "bug prepare-unlogged\nwhen n2 prepared crash n2\nat 1s restart n2",
         "bug move-locked\nat 101ms relocate 2 to n3",

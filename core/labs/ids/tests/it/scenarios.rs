@@ -28,6 +28,7 @@ fn extreme_clock_skew_does_not_panic() {
                 final_metric_millionths(&scenario, "ids"),
                 final_metric_millionths(&scenario, "refused"),
             );
+            // Only n1 is skewed, so n2 still generates its half of the 400 IDs.
             assert!(generated >= 200 * METRIC_SCALE, "{scenario}: {generated}, {rejected}");
             assert!(generated + rejected <= 400 * METRIC_SCALE, "{scenario}");
         }
@@ -47,8 +48,10 @@ fn counter_survives_crash_but_snowflake_can_collide() {
 
 #[test]
 fn extreme_settings_run_to_completion() {
+    // `pages of 2` is the smallest page capacity of the simulated index that receives the IDs.
     let scenario = "ids uuidv4, 1000 nodes, 10000000/s each, 100000 ids, pages of 2\nend 1s\n";
     assert_eq!(final_metric_millionths(scenario, "ids"), 100_000 * METRIC_SCALE);
+    // At one ID per 1,000 s, none is due within the run.
     let scenario = "ids discord, 1 node, 0.001/s each, 100000 ids\nend 20s\n";
     assert_eq!(final_metric_millionths(scenario, "ids"), 0);
 }

@@ -11,12 +11,14 @@ const SCENARIO: &str = "place a: jump, 4 nodes\nplace b: ring, 4 nodes\nload a: 
 
 #[test]
 fn incremental_analysis_matches_single_pass() {
+    // `open` places all keys at once; `open_incremental` defers that work to `compute`.
     let mut single_pass = Session::open(LABS, SCENARIO);
-    // `compute` does a bounded amount of work and returns true once the run is complete.
+    // `compute(n)` does about `n` events' worth of work, and returns true once the run is complete.
     while !single_pass.compute(1_000) {}
     single_pass.seek(Time(2_000_000));
     let mut incremental = Session::open_incremental(LABS, SCENARIO);
     incremental.seek(Time(2_000_000));
+    // Finish the deferred placement and the seek to 2 s, then the rest of the run.
     while incremental.has_pending_work() {
         incremental.compute(1_000);
     }
@@ -29,11 +31,11 @@ fn incremental_analysis_matches_single_pass() {
         assert!(actual.as_ref().is_some_and(|it| it.keys == 60_000 && it.nodes.len() == 5));
         assert_eq!(actual, expected);
         assert_eq!(
-            sample_keys(incremental.cluster_nodes(cluster), 1_000),
-            sample_keys(single_pass.cluster_nodes(cluster), 1_000)
+            sample_keys(incremental.cluster_nodes(cluster), /* limit */ 1_000),
+            sample_keys(single_pass.cluster_nodes(cluster), /* limit */ 1_000)
         );
     }
-    // An edit reuses the results that it does not affect.
+    // The analysis also follows an edit that adds a sixth node.
     incremental.edit(&SCENARIO.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
     while !incremental.compute(1_000) {}
     assert!(analysis_view(incremental.cluster_nodes(0)).is_some_and(|it| it.nodes.len() == 6));

@@ -1,8 +1,8 @@
 //! Tracks disk contents to check durability and convergence.
 //!
 //! `Cells` holds a key's sibling values and causal context, and a *dot* identifies one write. A
-//! key's `holders` are the nodes that store it, and `replaced` covers its superseded writes. `seq`
-//! is the sequence number of the trace event being checked.
+//! key's `holders` are the nodes that store it, and `superseded_dots` are its overwritten writes.
+//! `seq` is the sequence number of the trace event being checked.
 //! `coverage` counts the situations that a run exercised, to show that the checks were not vacuous.
 
 use super::overlap::DiskCounts;
@@ -51,7 +51,8 @@ impl QuorumChecker {
     ///
     /// `loss_detected` is true if the node knows that it lost data, as after a disk wipe. It then
     /// refuses reads until it has rebuilt, so quorums still intersect while one copy survives. An
-    /// undetected loss instead shrinks the write's `quorum`, the copies that reads can rely on.
+    /// undetected loss is worse, because the node answers reads without the write. It therefore
+    /// shrinks the write's `quorum`: the checker's record of the copies that reads can rely on.
     fn apply_loss(&mut self, seq: u32, loss_detected: bool, change: impl Fn(&mut KeyState)) {
         let (mut lost_keys, mut lost_copies) = (Vec::new(), 0);
         let pending_disks_before = self.pending_write_disks();
@@ -111,6 +112,7 @@ impl QuorumChecker {
     fn pending_write_disks(&self) -> Vec<Vec<NodeId>> {
         let disks_of = |pending: &PendingOp| {
             let state = self.keys.get(&pending.key)?;
+            // Each retry of a write is an attempt with its own dot; any of them counts.
             let covers = |cells: &Cells| {
                 pending.attempts.iter().any(|attempt| cells.context().covers(attempt.dot))
             };

@@ -7,6 +7,11 @@
 //! A *hint* is a write that another node holds for an unreachable replica. A key's `last_write` is
 //! its latest acknowledged write, provided that no other write overlapped or followed it. A read
 //! whose quorum intersects that write's quorum must return it.
+//!
+//! In a key's state, `holders` has each node's durable record, `acked` the acknowledged writes that
+//! must still be on some disk, and `deleted` the versions that reads must no longer return.
+//! `purged` covers the writes whose tombstones have been garbage-collected. `self.coverage` counts
+//! the cases that were checked.
 
 use super::overlap::WriteQuorum;
 use super::state::{
@@ -23,8 +28,8 @@ use shardlab_quorum::Dot;
 use shardlab_storage::{Key, Version};
 
 impl QuorumChecker {
-    /// Registers an operation; `write_version` is `None` for a read. `required` is the requested
-    /// quorum size, and `counts_hints` is whether hints count toward it.
+    /// Registers an operation; `write_version` is `None` for a read. `counts_hints` is whether
+    /// hints count toward `requested_quorum`, the R or W that the client asked for.
     pub(super) fn on_invoke(
         &mut self,
         op_id: OpId,
@@ -119,6 +124,7 @@ impl QuorumChecker {
             );
             self.report_violation(QuorumInvariant::Durability, seq, message);
         }
+        // Track since when the key's replicas have disagreed.
         self.update_divergence(key, at);
     }
 
@@ -150,7 +156,8 @@ impl QuorumChecker {
             let surviving = required.saturating_sub(lost_locally(&replicas));
             (replicas, surviving)
         });
-        // Later reads are checked against at least the promised copies, less those already lost.
+        // Later reads must see the write if they intersect this many replicas: as many as were
+        // claimed or promised to the client, whichever is more, less the copies already lost.
         let surviving_copies = copies.max(min_copies).saturating_sub(lost_on.len() as u32);
         let write_quorum = WriteQuorum::new(surviving_copies, local_quorum);
         let state = self.key_state(&pending.key);

@@ -51,6 +51,8 @@ pub(super) struct DiskCounts {
 }
 
 impl WriteQuorum {
+    /// `acked` counts the acknowledged copies. For a `LOCAL_QUORUM` write, `local` has the replicas
+    /// in the coordinator's region and the count among them.
     pub(super) fn new(acked: u32, local: Option<(Rc<[NodeId]>, u32)>) -> Self {
         Self {
             overall: CopyCount::new(acked),
@@ -62,7 +64,7 @@ impl WriteQuorum {
         self.overall.acked
     }
 
-    /// Counts the disks whose causal context covers `dot`.
+    /// Counts the disks that hold the write `dot` or a later write that supersedes it.
     pub(super) fn count_on_disks(&self, holders: &[(NodeId, Rc<Cells>)], dot: Dot) -> DiskCounts {
         let covering = || holders.iter().filter(|(_, cells)| cells.context().covers(dot));
         let local = self.local.as_ref().map_or(0, |(replicas, _)| {
@@ -71,6 +73,8 @@ impl WriteQuorum {
         DiskCounts { overall: covering().count() as u32, local }
     }
 
+    /// Records the copies lost between two counts. A loss is `detected` if the replica knows of it,
+    /// as after a wipe.
     pub(super) fn record_loss(&mut self, before: DiskCounts, after: DiskCounts, detected: bool) {
         self.overall.record_loss(before.overall.saturating_sub(after.overall), detected);
         if let Some((_, local)) = &mut self.local {

@@ -67,6 +67,7 @@ pub(super) struct KeyState {
     pub(super) writes_started: u32,
     pub(super) last_write: Option<LastWrite>,
     pub(super) deleted: Vec<DeletedVersion>,
+    /// Whether conflicts on this key are resolved by last write wins instead of kept as siblings.
     pub(super) lww: bool,
     /// Union of the writers' causal contexts: every dot that was legitimately superseded.
     pub(super) superseded_dots: VersionVector,
@@ -74,7 +75,7 @@ pub(super) struct KeyState {
     pub(super) first_attempt_contexts: Vec<(Dot, VersionVector)>,
     /// Distinguishes duplicates of acknowledged writes from new writes.
     pub(super) acked_dots: VersionVector,
-    /// Union of the causal contexts of purged tombstones.
+    /// Union of the causal contexts of purged (garbage-collected) tombstones.
     pub(super) purged: VersionVector,
     pub(super) max_purged_version: Version,
     /// When the replicas began to disagree; `None` while they agree.
@@ -116,6 +117,7 @@ impl PendingOp {
     pub(super) fn required_copies(&self) -> u32 {
         let local_replicas = self.local_replicas.as_ref();
         local_replicas.map_or(self.requested_quorum, |local_replicas| {
+            // The first argument, the total number of replicas, does not affect this level.
             ConsistencyLevel::LocalQuorum
                 .required_responses(local_replicas.len(), local_replicas.len()) as u32
         })
@@ -163,10 +165,10 @@ impl KeyState {
         nodes
     }
 
-    /// Removes `node`, which now stores `cells`, from `lost_on` of every write that they contain.
+    /// Removes `node`, which now stores `cells`, from `lost_on` of every write found in `cells`.
     pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
-        let replaced = &self.superseded_dots;
-        for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, replaced)) {
+        let superseded = &self.superseded_dots;
+        for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, superseded)) {
             acked.lost_on.retain(|lost| *lost != node);
         }
     }
@@ -193,21 +195,21 @@ impl KeyState {
     }
 }
 
-pub(super) fn has_acked_write(cells: &Cells, acked: &AckedWrite, replaced: &VersionVector) -> bool {
-    has_write(cells, (acked.dot, acked.version, acked.lww), replaced)
+pub(super) fn has_acked_write(cells: &Cells, acked: &AckedWrite, superseded: &VersionVector) -> bool {
+    has_write(cells, (acked.dot, acked.version, acked.lww), superseded)
 }
 
 /// Whether `cells` holds the write or a successor: a greater version under last write wins,
-/// otherwise a write that observed it. If the context of `cells` covers the dot but `replaced`
-/// (see `KeyState::replaced`) does not, no writer superseded the write, so it was lost.
+/// otherwise a write that observed it. If the context of `cells` covers the dot but `superseded`
+/// (`KeyState::superseded_dots`) does not, no writer replaced the write, so it was lost.
 pub(super) fn has_write(
     cells: &Cells,
     (dot, version, lww): (Dot, Version, bool),
-    replaced: &VersionVector,
+    superseded: &VersionVector,
 ) -> bool {
     match lww {
         true => newest(cells).is_some_and(|cell| cell.version >= version),
-        false => cells.contains(dot) || cells.context().covers(dot) && replaced.covers(dot),
+        false => cells.contains(dot) || cells.context().covers(dot) && superseded.covers(dot),
     }
 }
 

@@ -7,9 +7,9 @@
 //! A *record* is a key with its concurrent values (`cells`). Records are ordered by the key's hash,
 //! its ring *position*.
 //!
-//! A tombstone *expires* after `gc_grace`, and each node purges it in its own time. Trees omit
-//! expired tombstones, so that this causes no difference. `merge_from_peer` sends one only in reply
-//! to a value that it deletes.
+//! A tombstone *expires* after `gc_grace`, and replicas purge it at different times. Trees omit
+//! expired tombstones, so a replica that has purged one still matches a replica that has not. If a
+//! peer sends a value that an expired tombstone deletes, `merge_from_peer` returns the tombstone.
 
 use super::Node;
 use crate::machine::ProcessContext;

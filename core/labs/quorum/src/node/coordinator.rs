@@ -14,6 +14,8 @@
 //! A *step* is the handling of one message or timer, and its *effects* are the sends, timers and
 //! disk writes issued through `ctx`. Effects that follow a disk write in the same step wait until
 //! that write is durable. A *fence* makes them wait in the same way for a write of an earlier step.
+//! The node infers which records are durable by counting completed writes, so record writes must
+//! reach the disk in the order in which they were issued.
 //!
 //! A `Bug` is a deliberate defect that a scenario can enable to test the checkers.
 
@@ -46,6 +48,7 @@ pub(super) struct PendingGet {
     started_at: Time,
     needed: u32,
     responses: u32,
+    /// Needed only by `Bug::BlindRepair`.
     first_response: Option<Rc<Cells>>,
     replied: bool,
 }
@@ -61,6 +64,7 @@ pub(super) struct PendingPut {
     /// Pairs of hint holder (possibly the coordinator) and intended replica. Entries outlive their
     /// acknowledgement so that no peer is asked twice: two hints on one disk are one copy.
     hint_placements: Vec<(NodeId, NodeId)>,
+    /// Fallback nodes (non-replicas that hold a hint) that have acknowledged.
     fallback_acks: Vec<NodeId>,
     /// Replicas that count toward the consistency level.
     eligible: Vec<NodeId>,
@@ -139,6 +143,7 @@ impl Node {
         for &node in targets.iter().filter(|node| **node != local_id) {
             ctx.send(node, Message::Read { token, key: key.clone() });
         }
+        // The coordinator reads its own copy, unless it is still restoring that from its peers.
         if targets.contains(&local_id) && self.is_rebuilt(&key) {
             let cells = self.cells(&key);
             self.on_read_reply(local_id, token, &cells, ctx);
@@ -183,9 +188,8 @@ impl Node {
         let (client, op, key) = (pending.client, pending.op, pending.key.clone());
         let (copies, merged) = (pending.responses, should_reply.then(|| pending.quorum.merged()));
         if all_responded {
-            // Repair the local copy before the fence below. The node tells which writes are durable
-            // by counting completions, so they must reach the disk in the order issued. If the
-            // fence held the repair back, a later step's write could complete in its place.
+            // `finish_get` may write a repair to the local disk, so it must precede the fence
+            // below. If the fence delayed that write, a later step's write could overtake it.
             ctx.cancel_timer(Timer::QuorumTimeout { token });
             self.finish_get(token, ctx);
         }
@@ -305,7 +309,8 @@ impl Node {
         }
         let record = Record { key: key.clone(), cells };
         if !is_replica && !is_tombstone(&record.cells) {
-            // While this value may be in flight, purging the key's tombstone could resurrect it.
+            // Note the time, by key hash, to postpone purging the key's tombstone: if this value
+            // arrived after the purge, it would resurrect the key.
             self.value_forwarded_at.insert(key.position(), ctx.now);
         }
         self.puts.insert(
@@ -346,8 +351,8 @@ impl Node {
             ctx.set_timer(Timer::LocalWriteDurable { token }, shardlab_base::Duration::ZERO);
         }
         // Place hints after the local record write. A step's second disk write waits for its first,
-        // so a later step's write can overtake it. A record must not be overtaken, because fences
-        // infer its durability from the number of completed writes; a hint is never fenced on.
+        // so a later step's write can overtake it. That is harmless for a hint, but not for a
+        // record (see the module documentation).
         if self.config.spec.sloppy {
             let suspected = |replica: &NodeId| self.suspects.contains(replica);
             let suspected: Vec<NodeId> =
@@ -476,6 +481,7 @@ impl Node {
         }
     }
 
+    /// Marks a node as probably down. Sloppy writes then place its hints without waiting.
     fn suspect(&mut self, node: NodeId) {
         if !self.suspects.contains(&node) {
             self.suspects.push(node);

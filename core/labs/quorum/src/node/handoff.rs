@@ -7,8 +7,9 @@
 //! An old hint could therefore resurrect a deleted value after its tombstone is purged. To prevent
 //! that, a node about to purge a tombstone first sends it to every node that may hold a hint. Each
 //! replaces the hinted values that the tombstone shadows with the tombstone, and delivers that.
-//! Dropping the hint would be unsafe: it may be the only copy of an acknowledged write, and the
-//! tombstone may be on only one disk too, so losing that disk would lose both.
+//! Simply dropping the hint would be unsafe. It may be the only copy of an acknowledged write, and
+//! the tombstone may also be on only one disk. Losing that disk would then leave no trace of either
+//! the write or the delete.
 //!
 //! A record's `cells` are the versions of its key. A `token` is a request ID that pairs a message
 //! with its acknowledgement.
@@ -74,7 +75,7 @@ impl Node {
     ) {
         // Only sloppy quorums send hints to other nodes. Their hints never expire, so the
         // `counts_for_quorum` argument makes no difference here.
-        let stored = self.store_hint(replica, record, false, ctx);
+        let stored = self.store_hint(replica, record, /* counts_for_quorum */ false, ctx);
         let reply =
             if stored { Message::ReplicateAck { token } } else { Message::HintStoreFull { token } };
         ctx.send(from, reply);
@@ -85,8 +86,8 @@ impl Node {
         self.drop_hints(|hint| now.since(hint.ttl_start) > ttl, ctx);
     }
 
-    /// Replaces the hints that `tombstone` shadows. Returns true only if no hint for its key is
-    /// stored or possibly in flight.
+    /// Replaces the hints that `tombstone` shadows. Returns whether this node allows the tombstone
+    /// to be purged: no hint for its key is stored here or possibly in flight.
     pub(super) fn supersede_hints(
         &mut self,
         tombstone: &Record,
@@ -130,7 +131,6 @@ impl Node {
             return;
         }
         for hint_id in &hint_ids {
-            // `remove_delivered` only removes the hint from the store.
             self.hints.remove_delivered(*hint_id);
             self.persist(Write::RemoveHint { hint_id: *hint_id }, ctx);
         }

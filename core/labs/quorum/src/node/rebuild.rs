@@ -6,9 +6,9 @@
 //! for the incarnation that requested them. Cassandra has operators replace the node, which streams
 //! before serving; Dynamo and Riak answer immediately.
 //!
-//! Every disk starts with an initialization marker that a wipe removes. This distinguishes a wiped
-//! node from an empty one without a write that could tear. The marker is restored once all pages
-//! are durable.
+//! Every disk starts with an initialization marker that a wipe removes (`disk.wiped`). This
+//! distinguishes a wiped node from a new, empty one. The marker is preinstalled because writing it
+//! at first startup could tear. `Write::RebuildComplete` restores it once all pages are durable.
 
 use super::Node;
 use crate::machine::{Durable, ProcessContext};
@@ -53,6 +53,7 @@ impl Node {
     /// Writes the marker only after all pages are durable. Otherwise a power failure could keep the
     /// marker and lose the last records.
     fn finish_rebuild(&mut self, ctx: &mut ProcessContext<'_>) {
+        // `rebuild_write_seq` is the number of disk writes issued when the last page was merged.
         match self.rebuild_write_seq {
             Some(write_seq) if write_seq > ctx.completed_writes => {
                 ctx.set_timer(Timer::Rebuild, RETRY_INTERVAL);

@@ -1,10 +1,10 @@
 //! Coordinates scans. Keys are hash-partitioned, so every node is queried.
 //!
 //! With N replicas per key and a read quorum of R, all but N − R nodes must respond, which
-//! guarantees R replicas of every key. A full page (a response of `count` records) says nothing
-//! about later keys, so the result ends with the earliest full page. If tombstones leave it short,
-//! the client continues from there (Cassandra's short read protection). Scans perform no read
-//! repair.
+//! guarantees R replicas of every key. A node that returns a full page (`count` records) may hold
+//! more, so the merged result stops at the smallest last key of any full page. If dropping
+//! tombstones then leaves fewer than `count` rows, the client resumes after that key (Cassandra's
+//! short read protection). Scans perform no read repair.
 //!
 //! `op` is the client's operation ID, and `token` correlates the nodes' replies with the scan.
 
@@ -56,7 +56,8 @@ impl Node {
         }
     }
 
-    /// Up to `count` local records starting at `from`; `None` while rebuilding.
+    /// Up to `count` local records in key order, starting at `from`. `None` while the node is
+    /// rebuilding, that is, copying lost data back from its peers.
     pub(super) fn read_range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
         let is_rebuilt = !self.is_rebuilding();
         is_rebuilt.then(|| {
@@ -102,6 +103,7 @@ impl PendingScan {
             all_records.filter(|it| last_key.is_none_or(|last_key| it.key.text() <= last_key))
         {
             let entry = merged.entry(record.key.text()).or_insert_with(|| record.clone());
+            // `cells` holds the key's concurrent versions (siblings) and their causal context.
             if entry.cells != record.cells {
                 Rc::make_mut(&mut entry.cells).merge(&record.cells);
             }
@@ -112,6 +114,7 @@ impl PendingScan {
             .filter(|it| it.value != Value::Tombstone);
         // Appending a NUL gives the smallest key after `last_key`.
         let resume_key = last_key.map(|last_key| Key::new(&format!("{last_key}\0")));
+        // Only labs whose clients scan partition by partition fill in this list.
         let covered_partitions = Vec::new();
         ScanRows::new(&self.from, live_items.take(count).collect(), resume_key, covered_partitions)
     }

@@ -52,7 +52,8 @@ impl Node {
         let positions: Vec<u64> = tombstones.map(|record| record.key.position()).collect();
         // A position is a key's hash. Records iterate in hash order, so `positions` is sorted.
         self.tombstone_since.retain(|position, _| positions.binary_search(position).is_ok());
-        // A value forwarded more than a grace period ago is no longer in flight.
+        // `value_forwarded_at` records when this node last sent a value for a key that it does not
+        // replicate. After a grace period, that value is no longer in flight.
         self.value_forwarded_at.retain(|_, at| ctx.now.since(*at) <= grace);
         for position in positions {
             self.tombstone_since.entry(position).or_insert(ctx.now);
@@ -68,9 +69,9 @@ impl Node {
         let expired: Vec<Record> = wrapped.filter(is_due).take(GC_BATCH_SIZE).cloned().collect();
         self.gc_cursor = expired.last().map(|record| record.key.clone());
         for record in expired {
-            // `supersede_hints` replaces the hints that the tombstone shadows.
+            // `supersede_hints` replaces hints older than the tombstone. It returns false while a
+            // hint for the key is stored or may be in flight, in which case the purge must wait.
             if !self.supersede_hints(&record, ctx) {
-                // A hint for the key is still stored or may be in flight, so the purge must wait.
                 continue;
             }
             let mut waiting: Vec<NodeId> = match self.config.spec.hinted_handoff {
@@ -117,9 +118,9 @@ impl Node {
             return false;
         }
         let is_replica = self.config.layout.preference_list(&record.key).replicas.contains(&ctx.id);
-        // If the merge changes the record, this node has only just learned of the tombstone. The
-        // merge comes before `supersede_hints`, whose disk writes would defer the record's write
-        // (see `collect_tombstones`).
+        // `merge_record` returns true if it changed the record, so this node has only just learned
+        // of the tombstone. The merge must be this step's first disk write (`collect_tombstones`
+        // explains why), so it precedes `supersede_hints`, which may write too.
         if is_replica && self.merge_record(record, ReplicationReason::Repair, ctx) {
             return false;
         }
@@ -130,6 +131,7 @@ impl Node {
             return true;
         }
         match self.records.get(&record.key) {
+            // A node without the key has nothing to resurrect, and skips an expired tombstone.
             None => record.is_expired_tombstone(self.config.spec.gc_grace, ctx.wall),
             // A value that survived the merge is newer or concurrent, so a purge cannot revive it.
             Some(local) => !is_tombstone(&local.cells) || self.held_for_grace_period(local, ctx),

@@ -80,11 +80,14 @@ fn skewed_replica_stores_seemingly_expired_tombstone() {
     cluster.put(0, "x", "one");
     cluster.start(replicas[2]);
     // With its clock a minute ahead, this replica sees a new tombstone as already expired.
-    cluster.with_world(|world, out| world.skew_clock(replicas[2], 60_000_000, out));
+    let skew_micros = 60_000_000;
+    cluster.with_world(|world, out| world.skew_clock(replicas[2], skew_micros, out));
     cluster.crash(replicas[1]);
     cluster.delete(0, "x");
     cluster.crash(replicas[0]);
     cluster.start(replicas[1]);
+    // The read reaches the replica that missed the delete and the skewed one, so only the latter's
+    // tombstone can hide the old value.
     assert_eq!(cluster.get(1, "x"), None);
 }
 
@@ -111,7 +114,8 @@ fn unacked_delete_does_not_drop_hint_of_acked_write() {
         Request::Put(Key::new("x"), Box::new(Value::Tombstone), Some(ConsistencyLevel::All));
     assert_eq!(cluster.execute(0, delete), Outcome::Unknown);
     cluster.heal();
-    // The tombstone expires and the replica asks the hint holders to confirm it.
+    // The tombstone outlives the grace period, so the replica asks the other nodes whether it may
+    // be purged. That must not leave the replica, whose disk is wiped next, with the only record.
     cluster.run(Duration::seconds(6));
     cluster.with_world(|world, out| world.wipe(replicas[0], out));
     cluster.start(replicas[0]);
@@ -119,6 +123,7 @@ fn unacked_delete_does_not_drop_hint_of_acked_write() {
     cluster.start(replicas[2]);
     cluster.run(Duration::seconds(3));
     cluster.get(1, "x");
+    // The run must have exercised the invariant, so that it does not hold vacuously.
     assert_eq!(cluster.checker.untested_reason(QuorumInvariant::Durability), None);
     assert!(
         cluster.checker.holds(QuorumInvariant::Durability),

@@ -1,9 +1,9 @@
 //! Hinted handoff and sloppy quorums.
 //!
 //! `TestCluster::new` takes a seed, a node count, the store's options and the bugs to plant. The
-//! first argument of `put`, `get` and `delete` is a client index. A level of `None` uses the
-//! store's configured quorum. A *strict* store is one without sloppy quorums. `Outcome::Unknown` is
-//! a timeout. `Bug::DropHints` acknowledges hints without storing them, and
+//! first argument of `put`, `get` and `delete` is a client index; `put` and `delete` assert
+//! success. A consistency level of `None` uses the configured quorum, here two of three replicas.
+//! `Outcome::Unknown` is a timeout. `Bug::DropHints` acknowledges hints without storing them, and
 //! `Bug::HintsCountAsReplicas` reports a stored hint as a replica's acknowledgement.
 
 use super::*;
@@ -45,6 +45,7 @@ fn hint_survives_restart() {
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[0]);
     cluster.put(0, "x", "one");
+    // One of the other two replicas holds the hint; restart both.
     for replica in &replicas[1..] {
         cluster.crash(*replica);
     }
@@ -147,6 +148,7 @@ fn hints_counted_toward_write_quorum_never_expire_or_resurrect_deleted_keys() {
         cluster.crash(*replica);
     }
     cluster.put(0, "x", "one");
+    // Only hints hold this acknowledged write, so they must outlive `hint_ttl`.
     cluster.run(Duration::seconds(10));
     for replica in &replicas {
         cluster.start(*replica);
@@ -174,6 +176,7 @@ fn hints_counted_toward_write_quorum_never_expire_or_resurrect_deleted_keys() {
         0,
         "an undelivered hint should block the purge"
     );
+    // The holder returns with its clock a minute behind. After handoff, all three replicas purge.
     let skew_micros = -60_000_000;
     cluster.with_world(|world, out| world.skew_clock(hint_holder, skew_micros, out));
     cluster.start(hint_holder);

@@ -7,12 +7,15 @@
 //! A lost write is *excused*, and so no violation, if disk faults destroyed its copies. In
 //! `ReadCompleted`, `copies` counts the replicas that answered and `live_count` the versions that
 //! are not tombstones.
+//!
+//! `Version::min_at(t)` is a version with timestamp `t`, and `op` numbers a client's operations.
 
 use super::*;
 
 #[test]
 fn unexercised_invariants_are_untested() {
-    let mut cluster = TestCluster::new(13, 3, default_spec(), &[]);
+    let (seed, node_count) = (13, 3);
+    let mut cluster = TestCluster::new(seed, node_count, default_spec(), /* bugs */ &[]);
     cluster.put(0, "x", "one");
     for invariant in [
         QuorumInvariant::ReadsLatestWrite,
@@ -140,6 +143,8 @@ impl CheckerFixture {
         );
     }
 
+    /// Whether `Durability` holds. It covers lost writes, acknowledgements that lack the claimed or
+    /// requested copies, and retries whose context has grown.
     fn is_durable(&self) -> bool {
         self.checker.holds(QuorumInvariant::Durability)
     }
@@ -186,7 +191,7 @@ fn ack_must_match_disk_contents() {
             fixture.checker.summary(QuorumInvariant::Durability)
         );
     }
-    // A disk wiped before the acknowledgement arrives still counts.
+    // A copy still counts if its disk is wiped between storing it and the acknowledgement.
     let mut fixture = CheckerFixture::new();
     (0..2).for_each(|node| fixture.store_record(node));
     fixture.wipe(0);
@@ -245,7 +250,7 @@ fn preloaded_records_are_checked() {
         checker.observe(
             NodeId(node),
             Time(at_micros),
-            1,
+            /* seq */ 1,
             &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped })),
         );
     };
@@ -260,7 +265,7 @@ fn preloaded_records_are_checked() {
     checker.observe(
         NodeId(1),
         Time(2_000_000),
-        2,
+        /* seq */ 2,
         &QuorumEvent::Stored(record.clone(), ReplicationReason::Repair),
     );
     assert_eq!(
@@ -379,7 +384,8 @@ fn duplicate_of_acked_write_does_not_excuse_stale_read() {
         let record = Record { key: Key::new("x"), cells: fixture.cells.clone() };
         (0..3).for_each(|node| fixture.emit(node, &QuorumEvent::TombstonePurged(record.clone())));
         if !is_duplicate {
-            // An unacknowledged write may still take effect, which excuses missing the last write.
+            // A different dot makes this a new, unacknowledged write. While it may still take
+            // effect, the latest value is ambiguous, so the empty read is not reported.
             fixture.dot.actor = Actor(6);
         }
         fixture.coordinate_write(1, Some(VersionVector::default()));

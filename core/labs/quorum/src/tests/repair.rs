@@ -25,7 +25,7 @@ fn wiped_disk_is_rebuilt() {
     });
     assert_eq!(record_count, Some(40));
     cluster.assert_invariants(&[QuorumInvariant::Durability, QuorumInvariant::Converged]);
-    // Losing all three disks at once is not a violation.
+    // The checker excuses a lost write if disk faults destroyed all of its acknowledged copies.
     for node in 0..3 {
         cluster.with_world(|world, out| world.wipe(NodeId(node), out));
     }
@@ -56,6 +56,7 @@ fn run_read_repair(seed: u64, bugs: &[Bug]) -> TestCluster {
 
 #[test]
 fn blind_repair_bug_overwrites_newer_values() {
+    // With `Bug::BlindRepair`, read repair spreads the first response regardless of its version.
     let mut detecting_seeds = 0;
     for seed in 0..12 {
         run_read_repair(seed, &[])
@@ -84,7 +85,7 @@ fn repair_completes_across_multiple_pages() {
     for (number, key) in keys.enumerate() {
         let value = Box::new(Value::Text("v".into()));
         cluster.with_world(|world, out| {
-            world.request(client, Request::Put(key, value, None), out);
+            world.request(client, Request::Put(key, value, /* consistency level */ None), out);
         });
         if number % 50 == 0 {
             cluster.run(Duration::millis(200));
@@ -114,11 +115,12 @@ fn wiped_replica_refuses_reads_until_rebuilt() {
     cluster.crash(replicas[2]);
     cluster.put(0, "x", "one");
     cluster.start(replicas[2]);
-    // The only remaining copy is unreachable.
+    // Replica 2 missed the write and replica 0 is wiped. The only remaining copy is unreachable, so
+    // a read must time out (`Unknown`) instead of reporting that the key is absent.
     cluster.with_world(|world, out| world.wipe(replicas[0], out));
     cluster.isolate(replicas[1]);
     cluster.start(replicas[0]);
-    let get = |cluster: &mut TestCluster| cluster.execute(1, Request::Get(Key::new("x"), None));
+    let get = |cluster: &mut TestCluster| cluster.execute(1, Request::Get(Key::new("x"), /* consistency level */ None));
     assert_eq!(get(&mut cluster), Outcome::Unknown);
     // The rebuild is still pending after a restart.
     cluster.put_with_level(0, "other", "two", Some(ConsistencyLevel::One));
@@ -129,6 +131,7 @@ fn wiped_replica_refuses_reads_until_rebuilt() {
     cluster.run(Duration::seconds(1));
     cluster.crash(replicas[1]);
     assert_eq!(cluster.get(1, "x").as_deref(), Some("one"));
+    // Each invariant must hold, and the run must have exercised it.
     for invariant in [QuorumInvariant::Durability, QuorumInvariant::ReadsLatestWrite] {
         assert!(
             cluster.checker.holds(invariant)

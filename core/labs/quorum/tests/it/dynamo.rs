@@ -50,13 +50,14 @@ impl TestCluster {
         let spec = Spec::default();
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, LinkProfile::default());
-        let config = Rc::new(spec.node_config(layout.clone(), &[]));
+        let config = Rc::new(spec.node_config(layout.clone(), /* planted bugs */ &[]));
         for node in 0..NODES {
-            world.add_node(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
+            world.add_node(/* rng_stream */ u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
                 layout: layout.clone(),
+                // Keep concurrent versions as siblings instead of letting the last write win.
                 lww: false,
                 sloppy: false,
                 region: 0,
@@ -110,6 +111,7 @@ impl TestCluster {
         });
     }
 
+    /// Crashes a node, isolates a node or, half of the time, repairs all faults.
     fn inject_fault(&mut self, rng: &mut Rng) {
         let node = NodeId(rng.below(u64::from(NODES)) as u32);
         match rng.below(4) {
@@ -135,26 +137,27 @@ impl TestCluster {
 
 /// In each round, every writer reads the cart and writes it back at the default consistency level.
 fn run_workload(workload: CartWorkload) -> TestCluster {
-    let (mut cluster, mut rng) = (TestCluster::new(7), Rng::derive(7, 23));
+    let (mut cluster, mut rng) = (TestCluster::new(7), Rng::derive(/* seed */ 7, /* stream */ 23));
     for round in 0..workload.rounds {
         let key = Key::new(&format!("cart{}", rng.below(CARTS)));
         // After the first robot, each further one joins with probability 1/2.
         let mut writers = 1 + u64::from(rng.bernoulli(workload.robots_ppm));
-        while (2..u64::from(CLIENTS)).contains(&writers) && rng.bernoulli(500_000) {
+        while (2..u64::from(CLIENTS)).contains(&writers) && rng.bernoulli(/* ppm */ 500_000) {
             writers += 1;
         }
         for client in 0..writers {
-            cluster.submit(client, Request::Get(key.clone(), None));
+            cluster.submit(client, Request::Get(key.clone(), /* consistency */ None));
         }
         // With failures, wait past the clients' 600 ms deadline so that every operation has ended.
         cluster.run(Duration::millis(if workload.failures { 700 } else { 10 }));
         for client in 0..writers {
+            // A filler is a synthetic value, made unique by its `stamp`.
             let stamp = (round * u64::from(CLIENTS) + client) as u32;
             let value = Box::new(Value::Filler { stamp, bytes: 8 });
-            cluster.submit(client, Request::Put(key.clone(), value, None));
+            cluster.submit(client, Request::Put(key.clone(), value, /* consistency */ None));
         }
         cluster.run(Duration::millis(if workload.failures { 700 } else { 10 }));
-        if workload.failures && rng.bernoulli(400_000) {
+        if workload.failures && rng.bernoulli(/* ppm */ 400_000) {
             cluster.inject_fault(&mut rng);
         }
     }
@@ -174,6 +177,7 @@ fn siblings_come_from_concurrent_writers_not_failures() {
             / total_reads as f64
     };
     println!("versions   paper       robots, no failures   failures, one writer");
+    // The percentages are as printed in the paper, although they do not add up to 100.
     for (count, published_percent) in [(1, 99.94), (2, 0.00057), (3, 0.00047), (4, 0.00009)] {
         let (with_robots, with_failures) =
             (percent_of_reads(&robot_run, count), percent_of_reads(&failure_run, count));

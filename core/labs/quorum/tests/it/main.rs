@@ -12,6 +12,7 @@ use shardlab_testkit::bugs;
 
 static LABS: Registry = Registry::new(&[&shardlab_lab_quorum::LAB]);
 
+/// A pinned case is a scenario in `tests/bugs` that exposes one planted bug.
 #[test]
 fn every_planted_bug_has_a_pinned_failing_case() {
     bugs::assert_all_pinned(LABS, env!("CARGO_MANIFEST_DIR"));

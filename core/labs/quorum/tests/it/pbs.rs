@@ -108,7 +108,7 @@ impl TestCluster {
             ..Spec::default()
         };
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
-        let config = Config::Node(Rc::new(spec.node_config(layout.clone(), &[])));
+        let config = Config::Node(Rc::new(spec.node_config(layout.clone(), /* bugs */ &[])));
         let mut rng = Rng::derive(seed, 5);
         let nodes = (0..NODES)
             .map(|node| {
@@ -207,6 +207,7 @@ impl TestCluster {
     fn put(&mut self, coordinator: NodeId, key: &Key, version: u64) -> Time {
         let cell = Cell {
             version: Version(version),
+            // A synthetic 8-byte value, whose `stamp` stands in for its contents.
             value: Value::Filler { stamp: version as u32, bytes: 8 },
         };
         let (op, key, context) = (version as u32, key.clone(), VersionVector::default());
@@ -252,7 +253,7 @@ fn t_visibility(
     fresh_reads as f64 * 100.0 / trials as f64
 }
 
-/// Percentage of reads that return one of the last `versions` versions.
+/// Percentage of reads that return one of the last `k` versions.
 fn k_staleness(k: u64, trials: u64) -> f64 {
     let mut fresh_reads = 0;
     for trial in 0..trials {

@@ -10,7 +10,7 @@
 //!   concurrent. `checked-reads` counts the reads to which this applies.
 //! - `durable`: the highest acknowledged version of each key survives.
 //! - `failed`: the number of client operations that timed out or were refused.
-//! - `no-lost-writes`: a write survives as long as fewer disks fail than acknowledged it.
+//! - `no-lost-writes`: a write that k disks acknowledged survives the loss of fewer than k.
 //! - `no-resurrection`: a deleted value does not reappear.
 //! - `converged`: the replicas of each key end up equal.
 //! - `siblings = 0`: no read returns concurrent values.
@@ -20,6 +20,10 @@
 //! `tombstones keep` sets the grace period after which tombstones may be purged. `timeout` and
 //! `deadline` are a client's limits per attempt and per operation. Puts that contain `warm` are
 //! warm-up writes to a key that is never read.
+//!
+//! `quorum` declares a leaderless cluster. With `sloppy`, another node may stand in for an
+//! unreachable replica and store a *hint* for it. `lww` is last write wins. A `region` is a data
+//! center, and `keys uniform of 6` draws uniformly from six keys.
 
 use shardlab_testkit::{assert_holds, run_headless};
 
@@ -382,7 +386,8 @@ expect   fresh
 ",
 ];
 
-/// Scenarios outside the fault model, with the invariants that they must violate.
+/// Scenarios with faults that the protocol does not claim to tolerate, such as a message delayed
+/// beyond the tombstone grace period, each with the expectations that must fail.
 const EXPECTED_VIOLATIONS: &[(&str, &[&str])] = &[(
     "\
 title    a duplicate put arrives after the key's tombstone was purged

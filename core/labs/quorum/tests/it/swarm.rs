@@ -1,8 +1,8 @@
 //! Swarm testing (Groce et al., ISSTA 2012): each seed picks a configuration and random faults, and
 //! drives the quorum store directly in the simulator.
 //!
-//! Every second seed adds disk, clock, client and message faults; half of those span several
-//! regions. Membership is fixed.
+//! Every second seed adds *extra faults* of disks, clocks, clients and messages; half of those
+//! seeds also spread the cluster over several regions. Membership is fixed.
 
 mod cluster;
 mod faults;
@@ -26,7 +26,8 @@ fn invariants_hold_under_random_faults() {
     // A quick test run samples 16 seeds from the range; a full one uses all.
     let seeds = scale::seeds(16, 0..=299);
     for &seed in &seeds {
-        let run = SwarmRun::simulate(seed, &[]);
+        let planted_bugs = [];
+        let run = SwarmRun::simulate(seed, &planted_bugs);
         for invariant in INVARIANTS {
             if !run.checker.holds(invariant) {
                 let summary = run.checker.summary(invariant);

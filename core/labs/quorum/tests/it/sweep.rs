@@ -30,9 +30,10 @@ const CLUSTERS: [&str; 5] = [
 
 /// Fault lists for `nemesis`: all faults, a seed-dependent subset (`mix`), or repeated disk wipes.
 ///
-/// `blackout` crashes all nodes, `jump` shifts a wall clock, `tear` tears in-flight writes, `full`
-/// fills a disk, `lie` acknowledges writes before they are durable, and `replay` delivers a late
-/// duplicate of a message.
+/// `blackout` crashes all nodes, `lose` drops messages, `skew` and `jump` shift a wall clock by up
+/// to 200 ms and a minute, `tear` tears in-flight writes, `full` fills a disk, `lie` acknowledges
+/// writes before they are durable, and `replay` delivers a late duplicate of a message. Seeds take
+/// the lists in turn, so half of them use `mix`.
 const FAULT_MIXES: [&str; 4] = [
     "crash blackout pause wipe partition one-way lose duplicate reorder slow skew jump corrupt tear full lie replay",
     "mix",
@@ -48,7 +49,8 @@ fn scenario(seed: u64) -> String {
 
 #[test]
 fn invariants_hold_in_random_scenarios() {
-    let seeds = scale::seeds(8, 1..=300);
+    let (quick_run_count, full_run_seeds) = (8, 1..=300);
+    let seeds = scale::seeds(quick_run_count, full_run_seeds);
     let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));
         assert_eq!(session.diagnostics(), []);
@@ -68,6 +70,7 @@ fn invariants_hold_in_random_scenarios() {
         (<[u64; 9]>::try_from(counts).expect("nine counters"), violations(&session))
     });
     if scale::is_replay() {
+        // A single seed is being rerun, which is too little for the coverage thresholds below.
         return;
     }
     let [
@@ -82,6 +85,7 @@ fn invariants_hold_in_random_scenarios() {
     let runs = seeds.len() as u64;
     assert!(checked_reads > runs * 100 && repaired_records > runs && purged_tombstones > runs);
     assert!(delivered_hints > runs && operations > runs * 300);
+    // Each invariant other than `no-lost-writes` is exercised in over 90% of the runs.
     assert!(untested.iter().all(|count| 10 * count < runs));
     // Only the minority of schedules that lose a disk exercise `no-lost-writes`.
     assert!(10 * durability_untested < 9 * runs);

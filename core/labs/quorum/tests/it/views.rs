@@ -9,6 +9,9 @@
 //! overlap, and `no-resurrection` requires the same for deletes. The metric `siblings` is the most
 //! concurrent values that one read returned. `tombstones keep` sets the grace period after which a
 //! tombstone *expires* and may be purged. `n1` is a node and `c1` a client.
+//!
+//! `hints keep` sets the TTL of hints. `partition A | B` cuts both directions, and
+//! `partition A -> B` only one. Each scenario has one cluster, whose index is 0.
 
 use std::fs;
 
@@ -106,6 +109,7 @@ fn siblings_are_shown_until_resolved() {
         .expect("the cluster should have storage nodes");
     assert!(key_view.copies.iter().all(|copy| copy.values.len() == 2), "{key_view:?}");
     assert!(key_view.summary.contains("Concurrent writes left 2 siblings"), "{}", key_view.summary);
+    // A node's badge (status label) counts its keys that have siblings.
     assert!(diverged.snapshot().nodes[0].badges.iter().any(|badge| badge == "1 with siblings"));
     let key_view = key_replicas(resolved.cluster_nodes(0), "cart")
         .expect("the cluster should have storage nodes");
@@ -189,7 +193,7 @@ fn ack_does_not_add_unread_values_to_context() {
                 at 500ms c1: put cart milk\nat 1s c2: put cart eggs\nat 2s c2: put cart bread\n\
                 at 3s c3: get cart\nexpect siblings = 2\n";
     assert_eq!(violations(scenario), [""; 0]);
-    // A delete reads first, so it supersedes all siblings.
+    // A delete reads first, so it supersedes all siblings. That read still returns two.
     let scenario = scenario.replace("c2: put cart bread", "c2: delete cart");
     let scenario =
         scenario.replace("siblings = 2", "siblings = 2\nexpect fresh\nexpect no-resurrection");

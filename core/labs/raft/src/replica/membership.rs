@@ -3,6 +3,8 @@
 //! An *admin command* (`LeaderCommand`) changes the membership or transfers leadership. A pending
 //! command is stored with the time at which it was received. `Time::NEVER` instead marks a command
 //! derived from a node's leave request, which does not expire.
+//!
+//! `ctx.run_embedded` calls into the Raft node and forwards its messages, timers and disk writes.
 
 use super::LeaderCommand;
 use crate::machine::ProcessContext;
@@ -30,7 +32,7 @@ impl super::Replica {
         });
         match recipient {
             // A leader is already a member, so its own request can only be to leave.
-            Some(to) if to == local_id => self.handle_membership_request(local_id, None),
+            Some(to) if to == local_id => self.handle_membership_request(local_id, /* join_as_voter */ None),
             Some(to) => ctx.send(to, message),
             None => {}
         }
@@ -42,6 +44,7 @@ impl super::Replica {
         if self.is_leaving {
             return members.contains(local_id).then_some(Message::LeaveRequest);
         }
+        // `join_as_voter` is `None` for an initial member, which never asks to join.
         let as_voter = self.config.join_as_voter?;
         let has_joined =
             members.is_voter(local_id) || (!as_voter && members.learners.contains(&local_id));
@@ -141,6 +144,7 @@ impl super::Replica {
                 self.pending_command = None;
                 let rejection =
                     result.err().filter(|error| !matches!(error, RaftError::NotLeader(_)));
+                // A leaving node keeps retrying, so do not trace the same rejection twice in a row.
                 if let Some(error) = rejection.filter(|error| self.last_rejection != Some(*error)) {
                     ctx.trace(ReplicaEvent::CommandRejected(error));
                 }
@@ -172,7 +176,7 @@ impl super::Replica {
         } else {
             learners.push(joiner);
         }
-        // A failed attempt is retried on the next input.
+        // A failed attempt is retried when the replica next handles a message or timer.
         let _ =
             ctx.run_embedded(|raft_ctx| self.raft_mut().reconfigure(&voters, &learners, raft_ctx));
     }

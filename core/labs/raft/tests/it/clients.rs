@@ -7,6 +7,9 @@
 //! A client retries after `timeout` and gives up after `deadline`. A `nemesis` line injects random
 //! faults: `one-way` is an asymmetric partition, and `lose`, `duplicate` and `reorder` affect
 //! messages.
+//!
+//! `c1` and `c2` are clients, and `keys uniform of 3` picks uniformly among three keys.
+//! `expect always` must hold throughout the run. `run_strict` fails on scenario warnings too.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{assert_holds, metric, run_strict};

@@ -1,4 +1,7 @@
 //! Invalid scenarios produce diagnostics instead of panics.
+//!
+//! `c1` is a client, `members` sets the Raft membership, and `nemesis` injects random faults.
+//! `expect agreement` checks all of Raft's safety invariants.
 
 use shardlab_runtime::session::Session;
 
@@ -8,7 +11,7 @@ use crate::LABS;
 /// `line: message`, or an empty string if there is none.
 fn first_diagnostic(text: &str) -> String {
     let mut session = Session::open(LABS, text);
-    while !session.compute(100_000) {}
+    while !session.compute(/* max_events */ 100_000) {}
     let first = session.diagnostics().into_iter().next();
     first
         .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.message))
@@ -56,7 +59,7 @@ fn edge_case_scenarios_run() {
     ] {
         assert_eq!(first_diagnostic(text), "", "{text}");
         let mut session = Session::open(LABS, text);
-        while !session.compute(100_000) {}
+        while !session.compute(/* max_events */ 100_000) {}
         for verdict in session.verdicts() {
             assert_eq!(verdict.holds, Some(true), "{text}: {}", verdict.reason);
         }
@@ -69,7 +72,7 @@ fn last_voter_cannot_leave() {
         LABS,
         "raft 3 nodes\nat 1s leave n1 n2 n3\nat 5s c1: put x 1\nexpect agreement",
     );
-    while !session.compute(100_000) {}
+    while !session.compute(/* max_events */ 100_000) {}
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
     session.seek(session.end());
     let voters: Vec<usize> = shardlab_lab_raft::view_model::replicas(&session)

@@ -101,6 +101,7 @@ struct Coverage {
     quiesced: u32,
     woken_by_request: u32,
     woken_by_message: u32,
+    /// A peer host timed out or restarted.
     woken_by_lost_peer: u32,
     /// A quiesced follower learned that its leader is no longer quiesced.
     woken_by_active_leader: u32,
@@ -127,7 +128,7 @@ struct FaultRun<A: TestApp> {
 
 impl<A: TestApp> FaultRun<A> {
     fn new(seed: u64) -> Self {
-        let mut rng = Rng::derive(seed, 99);
+        let mut rng = Rng::derive(seed, /* stream */ 99);
         let host_count = 3 + 2 * rng.below(2) as u32;
         let groups = 2 + rng.below(12) as u32;
         let links = LinkProfile {
@@ -151,11 +152,13 @@ impl<A: TestApp> FaultRun<A> {
                 groups: (0..groups).map(with_members).filter(is_local).collect(),
                 seed: Rng::derive(seed, u64::from(host)).next_u64(),
                 linger,
+                // A small log limit forces frequent compaction.
                 max_log_bytes: 600,
                 raft: raft::Config { retained_entries: 4, ..raft::Config::default() },
                 ..Config::default()
             };
-            world.add_node(u64::from(host), Rc::new(config), DiskProfile::default());
+            let rng_stream = u64::from(host);
+            world.add_node(rng_stream, Rc::new(config), DiskProfile::default());
         }
         let checkers = (0..groups).map(|_| RaftChecker::new()).collect();
         let mut run = Self {
@@ -305,6 +308,7 @@ impl<A: TestApp> FaultRun<A> {
             14 => self.with_world(World::heal_partitions),
             15 => self.send_request(host, group, RaftRequest::Read { lease: false }),
             16 => {
+                // Transfer the group's leadership to `host`.
                 for leader in self.leaders(group) {
                     self.send_request(leader, group, RaftRequest::Transfer(host));
                 }

@@ -3,7 +3,8 @@
 //! `nemesis` injects random faults of the listed kinds: `mix` is a random subset of all kinds,
 //! `members` a membership change and `transfer` a leadership transfer. `agreement` covers Raft's
 //! safety invariants, `fresh` requires that reads see acknowledged writes, and `idle` is the time
-//! since the last commit. `pieces of` sets the snapshot chunk size.
+//! since the last commit. `durable` requires that no acknowledged write is lost, and `replicated`
+//! that every key ends up fully replicated. `pieces of` sets the snapshot chunk size.
 
 mod membership;
 

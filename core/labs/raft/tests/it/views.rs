@@ -12,7 +12,7 @@ use crate::LABS;
 fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     assert_eq!(session.diagnostics(), []);
-    while !session.compute(1_000) {}
+    while !session.compute(/* max_events */ 1_000) {}
     session
 }
 
@@ -107,12 +107,12 @@ fn leader_terms_are_ordered_and_end_when_leader_crashes() {
     let leader = terms[0].name.clone();
     session.seek(Time(1_500_000));
     session.insert_statement(&format!("crash {leader}"));
-    while !session.compute(1_000) {}
+    while !session.compute(/* max_events */ 1_000) {}
     let after = session.lanes().terms;
     assert_eq!(after[0].until, Some(Time(1_500_000)));
     assert!(after.len() > 1 && after[1].name != leader, "{after:?}");
     session.undo();
-    while !session.compute(1_000) {}
+    while !session.compute(/* max_events */ 1_000) {}
     assert_eq!(session.lanes().terms, terms);
 }
 
@@ -124,6 +124,7 @@ fn timeline_marks_leadership_changes() {
     let lanes = session.lanes();
     let marker_texts: Vec<&str> =
         lanes.protocol_events.iter().map(|marker| marker.text.as_str()).collect();
+    // Every marker begins with the name of its node, such as `n1`.
     assert!(marker_texts.iter().all(|text| text.starts_with('n')), "{marker_texts:?}");
     assert!(
         marker_texts.iter().any(|text| text.contains(" becomes leader in term 1")),

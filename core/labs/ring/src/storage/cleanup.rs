@@ -3,9 +3,10 @@
 //! The node sends each owner an `Offer` of keys and versions, transfers those that the `OfferReply`
 //! lists as missing, and offers again until none are.
 //!
-//! Invariant: a key is dropped only after every owner, serving or not, confirms that at least this
-//! version is durable. That the cluster map assigns the key elsewhere is not enough: this node may
-//! have been down during the migration, and the owners may have copied a staler replica.
+//! Invariant: a key is dropped only after every owner confirms that at least this version is
+//! durable; if an owner is not serving, the key is kept. That the cluster map assigns the key
+//! elsewhere is not enough: this node may have been down during the migration, and the owners may
+//! have copied a staler replica.
 //!
 //! The cluster map, whose version is its *epoch*, lists each key's *owners* (its replicas) and
 //! which nodes are *serving*, that is, available for client requests.
@@ -66,14 +67,16 @@ impl Storage {
     /// epoch.
     pub(super) fn start_cleanup(&mut self, ctx: &mut ProcessContext<'_>) {
         self.cleanup.clear();
-        // Cleanup waits until no migration is under way.
+        // Cleanup waits until no migration is under way. `Settled` means that one has just
+        // completed.
         if !matches!(self.cluster_map.phase, MigrationPhase::Idle | MigrationPhase::Settled) {
             return;
         }
         let (me, map) = (ctx.id, &self.cluster_map.ownership);
         // After an outage, the other owners may lack versions that this node stored while it or
-        // they were considered down. `reconcile_from` is the time from which that is possible, so
-        // newer versions are offered even for keys that this node still owns.
+        // they were considered down. `reconcile_from` is the time from which that is possible.
+        // Versions are derived from the clock, so those written since then can be selected, and are
+        // offered even for keys that this node still owns.
         let min_version_to_reconcile =
             self.reconcile_from.filter(|_| self.serves(me)).map(Version::min_at);
         let mut by_owners: BTreeMap<Vec<NodeId>, KeyVersions> = BTreeMap::new();
@@ -158,7 +161,8 @@ impl Storage {
             return;
         }
         if epoch > self.cluster_map.epoch {
-            // The sender's map has not arrived yet; it will retry.
+            // This node has not yet received the newer map that the sender has. The sender will
+            // retry.
             return;
         }
         // This planted bug skips forwarding writes during a migration. Comparing versions here
@@ -173,7 +177,8 @@ impl Storage {
             .filter(|(_, (key, version))| is_missing(key, *version))
             .map(|(index, _)| index)
             .collect();
-        // The reply promises durability, so it waits for unsynced writes to these keys.
+        // The reply promises durability. If any of these keys has an unsynced write (tracked by
+        // ring position), `fence` holds the reply back until the disk writes complete.
         if keys.iter().any(|(key, _)| self.unsynced.contains(key.position())) {
             ctx.fence();
         }

@@ -4,9 +4,11 @@
 //! controller then activates the new map (*cutover*). In the `Draining` phase that follows, each
 //! node confirms that it has adopted that map.
 //!
-//! Versions derive from wall-clock time. A member that was suspected of failure *catches up* by
-//! receiving only the versions from its `synced_until` time on. The cluster map's `version_floor`
-//! is a lower bound on the versions written under that map, so that none falls before that time.
+//! Versions derive from wall-clock time. When the controller suspects a member of failure, it
+//! raises the cluster map's `version_floor`, the lowest timestamp that a new write may get, and
+//! records it as the member's `synced_until`. Every write that the member misses is thus at or
+//! after `synced_until`, and it *catches up* by receiving only those. `Version::min_at(t)` is the
+//! lowest version with timestamp `t`.
 //!
 //! Two planted bugs apply here: `NoForward` keeps new writes from the next owners, and `DropEarly`
 //! deletes keys as soon as they are sent.
@@ -51,7 +53,7 @@ impl Storage {
         owners
     }
 
-    /// Replicates or rejects each pending write under the new map.
+    /// Replicates each pending write under the new map, or rejects it if `me` no longer serves it.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let request_ids: Vec<u32> = self.pending.keys().copied().collect();
         let version_floor = Version::min_at(self.cluster_map.version_floor);
@@ -198,7 +200,8 @@ impl Storage {
         ctx.send(self.config.controller, message);
     }
 
-    /// Repeats the report, which may have been lost, while heartbeats carry the same epoch.
+    /// Repeats the phase report if the controller's heartbeat still carries the reported `epoch`:
+    /// the phase has not advanced, so the report may have been lost.
     pub(super) fn resend_phase_report(
         &mut self,
         me: NodeId,

@@ -11,10 +11,12 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnsyncedWrites {
+    /// Sequence number of the last issued write. Writes are numbered from 1 after each boot.
     last_seq: u32,
     /// Sequence number of the latest pending write to each ring position.
     latest_by_position: BTreeMap<u64, u32>,
-    /// Sequence numbers and positions, in completion order.
+    /// The (sequence number, ring position) of pending writes, oldest first. They complete in
+    /// order.
     queue: VecDeque<(u32, u64)>,
 }
 
@@ -52,7 +54,8 @@ impl UnsyncedWrites {
 }
 
 impl Storage {
-    /// Issues a disk write, at most one per step. Subsequent effects wait until it is durable.
+    /// Issues a disk write. Call this at most once per step (the handling of one input). Anything
+    /// that the step sends afterwards is held until the write is durable.
     pub(super) fn persist(&mut self, write: Write, ctx: &mut ProcessContext<'_>) {
         self.unsynced.record(&write);
         ctx.persist(write);

@@ -3,6 +3,10 @@
 //! `wipe` crashes a node and erases its disk. The metric `lost` counts acknowledged keys with no
 //! copy left, and `durable` requires that each key's highest acknowledged version is still stored.
 //! `scale::seeds(n, range)` yields `n` seeds in a quick test run and the whole range in a full one.
+//!
+//! `CrashSchedule` only crashes and wipes nodes. `RingFaultSchedule` mixes all `FAULT_KINDS`, and
+//! its `DiskLossMode` says how many disks may be lost at once: none, fewer than a key has replicas
+//! (`BoundedDiskLoss`), or any number.
 
 mod faults;
 
@@ -39,12 +43,13 @@ struct CrashSchedule {
     seed: u64,
     nodes: u64,
     replicas: u64,
+    /// Whether the first fault is a wipe rather than a plain crash.
     wipes: bool,
 }
 
 impl CrashSchedule {
     fn from_seed(seed: u64) -> Self {
-        let mut rng = Rng::derive(seed, 1);
+        let mut rng = Rng::derive(seed, /* stream */ 1);
         let replicas = rng.between(2, 4);
         Self { seed, nodes: replicas + rng.between(1, 4), replicas, wipes: seed.is_multiple_of(3) }
     }
@@ -52,7 +57,7 @@ impl CrashSchedule {
     /// Random crashes and restarts, with fewer than `replicas` nodes down at once.
     fn scenario(self) -> String {
         let Self { seed, nodes, replicas, wipes } = self;
-        let mut rng = Rng::derive(seed, 2);
+        let mut rng = Rng::derive(seed, /* stream */ 2);
         let strategy = STRATEGIES[(seed % STRATEGIES.len() as u64) as usize];
         let mut scenario = format!(
             "title Random crashes\nseed {seed}\nend 16s\n\
@@ -217,7 +222,7 @@ fn nemesis_wipes_stay_within_fault_tolerance() {
         );
         let mut session = Session::open(LABS, &scenario);
         session.run_to_end();
-        // Count wipes by their markers in the timeline's fault lane.
+        // Count wipes by their descriptions: of this run's faults, only a wipe mentions the disk.
         wiped_disks +=
             session.lanes().faults.iter().filter(|mark| mark.text.contains("disk")).count();
         if session.verdicts()[0].holds != Some(true) {

@@ -20,7 +20,8 @@ impl Configuration {
         let shard = |key: &Rc<str>| self.shard(&Key::new(key));
         match command {
             ControllerCommand::MoveKey(key, to) => ControllerCommand::Move(shard(key), *to),
-            // These commands act on a region's migration. Their own shard ID is a placeholder.
+            // `ForKey` wraps a command on the migration of the key's region. The wrapped command's
+            // shard ID is a placeholder, which is replaced here.
             ControllerCommand::ForKey(key, command) => match &**command {
                 ControllerCommand::Cancel(_) => ControllerCommand::Cancel(shard(key)),
                 ControllerCommand::Pause(_) => ControllerCommand::Pause(shard(key)),
@@ -46,12 +47,15 @@ impl Configuration {
             ControllerCommand::BalanceLoad(shard, to, stats) => {
                 self.reassign(*shard, *to, ConfigChange::BalanceLoad(*shard, *to, *stats))
             }
+            // Moves a region to its neighbour's group so that the two can merge.
             ControllerCommand::Colocate(shard, to) => {
                 self.reassign(*shard, *to, ConfigChange::Colocate(*shard, *to))
             }
+            // No other command is a region command.
             _ => Err(ControllerError::InvalidShard),
         }
     }
+    /// Fails with `HashSharded` if the store shards by hash and so has no region table.
 
     /// Both halves stay with the current owner.
     fn split(&self, key: &str, cause: SplitCause) -> Result<ConfigDelta, ControllerError> {
@@ -88,7 +92,7 @@ impl Configuration {
         to: GroupId,
         reason: ConfigChange,
     ) -> Result<ConfigDelta, ControllerError> {
-        // A group has zero capacity while it is still joining.
+        // `capacity` is the group's relative weight, which is zero while it is still joining.
         self.group(to).filter(|group| group.capacity > 0).ok_or(ControllerError::UnknownGroup)?;
         if self.owner(shard).is_none_or(|owner| owner == to) {
             return Err(ControllerError::InvalidShard);
@@ -129,7 +133,7 @@ mod tests {
             reason: ConfigChange::Initial,
             owners: Rc::new([Some(GroupId(1))]),
             groups: Rc::new([group(1), group(2)]),
-            regions: Some(Rc::new(RegionTable::evenly_split(Vec::new(), 1))),
+            regions: Some(Rc::new(RegionTable::evenly_split(/* keys */ Vec::new(), /* count */ 1))),
             topology: crate::topology::Topology::default(),
         }
     }
@@ -166,7 +170,7 @@ mod tests {
             (merged.owner(ShardId(1)), merged.shards_in_key_order()),
             (None, Vec::from([ShardId(0)]))
         );
-        // A decision based on a stale epoch is rejected.
+        // Four changes have succeeded, so the epoch is 5 and a command decided at epoch 4 is stale.
         let stale = ControllerCommand::IfEpoch(
             4,
             Rc::new(ControllerCommand::Split { key: "c".into(), cause: SplitCause::Manual }),
@@ -201,7 +205,8 @@ mod tests {
         let move_to = |to| ControllerCommand::MoveKey("x".into(), GroupId(to));
         controller.execute(50, &move_to(2)).expect("move should succeed");
         assert_eq!(controller.execute(40, &move_to(1)), Err(ControllerError::Superseded));
-        // Automatic commands (those wrapped in `IfEpoch`) do not supersede operator commands.
+        // The balancer wraps its automatic commands in `IfEpoch`, here with the current epoch, 3.
+        // Even with the highest ID, they do not supersede operator commands.
         let automatic = ControllerCommand::IfEpoch(
             3,
             Rc::new(ControllerCommand::Split { key: "t".into(), cause: SplitCause::Size(9) }),
@@ -219,6 +224,7 @@ mod tests {
         controller
             .execute(1, &ControllerCommand::Split { key: "m".into(), cause: SplitCause::Manual })
             .expect("split should succeed");
+        // Key "x" is now in region 1, which replaces the placeholder `ShardId(0)`.
         let pause =
             ControllerCommand::ForKey("x".into(), Rc::new(ControllerCommand::Pause(ShardId(0))));
         let paused = controller.execute(2, &pause).map(|it| it.reason);

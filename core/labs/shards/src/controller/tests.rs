@@ -2,7 +2,11 @@
 //!
 //! The first argument of `execute` is a command ID. A repeated ID is a duplicate, and an operator's
 //! command supersedes those with lower IDs for the same shard or group. A group joins without
-//! shards and receives its share with the `Ready` command.
+//! shards and receives its share, in proportion to its `capacity`, with the `Ready` command.
+//!
+//! Configurations are numbered by epoch from 1, and `configs_after(n)` returns those after epoch
+//! `n`. `a.moves(&b)` lists the shards whose owner differs between two of them. `FoundedBy(node)`
+//! selects the group that is created when that node joins the cluster.
 
 use super::*;
 use crate::topology::Topology;
@@ -27,6 +31,7 @@ fn bootstrapped(groups: u32, shards: usize) -> Controller {
     controller
 }
 
+/// A command that adds a group, whose three replicas the controller places among six nodes.
 fn join(selector: GroupSelector) -> ControllerCommand {
     let machines = (0..6).map(NodeId).collect();
     ControllerCommand::Join {
@@ -55,6 +60,7 @@ fn epochs_are_consecutive_and_repeated_commands_are_rejected() {
     assert_eq!(repeated, Err(ControllerError::AlreadyMember));
     let shard = ready.shards().find(|it| ready.owner(*it) == Some(GroupId(1)));
     let shard = shard.expect("g1 should own a shard");
+    // ID 9 is lower than earlier ones, but none of those commands was about this shard.
     let moved = controller
         .execute(9, &ControllerCommand::Move(shard, GroupId(3)))
         .expect("move should succeed");
@@ -87,6 +93,7 @@ fn concurrent_joins_move_no_shard_twice() {
             moves += latest.moves(&next).len();
             latest = next;
         }
+        // Activating the groups one by one takes as many moves as one rebalancing over all of them.
         let single_step_owners = initial_config.rebalanced_owners(&latest.groups);
         assert_eq!(
             moves,

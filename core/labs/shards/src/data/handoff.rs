@@ -1,5 +1,5 @@
-//! Shard metadata transferred at handoff. Most of it is per client, so it can be chunked by client
-//! ID.
+//! Shard metadata transferred at handoff, when a migrating shard passes from its source Raft group
+//! to the target. Most of it is per client, so it can be chunked by client ID.
 
 use super::locks::LockTable;
 use super::{ClientId, ReadWindow, ShardData};
@@ -8,6 +8,7 @@ use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::client::Outcome;
 
+/// The size that the simulation charges for one deduplication entry.
 pub(super) const DEDUP_ENTRY_BYTES: u64 = 20;
 /// Two timestamps.
 const READ_WINDOW_BYTES: u64 = 16;
@@ -54,7 +55,8 @@ impl ClientStates {
         }
     }
 
-    /// The first client beyond `max_bytes`. At least one client always fits.
+    /// Fills a chunk of `max_bytes` in client ID order and returns the first client that does not
+    /// fit, if any. A chunk always takes at least one client.
     #[must_use]
     pub fn first_client_beyond(&self, max_bytes: u64) -> Option<ClientId> {
         let mut sizes: BTreeMap<ClientId, u64> = BTreeMap::new();
@@ -86,7 +88,8 @@ impl ShardData {
         for (client, entry) in clients.dedup_table.iter() {
             self.dedup_table.insert(*client, entry.clone());
         }
-        self.import_locks(clients.locks.as_deref(), &|_| true);
+        let includes_key = |_: &shardlab_storage::Key| true;
+        self.import_locks(clients.locks.as_deref(), &includes_key);
     }
 
     pub fn apply_handoff(&mut self, handoff: &HandoffState) {

@@ -11,10 +11,11 @@
 //! their secondary may still be locked, and resolving it needs the primary's record. State
 //! therefore grows with clients, not transactions.
 //!
-//! The commit timestamp is the larger `min_commit_ts` of the two locks. A write's *version* is also
-//! a timestamp, but migration needs the versions of a region (key range) to increase in write
-//! order. If the region took other writes since the prewrite, the version is thus later than the
-//! commit timestamp, and the write is *backdated*: made visible from the commit timestamp.
+//! The commit timestamp is the larger `min_commit_ts` of the two locks. Each write also gets a
+//! *version*, a timestamp that must increase in write order within a region (the key range held by
+//! one `ShardData`), because migration relies on that order. If the region took other writes since
+//! the prewrite, the version may thus be later than the commit timestamp. The write is then
+//! *backdated*: reads see it from the commit timestamp on.
 //!
 //! **Invariant:** `min_commit_ts` is ordered after all earlier reads and writes in the region.
 //!
@@ -53,6 +54,7 @@ pub enum TxnStep {
     RollBack,
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(TxnStep {
     0 Prewrite { primary, unresolved },
     1 Commit(payload),
@@ -78,6 +80,7 @@ impl TxnStep {
 pub enum TxnStatus {
     /// Carries the minimum commit timestamp.
     Locked(MvccTimestamp),
+    /// Carries the commit timestamp and the version of the key's write.
     Committed(MvccTimestamp, Version),
     RolledBack,
     /// The record was dropped: the transaction either can never commit or has written both keys.
@@ -266,6 +269,7 @@ impl ShardData {
         primary: &Key,
         unresolved: &[u32],
     ) -> (TxnStatus, Option<Rc<TxnLock>>) {
+        // Without MVCC, the request has no timestamp, and zero is a placeholder.
         let min_commit_ts = request.timestamp.map_or(MvccTimestamp(0), |now| {
             MvccTimestamp::from_version(Version(self.next_version(now)))
         });

@@ -51,9 +51,9 @@ impl MvccTimestamp {
     }
 }
 
-/// Whether `version` belongs to the write that directly follows version `from - 1`. Each write
-/// increments the counter but may also advance the timestamp, so the next write has the counter of
-/// `from` and the same or a later timestamp.
+/// Whether no write lies between `from`, which is some write's version plus one, and `version`.
+/// Each write increments the counter but may also advance the timestamp, so the very next write has
+/// the counter of `from` and the same or a later timestamp.
 #[must_use]
 pub fn is_next_version(from: u64, version: u64) -> bool {
     version.checked_sub(from).is_some_and(|gap| gap.is_multiple_of(LOGICAL_RANGE))
@@ -77,6 +77,7 @@ pub struct BackdatedVersion {
 }
 
 impl BackdatedVersion {
+    /// The size that the simulation charges per record, regardless of its size in memory.
     pub const BYTES: u64 = 8;
 }
 
@@ -113,6 +114,7 @@ pub(super) struct VersionHistory {
     chains: CowMap<VersionChain>,
     /// The number of superseded versions.
     count: u64,
+    /// Simulated size of the superseded versions and of the `BackdatedVersion` records.
     bytes: u64,
 }
 
@@ -164,7 +166,7 @@ impl ShardData {
         self.items().flat_map(|newest| self.versions(newest))
     }
 
-    /// Count and bytes of retained old versions.
+    /// The number of superseded versions, and their bytes plus those of `BackdatedVersion` records.
     #[must_use]
     pub fn history_size(&self) -> (u64, u64) {
         self.mvcc.as_ref().map_or((0, 0), |history| (history.count, history.bytes))
@@ -245,6 +247,7 @@ impl ShardData {
             self.gc_key(key);
         }
         let (count_after, _) = self.history_size();
+        // Drop the history once it holds neither old versions nor backdating records.
         self.mvcc.take_if(|history| history.bytes == 0);
         count_before - count_after
     }
@@ -255,6 +258,7 @@ impl ShardData {
             .then(|| self.window.max_read_ts = self.window.max_read_ts.max(at))
     }
 
+    /// Reads `key` as of `at` and raises `max_read_ts`. `None` if `at` is below the GC horizon.
     pub fn get_at(&mut self, key: &Key, at: MvccTimestamp) -> Option<Outcome> {
         self.record_read(at)?;
         let found =
@@ -262,6 +266,7 @@ impl ShardData {
         Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone()))))
     }
 
+    /// Like `get_at`, for up to `count` keys in lexicographic order, starting at `from`.
     pub fn scan_at(&mut self, from: &Key, count: u16, at: MvccTimestamp) -> Option<Vec<Item>> {
         self.record_read(at)?;
         let newest_items = self.items.iter_in_text_order(from.text());
@@ -299,10 +304,12 @@ mod tests {
         data.apply(&ClientRequest {
             // A new client ID for each write avoids deduplication.
             client: data.version,
+            // The client's request number.
             op: 1,
             operation,
             region: None,
             timestamp: Some(MvccTimestamp(at)),
+            // The write is not a step of a transaction.
             step: None,
         });
     }
@@ -360,11 +367,11 @@ mod tests {
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.is_caught_up_with(&left) {
             let (mut items, next_cursor) =
-                left.next_batch(&cursor, 1).expect("cursor should not be ahead of the data");
+                left.next_batch(&cursor, /* max_bytes */ 1).expect("cursor should not be ahead of the data");
             // The copy must not depend on the order in which versions arrive.
             items.reverse();
             let keep_versions = true;
-            copy.ingest(&items, &[], keep_versions);
+            copy.ingest(&items, /* backdated */ &[], keep_versions);
             cursor = next_cursor;
         }
         assert_eq!(

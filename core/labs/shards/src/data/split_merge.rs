@@ -3,7 +3,8 @@
 //! Both halves inherit the deduplication table, because its entries do not record their keys, and
 //! the version counter, so that each key's versions keep increasing.
 //!
-//! They also inherit the read `window`: the GC horizon and the maximum read timestamp.
+//! They also inherit the read `window`: the GC horizon and the maximum read timestamp. `digest` is
+//! a running hash of the applied changes, by which replicas are compared.
 
 use super::ShardData;
 use alloc::rc::Rc;
@@ -34,7 +35,8 @@ impl ShardData {
             for older in other.old_versions(&item.key) {
                 self.retain_version(older.clone());
             }
-            // A backdated version is visible from an earlier timestamp than its number encodes.
+            // A version number normally encodes its commit timestamp. A backdated version committed
+            // earlier than that, so its timestamp is recorded separately and must be copied too.
             other
                 .backdated_versions_of_key(&item.key)
                 .iter()
@@ -42,7 +44,9 @@ impl ShardData {
         }
     }
 
+    /// Merges another shard into this one, keeping each client's latest deduplication entry.
     pub fn absorb(&mut self, other: &Self) {
+        // Both filters accept every key.
         self.copy_keys(other, |_| true);
         self.import_locks(other.locks.as_deref(), &|_| true);
         self.advance_read_window(other.window);
@@ -55,6 +59,7 @@ impl ShardData {
         self.digest = StableHasher::of(&(self.digest, other.digest));
     }
 
+    /// Each key with the total bytes of its versions, in key order.
     #[must_use]
     pub fn key_sizes(&self) -> Vec<(Rc<str>, u64)> {
         let mut items: Vec<&Item> = self.items().collect();
@@ -79,6 +84,7 @@ mod tests {
     use shardlab_runtime::client::{Op, OpKind};
     use shardlab_storage::Key;
 
+    /// `op` is the client's request sequence number.
     fn append_request(client: u64, op: u32, key: &str) -> ClientRequest {
         let value = Some(Value::Text("a".into()));
         let operation = Op { kind: OpKind::Append, key: Key::new(key), value, expected: None };

@@ -1,6 +1,8 @@
 //! Formats the steps of two-key ("pair") transactions.
 //!
-//! A *resolution* is a step in which a leader, rather than the client, releases a lock.
+//! As in Percolator, a client locks (prewrites) the primary key and then the secondary, and commits
+//! by committing the primary. A *resolution* is a step in which a shard's Raft leader, rather than
+//! the client, releases a lock.
 
 use crate::data::{ClientRequest, TxnStatus, TxnStep};
 use crate::store::TxnStepResult;

@@ -1,6 +1,7 @@
 //! Heat map selections and the operations within them.
 //!
-//! The map's rows are ranges of shards or keys, and its columns are time buckets.
+//! The map's rows are ranges of shards or keys, its columns are time buckets, and its cells count
+//! client operations.
 
 use super::HeatMap;
 use crate::Process;
@@ -101,9 +102,9 @@ impl HeatMap {
     }
 }
 
-/// Counts the operations that overlap `area` so far and lists the `limit` slowest, each as a line
-/// of text linked to a trace event. An operation that the client rejected without starting it
-/// counts with zero latency.
+/// Counts the operations that overlap `area`, up to the current simulated time, and lists the
+/// `limit` slowest, each as a line of text linked to a trace event. An operation that the client
+/// rejected without starting it counts with zero latency.
 #[must_use]
 pub fn operations(
     history: TraceView<'_>,

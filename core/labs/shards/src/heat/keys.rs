@@ -21,7 +21,8 @@ pub struct RegionBoundary {
     pub until: Option<Time>,
 }
 
-/// Sorted keys that were read or written, excluding misses.
+/// Sorted keys with a recorded read or write in any time bucket. A read of an absent key is
+/// recorded under its region's start key.
 fn accessed_keys(heat: &HeatSeries<Rc<str>>) -> Vec<&Rc<str>> {
     let mut keys: Vec<&Rc<str>> = heat
         .within(&(0..usize::MAX))
@@ -60,6 +61,8 @@ fn boundaries(metrics: &ShardMetrics) -> Vec<(Rc<str>, Time, Option<Time>)> {
 }
 
 impl HeatMap {
+    /// Adds up to `max_rows` rows, each with an equal share of the accessed keys in `selection`,
+    /// and fills them with the per-key activity `heat` during the time `buckets`.
     pub(super) fn fill_key_range_rows(
         &mut self,
         metrics: &ShardMetrics,
@@ -88,10 +91,11 @@ impl HeatMap {
         }
         let position = |key: &str| keys.partition_point(|other| ***other < *key);
         for (bucket, key, cell) in heat.within(buckets).filter(|(_, key, _)| in_range(key)) {
-            // A key without a row counts towards the preceding row.
+            // A key that is not in `keys` counts towards the row of the nearest smaller key.
             let key_index = keys.partition_point(|other| **other <= *key).saturating_sub(1);
             self.add(key_index / keys_per_row, bucket, cell);
         }
+        // Mark the rows of each migrated region with the time at which its new owner began serving.
         for migration in metrics.completed_migrations() {
             let config = metrics.configurations.iter().find(|(_, it)| it.epoch == migration.epoch);
             let range = config.and_then(|(_, it)| it.regions.as_ref()?.bounds(migration.shard));

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::Key;
 
-/// Commit timestamp and sequence number of the trace event.
+/// A primary's commit timestamp, and the sequence number of the trace event that committed it.
 type PrimaryCommit = (MvccTimestamp, u32);
 
 #[derive(Clone, Debug, Default)]
@@ -50,7 +50,9 @@ impl AtomicityChecker {
         self.secondaries.iter().filter(|(_, commit)| commit.is_some()).count()
     }
 
-    /// Reports a violation if `predicate` matches the unwritten secondary of a committed primary.
+    /// Reports a violation if a secondary is still locked although its primary has committed, and
+    /// `predicate` holds for its key and commit timestamp. `description` is the subject and verb
+    /// that precede "the write of `key`" in the message.
     fn check_missed_write(
         &mut self,
         predicate: &dyn Fn(&Key, MvccTimestamp) -> bool,
@@ -69,6 +71,8 @@ impl AtomicityChecker {
             }
         }
     }
+    /// Checks one applied step of the commit protocol. `step.lock` is the lock that it acquired or
+    /// released, if any.
 
     fn on_step(&mut self, step: &TxnStepResult, seq: u32) {
         let (txn_id, key) = ((step.request.client, step.request.op), &step.request.operation.key);
@@ -89,7 +93,8 @@ impl AtomicityChecker {
                 .is_some_and(|(primary_ts, _)| primary_ts == commit_ts),
             // A key committed while no secondary was locked.
             (TxnStatus::Committed(..), Some(_), None) => false,
-            // The secondary was rolled back, or its record was dropped, without being written.
+            // The secondary was unlocked without being written: it was rolled back, or its status
+            // record was discarded (`Forgotten`). That loses a write if the primary has committed.
             (TxnStatus::RolledBack | TxnStatus::Forgotten, _, Some(index))
                 if self.secondaries[index].0.key == *key =>
             {

@@ -1,5 +1,5 @@
-//! Snapshot read checker. A read must match the writes up to its timestamp, and no later write may
-//! commit at or below it.
+//! Snapshot read checker. A read must match the writes up to its timestamp. Once it is answered, no
+//! write to a key that it covered may commit at or below that timestamp.
 //!
 //! The checker retains every committed write, so range splits and garbage collection do not affect
 //! it. Trace events are identified by their sequence number, `seq`.
@@ -40,7 +40,7 @@ pub(super) struct SnapshotChecker {
     writes: CowMap<KeyHistory>,
     /// Answered reads, with their trace event and the running maximum read timestamp.
     pub(super) reads: CowLog<(Rc<SnapshotRead>, u32, MvccTimestamp)>,
-    /// First violation and its trace events.
+    /// The first violation, with the `seq` of the read and of the late write (or the read again).
     pub(super) violation: Option<(Rc<str>, [u32; 2])>,
 }
 
@@ -49,6 +49,7 @@ fn format_value(item: Option<&Item>) -> String {
 }
 
 impl SnapshotChecker {
+    /// Records a write that committed at the timestamp encoded in its version.
     pub(super) fn record_write(&mut self, item: &Item, seq: u32) {
         self.record_write_at(item, MvccTimestamp::from_version(item.version), seq);
     }
@@ -59,6 +60,7 @@ impl SnapshotChecker {
             .get_or_insert_with(key, || KeyHistory { key: key.clone(), items: Vec::new() })
             .items
             .push((at, item.clone()));
+        // Search the answered reads, newest first, until all remaining ones have lower timestamps.
         let mut later_reads =
             self.reads.iter_from(0).rev().take_while(|(.., max_read_ts)| *max_read_ts >= at);
         if let Some((read, read_seq, _)) =

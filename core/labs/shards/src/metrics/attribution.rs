@@ -1,8 +1,8 @@
-//! Attributes operations and CPU time to keys. A message's time is divided evenly among its
-//! entries.
+//! Attributes operations and CPU time to shards and keys. The time spent handling a message is
+//! divided evenly among its units of work: requests, migrated items or Raft log entries.
 //!
-//! `heat` is the load over time per shard, and `key_heat` per key. `unattributed_cpu_time` is the CPU time that
-//! belongs to no key.
+//! In `ShardMetrics`, `heat` is the load over time per shard, and `key_heat` per key.
+//! `unattributed_cpu_time` is the CPU time that belongs to no key.
 
 use super::{ShardMetrics, ledger_id};
 use crate::chunk::MigrationChunk;
@@ -16,7 +16,7 @@ use shardlab_runtime::client::Outcome;
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_storage::Key;
 
-/// One element per unit of work; `None` for an entry without a key.
+/// The key of each unit of work in `message`; `None` for a log entry without a key.
 fn keys(message: &Message) -> Vec<Option<&Key>> {
     fn chunk_keys(chunk: &MigrationChunk) -> impl Iterator<Item = Option<&Key>> {
         chunk.items.iter().map(|item| Some(&item.key))
@@ -36,6 +36,7 @@ fn keys(message: &Message) -> Vec<Option<&Key>> {
                         Some(&request.operation.key)
                     }
                     EntryData::Command(ShardCommand::Install(chunk)) => {
+                        // A logged migration chunk is one unit, charged to its first key.
                         chunk_keys(chunk).next().flatten()
                     }
                     _ => None,
@@ -78,8 +79,10 @@ impl ShardMetrics {
         }
         self.record_key_access(shard, outcome, at);
         if let Some(item) = written {
+            // If a migration was blocking writes to this key, this success ends the measured wait.
             self.end_migration_wait(&item.key, at);
-            // The ledger tracks who holds each key; a group appears there as one synthetic node.
+            // The ledger tracks which nodes store each key. It treats a whole Raft group as one
+            // node, whose ID is `ledger_id(group)`.
             common.ledger.record_replica(ledger_id(group), item, at);
         }
     }
@@ -93,6 +96,7 @@ impl ShardMetrics {
                 self.unattributed_cpu_time.0 += share.0;
                 continue;
             };
+            // `regions` holds the key ranges, and is `None` under hash sharding.
             let (shard, by_range) = (config.shard(key), config.regions.is_some());
             self.heat.record_cpu(at, shard, share);
             if by_range {

@@ -23,6 +23,7 @@ impl ShardMetrics {
                 self.leaders.insert(group, (term, node));
                 self.has_new_leader = true;
                 self.outages.end(group, at);
+                // Count a leader move if a requested leadership transfer had this node as target.
                 self.leader_moves += u64::from(self.pending_transfers.remove(&group) == Some(node));
             }
         } else if current_leader.is_some_and(|(_, leader)| leader == node) {
@@ -37,7 +38,7 @@ impl ShardMetrics {
         else {
             return;
         };
-        // Configuration epochs start at 1.
+        // `configurations` holds every (time, shard configuration) in order, from epoch 1.
         let config = self.configurations.get((status.epoch as usize).wrapping_sub(1));
         let serves_key = |key: &Key| {
             config.is_some_and(|(_, config)| status.serving.contains_key(&config.shard(key)))
@@ -52,7 +53,8 @@ impl ShardMetrics {
         for (group, (_, leader)) in self.leaders.iter().filter(|_| cluster.has_partitions()) {
             let is_unreachable =
                 |node: &NodeId| node != leader && cluster.are_partitioned(*leader, *node);
-            // A removed group serves until its shards have migrated.
+            // A group that was removed from the configuration serves until its shards have
+            // migrated, so take its members from the newest configuration that lists it.
             let replica_group =
                 self.configurations.iter().rev().find_map(|(_, it)| it.group(*group));
             let lacks_quorum = replica_group.is_some_and(|it| {

@@ -15,7 +15,9 @@ const METRIC_NAMES: [&str; 6] = [
     "lock-conflicts",
     "locks-rolled-forward",
     "locks-rolled-back",
+    // Locks handed to a new shard by a split.
     "locks-split",
+    // Locks handed to another Raft group by a migration.
     "locks-moved",
 ];
 
@@ -38,6 +40,7 @@ impl LockMetrics {
         let [committed, conflicts, rolled_forward, rolled_back, split, moved] = &mut self.counts;
         match result {
             ApplyResult::TxnStep(step) => {
+                // `step.lock` is the lock that this step acquired or released, if any.
                 let Some(lock) = &step.lock else { return };
                 self.outstanding.retain(|other| other != lock);
                 match step.status {
@@ -49,11 +52,15 @@ impl LockMetrics {
                     TxnStatus::Committed(..) => {
                         *rolled_forward += u64::from(step.is_resolved_by_leader());
                     }
+                    // `Forgotten` means that the transaction's record was dropped, so a lock that
+                    // it still held can never commit.
                     TxnStatus::RolledBack | TxnStatus::Forgotten => *rolled_back += 1,
                 }
             }
+            // A request was blocked by an existing lock.
             ApplyResult::Locked(_) => *conflicts += 1,
             // A group adopted a new shard configuration. A split hands locks to the new shard.
+            // Only the group that `started` serving that shard counts them.
             ApplyResult::Adopted(transition) => {
                 if let ConfigChange::Split { right: new, .. } = transition.configuration.reason
                     && transition.started.contains(&new)

@@ -35,6 +35,7 @@ impl ShardMetrics {
         configs.filter(|(_, it)| matches!(it.reason, ConfigChange::MoveReplica(..))).count() as u64
     }
 
+    /// Reads and writes per shard during the last `RECENT_WINDOW`.
     #[must_use]
     pub fn recent_ops(&self, now: Time) -> BTreeMap<ShardId, u64> {
         let mut ops_by_shard = BTreeMap::new();
@@ -91,7 +92,8 @@ impl ShardMetrics {
             .any(|it| it.epoch > outgoing.epoch && source_still_stores_key(it))
     }
 
-    /// An outcome without a key, as for an absent one, counts towards the region's start key.
+    /// Adds an operation to `key_heat`. An outcome that names no key, such as "not found", counts
+    /// as a read of the region's start key.
     pub(super) fn record_key_access(&mut self, shard: ShardId, outcome: &Outcome, at: Time) {
         let Some(regions) = self.latest_config().and_then(|config| config.regions.as_ref()) else {
             return;
@@ -134,12 +136,14 @@ mod tests {
     use shardlab_raft::Term;
     use shardlab_sim::Fault;
 
-    /// A region moves from g1 to g2 and splits; its right half moves back.
+    /// A region moves from g1 to g2 (epoch 2) and splits at "m" (epoch 3); its right half moves
+    /// back (epoch 4).
     fn metrics_after_right_half_returns() -> ShardMetrics {
         let (g1, g2) = (Some(GroupId(1)), Some(GroupId(2)));
-        let whole = RegionTable::evenly_split(Vec::new(), 1);
+        let whole = RegionTable::evenly_split(/* keys */ Vec::new(), /* regions */ 1);
         let (split, ..) = whole.split("m", ShardId(1)).expect("key should not be a boundary yet");
         let (old, new) = (ShardId(0), ShardId(1));
+        // Per epoch: the change, the owner of each shard, and the region boundaries.
         let steps: [(ConfigChange, &[Option<GroupId>], &RegionTable); 4] = [
             (ConfigChange::Initial, &[g1], &whole),
             (ConfigChange::Move(old, GroupId(2)), &[g2], &whole),
@@ -184,13 +188,15 @@ mod tests {
         metrics.outages.register_keys(["a", "x"].into_iter().map(Key::new));
         metrics.leaders.insert(GroupId(1), (Term(1), NodeId(5)));
         metrics.on_fault(NodeId(5), Fault::Crashed, Time(0));
-        // One of the two keys, in millionths.
+        // Two seconds after its leader crashed, g1's key "x" is unwritable, but g2's "a" is not:
+        // half of the keys, in millionths.
         assert_eq!(metrics.outages.unwritable_keys_ppm(Time(2_000_000)), 500_000);
     }
 
     #[test]
     fn region_is_served_before_split_is_adopted() {
         let mut metrics = metrics_after_right_half_returns();
+        // The split (epoch 3) is the latest configuration, but g2 is still in epoch 2.
         metrics.configurations.truncate(3);
         let group = metrics.group_mut(GroupId(2));
         (group.epoch, group.serving) = (2, BTreeMap::from_iter([(ShardId(0), ())]));

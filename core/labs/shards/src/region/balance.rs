@@ -42,7 +42,9 @@ pub struct LoadStats {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NoMove {
+    /// The busiest store is within `threshold_percent` of the mean.
     Balanced(LoadStats),
+    /// The load is uneven, but no allowed step would reduce it enough.
     NoImprovement(LoadStats),
 }
 
@@ -52,7 +54,7 @@ pub type BalanceResult<R, S> = Result<(BalanceStep<R, S>, LoadStats), NoMove>;
 pub struct BalanceRules {
     /// Tolerated excess over the mean, in percent.
     pub threshold_percent: u64,
-    /// The target must end up more than this below the source's previous load.
+    /// A step requires `target load after + min_gain < source load before`.
     pub min_gain: u64,
 }
 
@@ -69,7 +71,7 @@ pub fn balance<R: Copy + Ord, S: Copy + Ord>(
     stores: &[S],
     rules: &BalanceRules,
 ) -> BalanceResult<R, S> {
-    balance_where(regions, stores, rules, &|_| true)
+    balance_where(regions, stores, rules, /* allow_move */ &|_| true)
 }
 
 /// Like `balance`, with `allow_move` restricting data moves.
@@ -95,12 +97,12 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
             add(&mut replica_loads, store, region.replica_load);
         }
     }
-    let owner_result = shed_load(regions, &owner_loads, (rules, allow_move), true);
+    let owner_result = shed_load(regions, &owner_loads, (rules, allow_move), /* balance_owners */ true);
     match owner_result {
         Ok(_) => owner_result,
         // Owner load cannot be improved, so try replica load.
         Err(reason) => {
-            shed_load(regions, &replica_loads, (rules, allow_move), false).or(Err(reason))
+            shed_load(regions, &replica_loads, (rules, allow_move), /* balance_owners */ false).or(Err(reason))
         }
     }
 }
@@ -133,8 +135,8 @@ pub fn size_balancing_round<R: Copy + Ord, S: Copy + Ord>(
     steps
 }
 
-/// Moves a region off the busiest store. If `balance_owners` is false, only followers move, which
-/// preserves the owner balance.
+/// Picks a step that takes a region off the busiest store. If `balance_owners` is false, only
+/// followers move, which preserves the owner balance.
 fn shed_load<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     loads: &Loads<S>,

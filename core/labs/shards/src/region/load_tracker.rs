@@ -25,12 +25,14 @@ impl LoadTracker {
         Self { second_start: now, count: 0, history: [None; HISTORY_SECONDS], sample: None }
     }
 
-    /// Closes elapsed seconds. Sampling runs while the rate is at least `threshold`.
+    /// Moves the count of each completed second into `history`. Keys are sampled while the last
+    /// second had at least `threshold` requests.
     pub fn advance_to(&mut self, now: Time, threshold: u64) {
         while now.since(self.second_start) >= SECOND {
             self.history.rotate_right(1);
             self.history[0] = Some(core::mem::take(&mut self.count));
             self.second_start += SECOND;
+            // After an idle period longer than the history, skip straight to `now`.
             if now.since(self.second_start) > Duration(SECOND.0 * HISTORY_SECONDS as u64) {
                 *self = Self { history: [Some(0); HISTORY_SECONDS], ..Self::new(now) };
             }
@@ -74,12 +76,14 @@ mod tests {
 
     #[test]
     fn hot_region_yields_split_key() {
-        let (mut tracker, mut rng) = (LoadTracker::new(Time(0)), Rng::derive(1, 1));
+        let (seed, stream, hot_threshold) = (1, 1, 100);
+        let (mut tracker, mut rng) = (LoadTracker::new(Time(0)), Rng::derive(seed, stream));
         let keys: [Rc<str>; 4] = ["a", "b", "c", "d"].map(Rc::from);
+        // Sends 100 requests per second to random keys. `Time` is in microseconds.
         let mut send_requests = |tracker: &mut LoadTracker, start_second: u64, end_second: u64| {
             for tick in start_second * 100..end_second * 100 {
                 let key = &keys[rng.below(4) as usize];
-                tracker.record(key, Time(tick * 10_000), 100, &mut rng.clone());
+                tracker.record(key, Time(tick * 10_000), hot_threshold, &mut rng.clone());
                 rng.next_u64();
             }
         };
@@ -93,7 +97,7 @@ mod tests {
         send_requests(&mut tracker, 3, 5);
         assert_eq!(tracker.split_decision(Time(5_000_000)), SplitDecision::SplitAt("c".into()));
         // After a long idle period.
-        tracker.advance_to(Time(60_000_000), 100);
+        tracker.advance_to(Time(60_000_000), hot_threshold);
         assert_eq!(
             (tracker.mean_and_peak_rate(), tracker.split_decision(Time(60_000_000))),
             (Some((0, 0)), SplitDecision::InsufficientData)

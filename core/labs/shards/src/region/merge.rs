@@ -10,7 +10,8 @@ pub struct RegionStats {
     pub bytes: u64,
     /// Recent peak operations per second.
     pub load: u64,
-    /// Time since the last split or move. A move made to prepare a merge does not count.
+    /// Time since the region last split or migrated to another Raft group. A migration that brings
+    /// it to its neighbour's group for a merge does not count.
     pub since_change: Duration,
 }
 

@@ -5,6 +5,7 @@
 //! is 0 until the group has started; its `machines` are the nodes of its replicas. A replica's
 //! *colocation* counts the group's other replicas in the same failure domain (geographic area, then
 //! rack); lower is better. A *drained* node is marked to give up its leaders and replicas.
+//! A group *joins* the cluster when it is created and *leaves* when it is removed.
 //!
 //! After a split a new group joins and receives one half; after a merge the empty group leaves. An
 //! overloaded node sheds leadership first, then replicas.
@@ -32,8 +33,8 @@ pub enum MoveCause {
     SharedDomain,
 }
 
-/// Tests pin the hashes of simulation traces, which include this value. A derived implementation
-/// would change them, as they were recorded with `NodeDown` hashing like an all-zero `Load`.
+/// Tests pin the hashes of simulation traces, which include this value. `Hash` is written by hand
+/// only to keep those pinned hashes; the particular values hashed have no meaning.
 impl Hash for MoveCause {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
@@ -197,8 +198,8 @@ fn diversify(
     })
 }
 
-/// Adds a group under the lowest free ID. A former group returns to its old nodes, so its ID is
-/// free only if they are all live.
+/// Adds a group under the lowest free ID. Reusing a removed group's ID puts the group back on its
+/// old nodes, which `controller` remembers, so that ID is free only if they are all in `live`.
 fn add_group(
     controller: &Controller,
     config: &Configuration,
@@ -214,6 +215,7 @@ fn add_group(
         selector,
         capacity: 100,
         replicas: replicas as u32,
+        // Here `machines` are only candidates; the controller picks `replicas` of them.
         machines: live.into(),
         zones: config.topology.failure_domains.clone(),
     })

@@ -48,7 +48,8 @@ pub struct PlannerPolicy {
 /// Tolerated excess over the mean load, in percent.
 pub(super) const IMBALANCE_THRESHOLD_PERCENT: u64 = 20;
 
-/// Once no region has split or moved for this long, a move must also outweigh random load noise.
+/// Once no region has split or moved for this long, the cluster counts as stable. `plan_balance`
+/// then moves a region only if the gain exceeds the random fluctuation of measured load.
 const STABLE_AFTER: Duration = Duration::seconds(5);
 
 /// Tolerated size difference between groups, in maximum-size regions.
@@ -101,6 +102,7 @@ impl Hash for GroupReport {
 pub struct ShardSummary {
     pub group: GroupId,
     pub report: ShardReport,
+    /// Size, peak load, and the time since the region last split or moved.
     pub stats: RegionStats,
 }
 
@@ -110,7 +112,9 @@ pub enum HoldReason {
     Unsplittable(ShardId, NoSplitReason),
     MergeBlocked(MergeBlocker),
     Balanced,
+    /// The groups are imbalanced, but no move would help enough.
     NoImprovement,
+    // The remaining reasons are not produced here; they concern the placement of replicas on nodes.
     /// No replica or leader moves: the nodes are balanced or, if not, no move would help.
     NodeBalance {
         is_balanced: bool,
@@ -191,8 +195,9 @@ fn plan_merge(
     limits: &RegionLimits,
     plan: &mut RebalancePlan,
 ) {
-    // `check_merge` allows a merged region half of `split_load`. Under high load, lower that limit,
-    // so that regions stay small enough, relative to a group's mean load, to balance with.
+    // `check_merge` rejects a pair whose combined load exceeds half of `split_load`. In a busy
+    // cluster, cap `split_load` at half a group's mean load. A merged region then carries at most
+    // a quarter of that mean, so moving whole regions can still even out the groups.
     let total_load: u64 = shards.iter().map(|it| it.stats.load).sum();
     let half_mean_group_load = total_load / (config.groups.len() as u64).max(1) / 2;
     let capped_split_load = if total_load < limits.split_load {
@@ -214,6 +219,7 @@ fn plan_merge(
             Err(reason) if plan.hold_reasons.contains(&HoldReason::MergeBlocked(reason)) => {}
             Err(reason) => plan.hold_reasons.push(HoldReason::MergeBlocked(reason)),
             Ok(()) if left_summary.group == right_summary.group => {
+                // A merge names the boundary to remove: the right region's start key.
                 let bounds = config.regions.as_ref().and_then(|table| table.bounds(right));
                 plan.commands.extend(bounds.map(|(key, _)| ControllerCommand::Merge(key.clone())));
                 return;
@@ -253,6 +259,7 @@ fn plan_balance(
                 BalanceMode::Count | BalanceMode::Off | BalanceMode::GroupPerShard => 1,
             };
             let (id, owner) = (shard.report.shard, shard.group);
+            // A region belongs to exactly one group, so there are no follower replicas to balance.
             balance::RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() }
         })
         .collect();

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::Rng;
 
 const SAMPLE_SIZE: usize = 20;
+/// Requests that a candidate must have counted before it can be chosen.
 const MIN_OBSERVATIONS: u64 = 100;
 const MAX_IMBALANCE_PERCENT: u64 = 25;
 /// A key is hot if it makes up at least this share of the sample.
@@ -19,6 +20,7 @@ const SEQUENTIAL_PERCENT: u64 = 80;
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Candidate<K> {
     key: K,
+    /// Later requests for smaller keys; `equal` and `right` count the same key and greater ones.
     left: u64,
     equal: u64,
     right: u64,

@@ -50,6 +50,7 @@ impl<T> AsRef<[T]> for OneOrTwo<T> {
 pub(super) struct UnresolvedTxn {
     /// Status request for the secondary.
     status_request: Rc<ClientRequest>,
+    /// When the status was last requested or, before that, when the primary's commit was sent.
     checked_at: Time,
 }
 
@@ -81,6 +82,7 @@ impl ShardRouter {
         }
     }
 
+    /// The prewrite step for either key; both locks name the primary.
     fn prewrite(&self, primary: &Op) -> TxnStep {
         TxnStep::Prewrite {
             primary: primary.key.clone(),
@@ -88,6 +90,7 @@ impl ShardRouter {
         }
     }
 
+    /// Asks whether each unresolved secondary is still locked, at most once per request timeout.
     fn check_unresolved(&mut self, ctx: &mut ProcessContext<'_>) {
         let mut unresolved = core::mem::take(&mut self.unresolved);
         for txn in unresolved.values_mut() {
@@ -104,7 +107,7 @@ impl ShardRouter {
         self.unresolved = unresolved;
     }
 
-    /// Resolves a transaction if `result` shows that its secondary is no longer locked.
+    /// Removes a transaction from `unresolved` if `result` shows that its secondary is unlocked.
     pub(super) fn mark_resolved(&mut self, result: &TxnStepResult) {
         let ClientRequest { client, op, operation: client_op, .. } = &*result.request;
         let is_secondary = |txn: &UnresolvedTxn| {
@@ -136,6 +139,7 @@ impl ShardRouter {
         {
             return None;
         }
+        // Tell the routing state that the key's group is reachable.
         self.on_response(key, from);
         let [primary, secondary] = primary_first(ops);
         let step_request = |client_op: Op, step| {
@@ -182,6 +186,7 @@ impl ShardRouter {
                 if let Some(group) = self.group(&secondary.key) {
                     self.send_to_leader(group, request, ctx);
                 }
+                // A blind write ignores the current value, so none is passed.
                 let value = primary.new_value(None).unwrap_or(Value::Tombstone);
                 let item = Item { key: primary.key.clone(), version, value };
                 // The secondary has no version yet, because its commit is not awaited.
@@ -191,7 +196,7 @@ impl ShardRouter {
                 return Some(ResponseAction::Complete(OneOrTwo::Two(Box::new(outcomes))));
             }
         };
-        // The rejections were of the previous step's request.
+        // Forget which groups refused the previous step's request for not serving its shard.
         pending.rejections.clear();
         Some(ResponseAction::Continue)
     }

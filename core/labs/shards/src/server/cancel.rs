@@ -1,9 +1,10 @@
 //! Migration cancellation, pausing and throttling.
 //!
-//! The source asks the target to abort. The target commits `AbortIncoming` and replies; the source
-//! then commits `AbortOutgoing`. The target's log orders the abort against the handoff: if the
-//! handoff wins, the shard returns by an ordinary migration. A source that is still serving never
-//! stops.
+//! A migration moves a shard from a source Raft group to a target group. To cancel it, the source
+//! asks the target to abort. The target commits `AbortIncoming` and replies; the source then
+//! commits `AbortOutgoing`. The target's log orders the abort against the handoff of ownership: if
+//! the handoff wins, the shard returns by an ordinary migration. A source that is still serving the
+//! shard keeps serving it throughout the cancellation.
 //!
 //! A migration is identified by its shard and the configuration epoch that started it.
 
@@ -53,7 +54,8 @@ impl Server {
         if store.has_aborted_incoming(shard, epoch) {
             return self.send_aborted((shard, epoch), ctx);
         }
-        // A target that already serves finishes fetching, then migrates the shard back.
+        // Once the target has received the whole shard, it is too late to abort. The proposal also
+        // has no effect if the handoff precedes it in the log.
         if !store.has_received(shard, epoch) {
             self.propose(group, ShardCommand::AbortIncoming { shard, epoch }, ctx.now);
         }
@@ -84,7 +86,8 @@ impl Server {
         self.propose(group, ShardCommand::AbortOutgoing { shard, epoch }, ctx.now);
     }
 
-    /// Drops the transfer state and releases the writes waiting on it.
+    /// Stops sending a shard: drops the state of its copy and of its stream of forwarded writes,
+    /// and releases the client writes that were waiting for either.
     pub(super) fn suspend_transfer(
         &mut self,
         group: GroupId,
@@ -112,6 +115,7 @@ impl Server {
         Some(bytes.min((bytes_per_second * THROTTLE_SLICE_MS / 1_000).max(1)))
     }
 
+    /// Delays the next chunk by the time that sending `bytes` takes at the rate limit.
     pub(super) fn consume_budget(&mut self, bytes: u64, ctx: &mut ProcessContext<'_>) {
         if let Some(bytes_per_second) = self.migration_control.rate_limit {
             let delay = Duration(bytes.saturating_mul(1_000_000) / bytes_per_second.max(1));

@@ -91,7 +91,7 @@ impl Server {
     fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
         let change = ConfigChange::NewDisk { node: self_id, disk_id };
         // `self.configurations` is filled by polling the controller. A controller replica does not
-        // poll, so also search its own state.
+        // poll, so also search its own state for all configurations, that is, those after epoch 0.
         let own_configs =
             self.host.replica(CONTROLLER).map(|it| it.state().controller.configs_after(0));
         let own_log = own_configs.unwrap_or_default().iter().rev();

@@ -2,6 +2,8 @@
 //!
 //! Both belong to shard migration strategies and run on the leader of the source group. A migration
 //! is identified by a `(ShardId, u32)`: the shard and the configuration epoch that reassigns it.
+//! A *background copy* sends the shard's existing keys to the target group in *chunks*, while new
+//! writes are mirrored as described below. `op` is the sequence number of a client's request.
 //!
 //! With `dual-write`, a write is acknowledged only after the target commits it too, so writes stall
 //! while the target is down. Once the source stops serving, unacknowledged writes travel with the
@@ -97,10 +99,11 @@ impl Server {
         (item, data): (&Rc<Item>, &ShardData),
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
-        // Epochs start at 1, so this is the configuration of `epoch` itself.
+        // Epochs start at 1, so the configuration of `epoch` is at index `epoch - 1`.
         let next_config = self.configurations.get(epoch as usize - 1);
         let Some(to) = next_config.and_then(|next| next.owner(shard)) else { return false };
-        // A dual write is not part of the background copy, so it covers no range of copy positions.
+        // `start` and `end` delimit a chunk of the background copy, so a dual write leaves them
+        // empty.
         let (start, end, items) =
             (CopyCursor::default(), CopyCursor::default(), [(**item).clone()].into());
         let chunk = Rc::new(MigrationChunk {
@@ -111,8 +114,10 @@ impl Server {
             start,
             end,
             items,
-            // An item written by a transaction is backdated to that transaction's commit timestamp.
+            // If a transaction wrote the item, the target also needs its commit timestamp.
             txn_commit_timestamps: data.backdated_versions_of_items(core::slice::from_ref(item)),
+            // A dual write carries no deduplication table (`clients`) or other non-key state
+            // (`handoff`), and does not answer an on-demand fetch (`requested_key`).
             clients: None,
             handoff: None,
             is_final: false,
@@ -213,6 +218,7 @@ impl Server {
         let is_overdue = |it: &&PendingDualWrite| now.since(it.sent_at) >= RETRY_INTERVAL;
         let mut overdue_groups: Vec<GroupId> =
             waiting.iter().filter(is_overdue).map(|it| it.chunk.to).collect();
+        // Keep any dual writes that were queued while the list was taken out.
         waiting.append(&mut self.unacked_dual_writes);
         self.unacked_dual_writes = waiting;
         overdue_groups.sort();

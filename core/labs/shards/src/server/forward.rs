@@ -1,5 +1,5 @@
 //! Request forwarding while a shard migrates between Raft groups, enabled by the scenario option
-//! `forward`. The target holds (queues) requests until the shard arrives, and the source forwards
+//! `forward`. The target queues requests until the shard arrives, and the source forwards
 //! those that come after it has handed the shard off. Responses go directly to the client.
 //!
 //! Configurations assign shards to groups and are numbered by *epoch*. A shard's *owner* is the
@@ -7,7 +7,7 @@
 //!
 //! Forwarding is safe because the network may delay or duplicate any request anyway. A forwarded
 //! request carries the sender's epoch. A group with an older configuration might send it back, so
-//! it holds the request until it reaches that epoch.
+//! it queues the request until it reaches that epoch.
 //!
 //! A previous owner that lags behind may still serve the shard, so a copy of the request *searches*
 //! for it. If both execute, the shard's deduplication table suppresses the second execution.
@@ -41,9 +41,11 @@ impl Server {
         Message::NotServed { op: request.op, epoch, hint }
     }
 
-    /// The shard's likely holder, and the earliest epoch whose adoption could make it give the
-    /// shard up. That is the migration's source if `group` awaits the shard, else the group to
-    /// which `group` recently sent it, else its owner.
+    /// The shard's likely holder: the migration's source if `group` awaits the shard, else the
+    /// group to which `group` recently sent it, else its owner.
+    ///
+    /// Also returns the first epoch that could assign the shard away from that holder. A group
+    /// hands a shard off only once it *adopts* (applies) such a configuration.
     fn likely_holder(
         &self,
         group: GroupId,
@@ -104,7 +106,7 @@ impl Server {
             via,
             hops_left: None,
         };
-        // Hold the request if this group owns the shard, or has not reached the sender's epoch.
+        // Queue the request if this group owns the shard, or has not reached the sender's epoch.
         let Some(owner) = to else {
             self.block_on_shard(
                 client,
@@ -130,7 +132,8 @@ impl Server {
     }
 
     /// Sends a copy to the shard's likely holder, unless that is `visited`, a group that already
-    /// gets the request. A copy's `via` names the group that holds the original.
+    /// gets the request. In an original request, `via` is the group that forwarded it; in a copy,
+    /// it is the group that has the original.
     fn search_previous_owner(
         &self,
         forwarded: &ForwardedRequest,

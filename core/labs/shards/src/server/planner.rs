@@ -1,12 +1,12 @@
 //! Collects load reports and plans rebalancing.
 //!
-//! The controller's leader polls the servers several times per second. Its decisions go through the
+//! The controller's leader polls the servers several times per second. Its commands go through the
 //! log, so each applies once even across leader changes.
 //!
 //! The controller is the Raft group that assigns shards to the other groups; each configuration
 //! that it issues has a new epoch. In `group_per_shard` mode, every shard has its own Raft group,
 //! and the planner also places replicas and leaders on nodes. A group is settled if no migration or
-//! membership change is in progress.
+//! membership change is in progress. *Load* is measured in operations per second.
 //!
 //! A region is a shard that covers a key range. "Machine", "node" and "server" are synonyms here. A
 //! drained node is one from which replicas and leaders are to be moved away.
@@ -65,7 +65,7 @@ pub(super) struct Planner {
     last_change: Time,
     /// The most recently traced reasons for taking no action.
     hold_reasons: Rc<[HoldReason]>,
-    /// Epoch and time of the latest command.
+    /// The epoch on which the latest command was based, and when it was issued.
     last_command: (u32, Time),
 }
 
@@ -134,6 +134,9 @@ impl Planner {
         }
         self.observed_epoch = controller.latest_config().map_or(0, |config| config.epoch);
     }
+
+    /// Plans at most one move of a replica or leader between nodes. A replica move is added to
+    /// `plan`. A leadership transfer changes no configuration, so it is requested directly.
 
     fn plan_placement(
         &mut self,
@@ -357,6 +360,7 @@ impl Server {
         let awaits_measurement =
             by_load && ctx.now.since(self.planner.last_change) < REMEASURE_TIME;
         let (command_epoch, at) = self.planner.last_command;
+        // A command that has produced no new epoch within `REPORT_TTL` is presumed to have failed.
         let is_in_flight = command_epoch == config.epoch && ctx.now.since(at) < REPORT_TTL;
         if !awaits_measurement && !is_in_flight {
             self.planner.last_command = (config.epoch, ctx.now);

@@ -6,6 +6,9 @@
 //! A group *adopts* configurations one at a time through its log. A shard that changes owner is
 //! *outgoing* at the old group, which sends it in *chunks*; `pending_chunks` holds those received
 //! but not yet applied. A group's `capacity` is its weight in the assignment of shards.
+//!
+//! A *pre-copy* sends a shard while its old group still serves it. `self.config` holds the server's
+//! static settings and is unrelated to the numbered configurations.
 
 use super::{CONFIG_BATCH_SIZE, Proposal, RETRY_INTERVAL, Server, Task};
 use crate::app::ShardCommand;
@@ -116,7 +119,7 @@ impl Server {
             return;
         }
         self.ready_announced_at.insert(group, ctx.now);
-        // The epoch serves as a nonce, which tells this command from earlier identical ones.
+        // Send `Ready` to the controller, with the epoch as a nonce to tell it from earlier ones.
         self.submit(store.epoch(), &Rc::new(ControllerCommand::Ready(group)), ctx);
     }
 
@@ -148,7 +151,7 @@ impl Server {
         next.filter(|next| next.epoch > epoch).cloned()
     }
 
-    /// Polls for new configurations, switching to another controller if the last did not reply.
+    /// Polls for new configurations, switching to the next controller replica after no reply.
     pub(super) fn request_configurations(&mut self, ctx: &mut ProcessContext<'_>) {
         let controllers = &self.config.controllers;
         if controllers.contains(&ctx.id) || controllers.is_empty() {
@@ -172,7 +175,8 @@ impl Server {
         let known_count = self.configurations.len();
         for next in configs {
             if next.epoch as usize == self.configurations.len() + 1 {
-                // A configuration may pause or cancel a shard's latest migration.
+                // A configuration may carry a request to pause or cancel a shard's migration. The
+                // closure identifies that migration by the epoch in which the shard last moved.
                 let history = &self.configurations;
                 self.migration_control.apply(next, |shard| Some(last_move(history, shard)?.epoch));
                 self.configurations.push(next.clone());
@@ -207,7 +211,8 @@ impl Server {
         self.request_configurations(ctx);
         // Pass unprocessed controller commands on to the controller's leader.
         self.relay_commands(ctx);
-        // The next four calls maintain migrations. A pause is a brief hold on a shard's writes.
+        // Migration upkeep. A fetch asks a shard's old group for a key not yet copied, a dual write
+        // forwards a write to its new group, and a pause briefly holds its writes before cutover.
         self.prune_pending_chunks();
         self.retry_fetches(ctx);
         self.retry_dual_writes(ctx);
@@ -216,12 +221,14 @@ impl Server {
         self.announce_disk(ctx);
         self.reconcile_membership(ctx);
         self.propose_gc(ctx);
+        // `watched_locks` are the transaction locks that this server resolves if they expire.
         let needs_reconcile = core::mem::take(&mut self.needs_reconcile)
             || !self.pending_chunks.is_empty()
             || !self.watched_locks.is_empty();
         if needs_reconcile {
             self.resolve_expired_locks(ctx);
         }
+        // The planner is the automatic load balancer.
         self.run_planner(ctx);
         if needs_reconcile {
             self.reconcile_all(ctx);
@@ -234,7 +241,7 @@ impl Server {
         let Some(retention) = self.config.features.version_retention else { return };
         // MVCC timestamps are in milliseconds, and `retention` is in microseconds.
         let (oldest_ms, step_ms) =
-            (MvccTimestamp::before(ctx.wall, retention).0, (retention.0 / 4_000).max(1));
+            (MvccTimestamp::before(ctx.wall, retention).0, (retention.0 / 1_000 / 4).max(1));
         let horizon = MvccTimestamp(oldest_ms - oldest_ms % step_ms);
         let has_garbage = |group: &GroupId| {
             self.local_leader(*group).is_some_and(|it| it.state().store.has_garbage(horizon))

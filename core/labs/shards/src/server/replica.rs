@@ -1,8 +1,9 @@
-//! Replica movement.
+//! Moves a Raft group's replica from one node to another.
 //!
-//! The new node creates an empty replica, and the leader changes the Raft membership to match its
-//! adopted configuration; the newcomer is a learner until caught up. The old node deletes its
-//! replica once a leader confirms the removal.
+//! The controller's *configuration* lists the nodes (`machines`) that should host each group. The
+//! new node creates an empty replica, and the leader changes the Raft membership to match the
+//! configuration that its group last applied. Raft itself keeps a requested voter as a learner
+//! until it has caught up. The old node deletes its replica once a leader confirms the removal.
 //!
 //! **Invariant:** a deleted replica holds no entry beyond the commit index that confirmed its
 //! removal, so a late reply cannot delete a re-added member.
@@ -42,6 +43,7 @@ impl Server {
         }
     }
 
+    /// Whether the configuration places `group` only on other nodes.
     pub(super) fn has_group_left_node(&self, group: GroupId, self_id: NodeId) -> bool {
         let configured_nodes = self.machines(group);
         self.group_per_shard()
@@ -49,7 +51,8 @@ impl Server {
             && !configured_nodes.contains(&self_id)
     }
 
-    /// A redirect target for a group that has left this node.
+    /// A node to which to redirect a client of a group that has left this node. The client's
+    /// operation ID spreads the redirects over the group's nodes.
     pub(super) fn redirect_target(
         &self,
         group: GroupId,
@@ -83,6 +86,7 @@ impl Server {
         }
     }
 
+    /// Tells `from` to delete its replica if a committed membership entry has removed it.
     pub(super) fn on_check_membership(
         &self,
         from: NodeId,
@@ -109,7 +113,8 @@ impl Server {
             ctx.trace(ShardEvent::ReplicaRemoved(group_id));
             // Destroy in this step, before the replica can receive anything else.
             let request = Request::Destroy(group_id);
-            self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
+            let (placeholder_id, client) = (RequestId(0), None);
+            self.step_host(Input::Request { id: placeholder_id, request }, client, ctx);
         }
     }
 }

@@ -20,7 +20,8 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::{Op, OpKind, Outcome};
 use shardlab_storage::Key;
 
-/// Minimum time between checks of a lock that blocks requests. Otherwise `RETRY_INTERVAL` applies.
+/// Minimum time between attempts to resolve a lock when a blocked request prompts them. Attempts
+/// prompted by expiry alone are `RETRY_INTERVAL` apart.
 const MIN_CHECK_INTERVAL: Duration = Duration::millis(50);
 
 #[derive(Clone, Debug)]
@@ -30,7 +31,8 @@ pub(super) struct WatchedLock {
     last_attempt: Option<Time>,
 }
 
-/// A request on behalf of the lock's transaction. Its operation is a `Put` without a value.
+/// A request that performs `step` on `key` for the lock's transaction, which is identified by its
+/// client and operation number. The valueless `Put` is a placeholder that carries the key.
 fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
     let operation = Op { kind: OpKind::Put, ..Op::get(key.clone()) };
     let (client, op) = lock.txn_id;
@@ -73,7 +75,7 @@ impl Server {
                     let outcome = Outcome::Written(Rc::new(item));
                     let executed =
                         ApplyResult::Executed { shard: step.shard, is_duplicate: false, outcome };
-                    self.mirror_write(group, None, &executed, ctx);
+                    self.mirror_write(group, /* waiting client */ None, &executed, ctx);
                 }
                 if let Some((client, _)) = waiter {
                     ctx.send(client, Message::TxnResponse(step.clone()));
@@ -96,6 +98,8 @@ impl Server {
             self.resolve(*group, lock, on_conflict, ctx);
         }
     }
+    /// Starts resolving `lock` if it has expired, or if it is a secondary that has just blocked a
+    /// request (`on_conflict`).
 
     fn resolve(
         &mut self,

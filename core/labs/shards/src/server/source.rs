@@ -4,11 +4,11 @@
 //! flight per node are bounded, so that chunks do not delay Raft heartbeats on the same links. The
 //! source deletes (*releases*) a shard only after the target has committed all of it.
 //!
-//! A migration is identified by a `key`: its shard and the *epoch* (configuration number) that
-//! moves it. Copying proceeds in *rounds*, each of which sends the versions written since the
-//! previous one; a cursor without a `last_key` is between rounds. A *pre-copy* runs while the
-//! source still serves the shard, and its *tail* is what remains when the source stops. The
-//! *handoff* is the state other than keys that the target needs to start serving.
+//! A migration is identified by its shard and the *epoch* (configuration number) that moves it.
+//! Copying proceeds in *rounds*, each of which sends the versions written since the previous one; a
+//! cursor without a `last_key` is between rounds. A *pre-copy* runs while the source still serves
+//! the shard, and its *tail* is what remains when the source stops. The *handoff* is the state
+//! other than keys that the target needs to start serving.
 //!
 //! The *cursor* is the position that the target's copy has reached. At the *cutover*, the source
 //! stops serving. Some strategies send new writes during the pre-copy, either one by one (*dual
@@ -130,7 +130,8 @@ impl Transfer {
 impl Server {
     pub(super) fn send_outgoing(&mut self, store: &GroupStore, ctx: &mut ProcessContext<'_>) {
         for outgoing in store.outgoing_shards() {
-            // The target may receive the abort too late to honor it, so keep copying as well.
+            // On a cancellation request, ask the target to abort. It may be too late for the target
+            // to comply, so keep copying as well.
             if self.migration_control.is_cancelled(outgoing.shard, outgoing.epoch) {
                 self.send_abort((outgoing.shard, outgoing.epoch), outgoing.to, ctx);
             }
@@ -157,6 +158,7 @@ impl Server {
                 continue;
             }
             let migration = (shard, next.epoch);
+            // An aborted migration is over; a cancelled one (below) still awaits its abort.
             if store.is_migration_aborted(shard, next.epoch) {
                 continue;
             }
@@ -171,8 +173,9 @@ impl Server {
                 continue;
             }
             let transfer = self.transfers.entry(migration).or_default();
-            // A target is ready once it adopts `next`. If it also loses shards, it first waits here
-            // for its own targets, so count it as ready: groups that swap shards would deadlock.
+            // A target is ready once it adopts `next`. A target that also loses shards first waits
+            // here for its own targets, so two groups that swap shards would wait for each other
+            // forever. Such a target therefore counts as ready.
             let target_ready =
                 transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (strategy, cursor) = (self.config.strategy.protocol(), transfer.cursor.clone());
@@ -217,7 +220,8 @@ impl Server {
             transfer.chunk_bytes = (transfer.chunk_bytes / 4).max(MIN_CHUNK_BYTES);
             (transfer.in_flight, transfer.timed_out) = (None, true);
             // Transfers to a group share one leader guess. Advance it only if it still names the
-            // silent node; otherwise three timeouts would cycle through three replicas back to it.
+            // unresponsive node. Otherwise three transfers that time out together would advance it
+            // three times, which with three replicas leads back to that node.
             if self.presumed_leader(outgoing.to, ctx.id)
                 == transfer.unacked_recipient.map(|(_, node)| node)
             {
@@ -344,7 +348,8 @@ impl Server {
         }
     }
 
-    /// Prefers the local replica's knowledge to hints.
+    /// The best guess at `group`'s leader: the one known to this node's own replica of the group,
+    /// else the cached guess in `leaders`, else the group's first node.
     pub(super) fn presumed_leader(&self, group: GroupId, self_id: NodeId) -> Option<NodeId> {
         if self.local_leader(group).is_some() {
             return Some(self_id);

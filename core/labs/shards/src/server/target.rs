@@ -37,7 +37,8 @@ pub(super) struct BlockedRequest {
     request: Rc<ClientRequest>,
     since: Time,
     last_fetch_sent_at: Time,
-    /// If set, the request waits for the whole shard at this epoch.
+    /// If set, the request waits until the group has adopted this epoch and the shard has been
+    /// handed off. Otherwise it waits only for its key.
     awaited_epoch: Option<u32>,
 }
 
@@ -101,13 +102,14 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         // With `forward_requests`, requests for a migrating shard are held instead of rejected.
-        // These two results may settle who serves it.
+        // Adopting an epoch or aborting an outgoing migration can decide which group serves them.
         if self.config.features.forward_requests
             && matches!(result, ApplyResult::Adopted(_) | ApplyResult::OutgoingAborted { .. })
         {
             self.unblock_requests(group);
         }
         let chunk = match result {
+            // `Installed` results from the handoff chunk, and `Copied` from any other.
             ApplyResult::Installed(installed) => &installed.chunk,
             ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => chunk,
             // This group was the source and has deleted its copy, so it has nothing more to send.
@@ -122,6 +124,7 @@ impl Server {
             }
             ApplyResult::Adopted(transition) => {
                 self.reset_load_after_split_or_merge(group, &transition.configuration);
+                // As a source, the group may have paused writes or be awaiting dual-write acks.
                 return self.release_held_writes(group, transition.configuration.epoch, ctx);
             }
             _ => return,
@@ -307,7 +310,7 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         match message {
-            // A redirect to self adds nothing; a later retry handles it.
+            // Redirecting itself would tell this server nothing new; it retransmits later anyway.
             Message::Redirect { .. } if to == ctx.id => {}
             _ if to == ctx.id => self.receive(to, message, ctx),
             _ => ctx.send(to, message),

@@ -3,6 +3,9 @@
 //! A migration is identified by its shard and the epoch of the configuration that reassigns it.
 //! The target group aborts it as incoming and the source group as outgoing, each either before or
 //! after adopting that configuration.
+//!
+//! A group *awaits* a shard that it owns but has not received. It is *settled* when none of its
+//! shards is incomplete, so that it can adopt the next configuration.
 
 use super::{GroupStore, LocalShard, ShardPhase};
 use crate::configuration::ShardId;
@@ -19,7 +22,8 @@ impl GroupStore {
             || self.has_aborted_incoming(shard, epoch)
     }
 
-    /// Returns false if the shard is already served or the migration already aborted.
+    /// Discards an incoming migration. Returns false, changing nothing, if the group is past
+    /// waiting for the shard or has already aborted the migration.
     pub fn abort_incoming(&mut self, shard: ShardId, epoch: u32) -> bool {
         let is_awaited = self.epoch() < epoch || self.epoch() == epoch && self.awaits(shard);
         if !is_awaited || self.has_aborted_incoming(shard, epoch) {
@@ -82,6 +86,7 @@ mod tests {
             1 => Vec::from([(SHARD, Rc::new(ShardData::default()))]),
             _ => Vec::new(),
         };
+        // `preload_node` only tells the metrics where the initial keys are; any node will do.
         let (initial_config, preload_node, bugs) =
             (config_with_owner(1, 1), NodeId(0), BugSet::default());
         let mut store = GroupStore::default();

@@ -29,7 +29,8 @@ impl TxnStepResult {
         Some((Item { key: lock.key.clone(), version, value: lock.value.clone() }, commit_ts))
     }
 
-    /// True if a leader, rather than the client, released the lock.
+    /// True if a group's Raft leader released the lock by rolling the transaction forward or back,
+    /// rather than the transaction's client.
     #[must_use]
     pub fn is_resolved_by_leader(&self) -> bool {
         let step = self.request.step.as_deref();
@@ -57,6 +58,8 @@ impl SnapshotRead {
 }
 
 impl GroupStore {
+    /// The locks of all served shards. `may_hold_locks` skips the search in a store that has never
+    /// seen a transaction.
     pub fn locks(&self) -> impl Iterator<Item = &Rc<TxnLock>> {
         let locked = self.shards().filter(|(id, it)| {
             self.may_hold_locks && !it.data.locks().is_empty() && self.serves(*id)
@@ -84,8 +87,8 @@ impl GroupStore {
         }
     }
 
-    /// Turns a scan or snapshot read that covers a lock into a conflict. Snapshots ignore locks
-    /// above their timestamp.
+    /// Turns a scan or snapshot read that covers a locked key into a conflict. A snapshot read
+    /// ignores a lock whose transaction can only commit after the read's timestamp.
     #[must_use]
     pub fn check_read_locks(&self, request: &ClientRequest, result: ApplyResult) -> ApplyResult {
         let conflict = match &result {

@@ -25,7 +25,8 @@ impl core::hash::Hash for SnapshotRead {
 }
 
 impl GroupStore {
-    /// Fails with the shard ID if the data is not here. Snapshot reads need no deduplication.
+    /// Fails with the shard ID if the data is not here. Repeating a snapshot read is harmless, so
+    /// retries are not deduplicated. The shard records `read_ts` to keep later writes above it.
     pub fn read_at(
         &mut self,
         request: &ClientRequest,
@@ -38,6 +39,7 @@ impl GroupStore {
         let local = self.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
         let data = Rc::make_mut(&mut local.data);
         let found = match request.operation.kind {
+            // A scan needs the whole shard, but some keys are still at the previous group.
             OpKind::Scan(_) if matches!(local.phase, ShardPhase::Fetching(_)) => return Err(shard),
             OpKind::Scan(count) => data.scan_at(key, count, read_ts).map(|items| {
                 let shards_scanned = Vec::from([shard.0.into()]);
@@ -59,6 +61,8 @@ impl GroupStore {
 
     /// Returns the number of versions dropped.
     pub fn collect_garbage(&mut self, horizon: MvccTimestamp) -> u64 {
+        // Both bounds are only ever raised. Reads below `gc_horizon` are then refused, and new
+        // writes get versions above `max_read_ts`.
         let window = ReadWindow { gc_horizon: horizon, max_read_ts: horizon };
         let with_history = self.shards.values_mut().filter(|it| {
             let (old_versions, _bytes) = it.data.history_size();

@@ -10,8 +10,9 @@ use crate::data::ClientRequest;
 use alloc::rc::Rc;
 
 impl GroupStore {
-    /// The shard of the request's key. The client's choice, `request.region`, is trusted only under
-    /// hash sharding, where scans use it to name a shard. With regions it may be stale.
+    /// The shard that must serve the request, normally found from its key. `request.region` is the
+    /// shard ID that the client addressed. It is trusted under hash sharding, where a scan must say
+    /// which shard to read. Under range sharding a split or merge may have made it stale.
     #[must_use]
     pub fn shard_for(&self, request: &ClientRequest) -> ShardId {
         let by_hash = || self.configuration().is_some_and(|it| it.regions.is_none());

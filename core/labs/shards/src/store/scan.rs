@@ -11,14 +11,14 @@ use shardlab_runtime::client::{Outcome, ScanRows, scan};
 use shardlab_storage::Key;
 
 impl GroupStore {
-    /// `None` for the last region and under hash sharding.
+    /// The key at which `shard`'s range ends; `None` for the last region and under hash sharding.
     pub(super) fn end_key(&self, shard: ShardId) -> Option<Key> {
         let regions = self.configuration()?.regions.as_ref()?;
         let (_, end) = regions.bounds(shard)?;
         end.map(|key| Key::new(key))
     }
 
-    /// Returns `None` unless `shard` is complete here.
+    /// Reads up to `count` keys from `from` on. Returns `None` unless `shard` is complete here.
     pub(super) fn scan(&mut self, shard: ShardId, from: &Key, count: u16) -> Option<Outcome> {
         let regions = self.configuration()?.regions.as_ref();
         let end_key = self.end_key(shard);

@@ -2,7 +2,8 @@
 //!
 //! The source sends a shard in chunks. Besides keys, they carry *client state*: deduplication
 //! entries, locks and rollback records. That state travels in a chunk's `handoff`, the metadata
-//! that the target needs before it can serve, and overflows into `clients`.
+//! that the target needs before it can serve. If it is too large for one chunk, parts of it are
+//! sent in the chunks' `clients` field.
 
 use super::*;
 use crate::configuration::ConfigChange;
@@ -91,6 +92,7 @@ fn next_chunk(
 fn client_state_is_chunked_idempotently() {
     let mut data = preloaded_shard();
     for client in 0..90 {
+        // Each client has its own key, `of<client>`.
         let key = Key::new(&alloc::format!("of{client}"));
         let prewrite = TxnStep::Prewrite { primary: key.clone(), unresolved: Rc::default() };
         let operation =
@@ -113,7 +115,7 @@ fn client_state_is_chunked_idempotently() {
             // below.
             store.install(&Rc::new(MigrationChunk {
                 is_dual_write: true,
-                ..next_chunk(&store, &data, *strategy, 1)
+                ..next_chunk(&store, &data, *strategy, /* max_bytes */ 1)
             }));
             store.install(&Rc::new(MigrationChunk {
                 handoff: None,
@@ -124,7 +126,7 @@ fn client_state_is_chunked_idempotently() {
         while !store.has_received(SHARD, MIGRATION_EPOCH) {
             let max_bytes = rng.between(50, 400);
             let chunk = next_chunk(&store, &data, *strategy, max_bytes);
-            // Items and client state may each take `max_bytes`, on top of a fixed overhead.
+            // Items and client state may each take `max_bytes`, on top of 24 bytes of overhead.
             assert!(chunk.bytes() <= 24 + 2 * max_bytes && sent.len() < 500, "{strategy:?}");
             sent.push(Rc::new(chunk));
             // Deliver a random chunk sent so far, then the new one twice.

@@ -1,8 +1,11 @@
 //! Crashes a client, or the leader of the source, target or controller group, at each step of a
 //! shard migration. Also tests selectors such as `g1.leader`, by which faults name group leaders.
+//! The controller is the Raft group that assigns shards to the other groups. `Time` is in
+//! microseconds.
 //!
 //! The crash points are sampled: every 997th by default and every 113th in the full test suite.
-//! `SHARDLAB_TEST_SCALE` divides the latter stride, so `SHARDLAB_TEST_SCALE=113` tries all of them.
+//! The full suite divides its stride by `SHARDLAB_TEST_SCALE`, so setting that to 113 tries them
+//! all.
 
 use shardlab_base::Time;
 use shardlab_lab_shards::Process;
@@ -56,6 +59,7 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
         last.expect("migration should finish or be cancelled"),
     );
     let mut times: Vec<Time> = events[first..=last].iter().map(|it| it.at).collect();
+    // Also crash just after the last event.
     times.push(Time(events[last].at.0 + 1));
     times.dedup();
     (times, [leader_of("g1"), leader_of("g2"), leader_of("the controller")])
@@ -119,6 +123,7 @@ fn group_leader_selector_restarts_the_crashed_node() {
                 .machines
         };
         let is_leader = |it: &&ShardMachineView| {
+            // `ends_with`, because the controller group is displayed as "the controller".
             it.replicas.iter().any(|it| it.group.ends_with(group) && it.is_leader)
         };
         let leader = machines_at_millis(1_999)
@@ -134,7 +139,8 @@ fn group_leader_selector_restarts_the_crashed_node() {
                 .is_some_and(|next| next.name != leader)
         );
         let events = session.events(0, u32::MAX).into_iter();
-        // Selects the crash at 2 s and the restart at 3 s, omitting the skew and the node starts.
+        // Faults at whole seconds after time 0 are the crash at 2 s and the restart at 3 s. This
+        // omits the skew and the initial node starts, which the timeline also lists as faults.
         let faults = events.filter(|it| it.lane == TimelineLane::Fault && it.at.0 % 1_000_000 == 0);
         let affected: Vec<_> = faults.filter(|it| it.at.0 > 0).map(|it| it.node_name).collect();
         assert_eq!(affected, [leader.clone(), leader], "{group}");
@@ -164,7 +170,8 @@ fn confusing_groups_and_nodes_yields_one_diagnostic() {
             "{line}: {diagnostics:?}"
         );
     }
-    // `g9` names a user-defined set of nodes, and `leave` accepts a replica group.
+    // These are valid. The `group` statement names a set of nodes, not a replica group, so `g9` can
+    // crash. `leave` does accept a replica group.
     assert_eq!(run_script("group g9: n1 n2\nat 1s crash g9\nat 2s leave g1").diagnostics(), []);
     let mistyped =
         Session::open(LABS, "shards 3 machines\nwhen shard-snet crash n1\n").diagnostics();

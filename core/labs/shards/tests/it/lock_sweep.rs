@@ -9,6 +9,9 @@
 //! is rolled forward or back according to the primary's status. `c1` is a client, `g1` a Raft group
 //! and `s0` a shard. `scale::seeds(n, range)` yields only `n` of the seeds in a quick test run, and
 //! `scale::is_replay()` means that a single seed is being rerun.
+//!
+//! `atomic-pairs` requires that a transaction writes both of its keys or neither. The *full tier*
+//! is `cargo xtask test --full`.
 
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
@@ -41,7 +44,9 @@ fn scenario(seed: u64, extra: &str) -> String {
             text.replace(", moves", &format!("{versions}{forward}, moves")).replace("500B", "3kB")
         }
     };
-    let (ttl, crash_at) = ([500, 40][seed as usize % 11 % 2], 2_000 + seed * 977 % 9_000);
+    let ttl = [500, 40][seed as usize % 11 % 2];
+    // The prime multiplier scatters the crash between 2 s and 11 s.
+    let crash_at = 2_000 + seed * 977 % 9_000;
     let text = text.replace(", moves", &format!(", pairs 80%, lock-ttl {ttl}ms, moves"));
     format!("{text}at {crash_at}ms crash c2\nexpect atomic-pairs\nexpect unlocked\n")
 }
@@ -61,6 +66,7 @@ fn run_scenario(text: &str) -> ([u64; 6], Vec<String>) {
 fn transactions_are_atomic_and_release_locks() {
     let seeds = scale::seeds(8, 1..=30);
     let totals = sweep(&seeds, |seed| run_scenario(&scenario(seed, "")));
+    // Each counted event must occur more than once per six seeds on average.
     assert!(scale::is_replay() || totals.iter().all(|total| *total > seeds.len() as u64 / 6));
 }
 
@@ -92,7 +98,7 @@ fn atomic_under_hash_sharding_and_replica_moves() {
 fn finds_split_that_drops_locks() {
     let text = |seed| scenario(seed, "bug split-loses-locks\n");
     let exposes_bug = |seed: &u64| {
-        let violated = run_scenario(&text(*seed)).1;
+        let (_, violated) = run_scenario(&text(*seed));
         ["atomic-pairs", "linearizable"]
             .iter()
             .all(|invariant| violated.iter().any(|it| it.contains(invariant)))
@@ -100,7 +106,9 @@ fn finds_split_that_drops_locks() {
     let seed = (1..=60).find(exposes_bug).expect("one of 60 seeds should expose the bug");
     println!("failing scenario:\n{}---", text(seed));
     // The scenario must pass without the bug.
-    assert_eq!(run_scenario(&scenario(seed, "")).1, Vec::<String>::new());
+    let (_, violated_without_bug) = run_scenario(&scenario(seed, ""));
+    assert_eq!(violated_without_bug, Vec::<String>::new());
+    // Shrink the atomicity violation, not the linearizability violation.
     let text = text(seed).replace("expect   linearizable\n", "");
     let max_statements = 14;
     bugs::assert_shrinks(LABS, &text, max_statements);
@@ -115,7 +123,7 @@ fn run_verdicts(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
 /// The primary key `a` is reassigned twice while its migration is paused, so its data stays with
 /// the first owner. The read of `x` must still find the commit there.
 #[test]
-fn lock_resolves_while_primary_locks_shard_is_two_migrations_behind() {
+fn lock_resolves_while_shard_of_primary_is_two_migrations_behind() {
     let verdicts = run_verdicts(
         "\
 network latency 2ms

@@ -1,10 +1,14 @@
 //! Migration, routing, snapshot reads and replica placement, checked mostly through the metrics in
 //! `expect` lines. All times are simulated.
 //!
-//! In the scenarios, `n1` is a node, `g1` a Raft group and `s0` a shard. A region is a shard that
-//! covers a key range. The less obvious options are:
+//! In the scenarios, `n1` is a node, `c1` a client, `g1` a Raft group and `s0` a shard. A region is
+//! a shard that covers a key range. Three controller nodes, numbered after the storage machines,
+//! publish *configurations*, which assign shards to groups. The less obvious options are:
 //!
-//! - `moves`: the migration strategy.
+//! - `moves`: the migration strategy. `stop-copy` stops serving during the copy. `catch-up`,
+//!   `dual-write` and `atomic-slot` keep serving at the source and also send the new writes. With
+//!   `on-demand`, the target serves at once and fetches missing keys.
+//! - `timeout` and `deadline`: a client's time limits for one attempt and for all attempts.
 //! - `forward`: the source of a migration forwards requests instead of rejecting them.
 //! - `breaker 2`: two consecutive timeouts open a client's circuit breaker for a group.
 //! - `pairs 30%`: this share of the puts become two-key transactions.
@@ -21,8 +25,9 @@
 //! - `affected-directly`: the share of operations that failed or took over a second on a group that
 //!   lost its leader.
 //! - `group-load`: the load of the busiest group relative to the mean.
-//! - `shard-downtime`: the longest time that a migrating shard was unavailable. `key-downtime`
-//!   instead starts at the first blocked request for a key.
+//! - `shard-downtime`: the longest time that a migrating shard was unavailable.
+//! - `key-downtime`: the longest time that clients waited for one key of a migrating shard.
+//! - `shard-moves`: the number of completed migrations.
 //! - `stable-snapshots`: a snapshot read sees exactly the writes up to its timestamp.
 //!
 //! A migration sends a shard in *chunks*. These include the deduplication table, which the trace
@@ -41,7 +46,7 @@ fn run_checked(text: &str) -> Session {
     let mut session = run(LABS, text);
     assert_eq!(violations(&session), Vec::<String>::new(), "{text}");
     session.seek(session.end());
-    while !session.compute(1_000_000) {}
+    while !session.compute(/* max_events */ 1_000_000) {}
     session
 }
 
@@ -100,8 +105,9 @@ fn routes_despite_lagging_target_or_silent_source() {
              at 2s traffic t: 10/s, 100% get, keys uniform of 10, 2 clients\nend 5s\nexpect shard-moves = 1\nexpect available = 100%\n"
         ));
     }
-    // Here the client has the old owner's breaker open when the shard is served again.
-    // The cluster shrinks to three machines, groups and regions.
+    // The old owner, on n1, crashes as it starts sending the shard, which opens the clients'
+    // breakers for it. They are still open when the shard is served again.
+    // This case uses three machines, groups and regions instead of four.
     let store = store.replace('4', "3");
     run_checked(&format!(
         "seed 3\n{store}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
@@ -109,7 +115,7 @@ fn routes_despite_lagging_target_or_silent_source() {
     ));
 }
 
-/// Rolling source crashes force clients to refresh their configuration.
+/// The source's nodes crash one after another, which makes clients refresh their configuration.
 #[test]
 fn falls_back_to_source_when_target_is_down() {
     let scenario = |seed: u32, strategy: &str, extra: &str| {
@@ -269,6 +275,7 @@ fn partitioned_leader_counts_as_outage() {
     run_checked(&format!(
         "{unreplicated}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect affected-directly > 1%"
     ));
+    // n4 is a controller node, so isolating it interrupts no writes.
     for (partition, outage) in [("g1.leader | others", "in 100ms..1s"), ("n4 | others", "= 0ms")] {
         run_checked(&format!(
             "shards 3 machines, 1 group\n{load}\nat 2s partition {partition}\nexpect write-outage {outage}\nexpect unserved = 0"
@@ -282,6 +289,7 @@ fn key_downtime_includes_requests_still_waiting() {
                 at 500ms throttle-moves 10kB/s\nat 1s move s0 to g2\nend 5s\nexpect shard-moves = 0";
     for (extra, downtime) in [("", "in 3s..4s"), ("at 2s cancel-move s0", "in 500ms..1500ms")] {
         let session = run_checked(&format!("{text}\n{extra}\nexpect key-downtime {downtime}"));
+        // Verdict 1 is that of the second `expect` line, on `key-downtime`.
         assert_eq!(session.verdicts()[1].holds, Some(true));
     }
 }
@@ -298,7 +306,7 @@ fn balancer_converges_under_uniform_load() {
         .find_map(|it| it.lab_metrics())
         .expect("scenario should have a sharded store");
     assert!(
-        metrics.migrations.iter().all(|it| it.decided_at < Time(15_000_000)),
+        metrics.migrations.iter().all(|it| it.decided_at < Time::ZERO + Duration::seconds(15)),
         "{:?}",
         metrics.migrations
     );
@@ -350,8 +358,9 @@ fn migration_costs_other_groups_at_most_5_percent_throughput() {
             .lab_views::<Process>()
             .find_map(|it| it.lab_metrics())
             .expect("scenario should have a sharded store");
-        // Skip s0 and s1, which belong to the migration's source and target groups.
-        let unmoved = metrics.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
+        // `heat` counts operations per shard over time. Skip s0 and s1, which belong to the
+        // migration's source and target groups.
+        let unmoved = metrics.heat.since(Time::ZERO + Duration::seconds(1)).filter(|(shard, _)| shard.0 >= 2);
         unmoved.map(|(_, count)| count.completed).sum::<u32>()
     };
     let (baseline, moving) =
@@ -371,7 +380,7 @@ fn heat_map_accounts_for_all_cpu_time() {
             session.lab_views::<Process>().next().expect("scenario should have a sharded store");
         let (max_columns, max_rows) = (8, 4);
         let map =
-            HeatMap::build(view, (max_columns, max_rows), None).expect("heat map should exist");
+            HeatMap::build(view, (max_columns, max_rows), /* area */ None).expect("heat map should exist");
         let rows = map
             .rows
             .iter()
@@ -390,7 +399,7 @@ fn heat_map_accounts_for_all_cpu_time() {
         let is_storage_delivery =
             |it: &EventView| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.node_name);
         let messages = events(&session).into_iter().filter(is_storage_delivery).count() as u64;
-        assert_eq!(total, Duration(30 * messages), "{sharding}");
+        assert_eq!(total, Duration::micros(30 * messages), "{sharding}");
         assert!(Duration::ZERO < map.overhead && map.overhead < total, "{sharding}");
     }
 }
@@ -530,7 +539,7 @@ fn trace_diff_detects_differing_envelope_payload() {
     let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
     let session = run_checked(text);
     let mut comparison = TraceDiff::new(&session, &format!("{text}bug lose-dedup\n"));
-    let found = std::iter::repeat_with(|| comparison.step(&session, 10_000))
+    let found = std::iter::repeat_with(|| comparison.step(&session, /* max_events */ 10_000))
         .find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
     let Some(TraceDiffStatus::Diverged(first)) = found else { panic!("{found:?}") };
     assert_eq!(first.ours, first.theirs);

@@ -55,7 +55,8 @@ const MIGRATION_STRATEGIES: [&str; 5] =
 const FORCE_VERIFY: &str = "# verified\n";
 
 fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
-    let mut rng = Rng::derive(seed, 0x7368);
+    const RNG_STREAM: u64 = 0x7368;
+    let mut rng = Rng::derive(seed, RNG_STREAM);
     let (mut text, mut at_ms) = (String::new(), 1_000);
     // A scenario must introduce a group before removing it.
     for group in groups + 1..=groups + 2 {
@@ -133,7 +134,10 @@ fn run_seed(seed: u64, extra: &str) -> ([u64; 5], Vec<String>) {
 
 #[test]
 fn migrations_neither_lose_nor_leak_data() {
-    let seeds = scale::seeds(8, 1..=100);
+    // A quick test run samples a few of the seeds; a full one uses all.
+    let quick_seed_count = 8;
+    let seeds = scale::seeds(quick_seed_count, 1..=100);
+    // `sweep` fails on any violation, and sums the counters over all seeds.
     let [moves, operations, cancelled, verified, mismatches] =
         sweep(&seeds, |seed| run_seed(seed, ""));
     assert_eq!(mismatches, 0, "copies differed from their source");
@@ -146,20 +150,20 @@ fn migrations_neither_lose_nor_leak_data() {
 }
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+#[ignore = "slow: searches for failing seeds; `tests/bugs` replays a known one for each bug"]
 fn finds_each_planted_migration_bug() {
     let bug_names = [
-        "serve-early",
-        "keep-serving",
-        "lose-dedup",
-        "skip-configuration",
-        "delete-early",
-        "early-dual-write-ack",
-        "early-cutover",
+        "serve-early",          // The target serves a shard before its data arrives.
+        "keep-serving",         // The source keeps serving after the handoff.
+        "lose-dedup",           // A shard migrates without its deduplication table.
+        "skip-configuration",   // A group skips intermediate shard assignments.
+        "delete-early",         // The source deletes a shard before the target acknowledges it.
+        "early-dual-write-ack", // A dual write is acknowledged before the target commits it.
+        "early-cutover",        // The target takes over before the write stream is drained.
     ];
     for bug_name in bug_names {
-        // `lose-dedup` migrates a shard without its deduplication table. Exposing it takes a lost
-        // reply just before a migration, which happens in only about 1% of runs without extra loss.
+        // Exposing `lose-dedup` takes a lost reply just before a migration, which happens in only
+        // about 1% of runs without extra loss.
         let faults = if bug_name == "lose-dedup" { "network loss 5%\n" } else { "\n" };
         let bug = format!("bug {bug_name}\n{faults}");
         let found = (1..=120).find(|seed| !run_seed(*seed, &bug).1.is_empty());
@@ -216,7 +220,7 @@ fn heat_map_counts_match_listed_operations() {
                 .fold(HeatCell::default(), |total, it| total.combine(*it))
         };
         let full_map =
-            HeatMap::build(view, (max_columns, max_rows), None).expect("heat map should exist");
+            HeatMap::build(view, (max_columns, max_rows), /* area */ None).expect("heat map should exist");
         let total = sum(&full_map);
         assert!(total.failed > 10 && total.completed > 100, "{sharding}: {total:?}");
         let last_column = full_map.column_count() - 1;
@@ -228,8 +232,10 @@ fn heat_map_counts_match_listed_operations() {
             zoomed =
                 zoomed.combine(sum(&HeatMap::build(view, (max_columns, max_rows), Some(&area))
                     .expect("heat map should exist")));
-            let slowest = session.explain(|history| {
-                let (count, slowest) = operations(history, view, &area, max_listed);
+            // `explain` lends the event trace. `operations` counts the area's operations and
+            // describes the slowest ones as "<operation>: <outcome> after <latency>".
+            let slowest = session.explain(|trace| {
+                let (count, slowest) = operations(trace, view, &area, max_listed);
                 listed += count;
                 slowest
             });

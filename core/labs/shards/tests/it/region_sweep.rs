@@ -8,9 +8,14 @@
 //! migration strategy, and `versions` is the MVCC retention time. Among the faults, `lose` drops
 //! messages, `replay` delivers a late duplicate, `tear` is a crash with torn writes, and `blackout`
 //! crashes all nodes.
+//! `poll` is how often nodes ask the controller for a new configuration, and `balance` selects the
+//! automatic balancing policy. `s0` names a region, `g1` a Raft group, and `k{n2}` the keys `k00`,
+//! `k01` and so on.
 //!
 //! `scale::seeds(n, range)` yields only `n` of the seeds in a quick test run; `scale::is_replay()`
-//! means that a single seed is being rerun. Only the longest (*soak*) runs minimize failures.
+//! means that a single seed is being rerun. `sweep` fails on any violation and returns the sums of
+//! the counts. `assert_shrinks_when_soaking` checks that a failing scenario can be minimized, but
+//! only in the longest (*soak*) test runs.
 
 use std::fmt::Write;
 
@@ -51,7 +56,7 @@ const MIGRATION_STRATEGIES: [&str; 5] =
     ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
 fn random_commands(seed: u64) -> String {
-    let mut rng = Rng::derive(seed, 0x7267);
+    let mut rng = Rng::derive(seed, /* stream */ 0x7267);
     let (mut text, mut at_ms) = (String::new(), 1_000);
     while at_ms < 13_000 {
         at_ms += rng.between(20, 1_200);
@@ -70,6 +75,7 @@ fn random_commands(seed: u64) -> String {
 pub(crate) fn scenario(seed: u64, extra_statements: &str) -> String {
     let store = STORES[(seed % STORES.len() as u64) as usize];
     let mix = FAULT_MIXES[(seed / STORES.len() as u64 % FAULT_MIXES.len() as u64) as usize];
+    // Adding `seed / 5` rotates the order of the five strategies after every five seeds.
     let strategy =
         MIGRATION_STRATEGIES[((seed + seed / 5) % MIGRATION_STRATEGIES.len() as u64) as usize];
     format!(
@@ -103,7 +109,7 @@ fn splits_and_merges_lose_no_data() {
 }
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+#[ignore = "slow: searches for seeds that expose bugs; `tests/bugs` replays known cases"]
 fn finds_each_region_bug() {
     // The first planted bug drops the new region's deduplication table. With the second, a group
     // trusts the client's region ID without checking the key range.
@@ -130,6 +136,8 @@ pub(crate) fn mvcc_scenario(seed: u64, extra_statements: &str) -> String {
     let text = scenario(seed, extra_statements)
         .replace(", moves", &options)
         .replace("45% get", "30% get 15% scan");
+    // Reads of past snapshots are not linearizable, so the expectation changes. The second
+    // replacement raises `split-size`.
     text.replace("linearizable", "stable-snapshots").replace("500B", "3kB")
         + "skew n1 -400ms\nskew c1 300ms\n"
 }
@@ -141,7 +149,7 @@ fn snapshots_are_consistent() {
 }
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+#[ignore = "slow: searches for seeds that expose bugs; `tests/bugs` replays known cases"]
 fn finds_each_mvcc_bug() {
     // With these planted bugs, a migration or split drops the old versions or the highest timestamp
     // at which the region has been read.
@@ -222,6 +230,8 @@ fn leader_and_replica_moves_lose_no_data() {
         ];
         let scenario =
             TEMPLATE.replace("MIX", mixes[seed as usize / GROUP_PER_SHARD.len() % mixes.len()]);
+        // Space the faults out, and postpone the end of the faults, the traffic and the run by 10
+        // s.
         let scenario = scenario
             .replace("every 300ms..1500ms", "every 1s..4s")
             .replace("until 12s", "until 22s");
@@ -229,12 +239,14 @@ fn leader_and_replica_moves_lose_no_data() {
             scenario.replace("at 14s", "at 24s").replace("40s", "50s"),
             MIGRATION_STRATEGIES[seed as usize % MIGRATION_STRATEGIES.len()],
         );
+        // `drain` moves all leaders and replicas off a node.
         let drain =
             ["", "at 5s drain n1\n", "at 3s drain n2\nat 9s undrain n2\n", ""][seed as usize % 4];
         let text = format!(
             "seed {seed}\n{store}, balance group-per-shard, moves {strategy}\n{scenario}{drain}"
         );
         let mut session = run(LABS, &text);
+        // An expectation is untested if the run never exercised it.
         let violated =
             session.verdicts().into_iter().find(|it| it.holds != Some(true) && !it.is_untested());
         assert_eq!(violated, None, "{text}");

@@ -28,6 +28,8 @@ fn count_events(session: &Session, kind: &str) -> usize {
 
 #[test]
 fn removed_group_is_not_reused_on_down_nodes() {
+    // With one region, the second group (n4 to n6) is empty and is removed. The region later splits
+    // at 40 requests per second, and one half must migrate to a group on live nodes.
     run_checked(&[
         "shards 6 machines, 2 groups, 1 region, split-load 40/s, balance group-per-shard",
         "at 4s crash n4 n5 n6",
@@ -44,7 +46,7 @@ fn replica_moved_off_down_node_is_not_recreated_on_restart() {
         "shards 4 machines, 1 group, 1 shard, balance group-per-shard",
         CLIENTS,
         "at 1s crash n1",
-        // The original replica set would lose its quorum here.
+        // By now n1's replica has moved. Otherwise this second crash would cost the quorum.
         "at 9s crash n2",
         "at 12s restart n1",
         "at 13s crash n1",

@@ -10,6 +10,7 @@
 //! Scenarios name nodes `n1`, replica groups `g1`, shards `s0` and clients `c1`. A region is a
 //! range shard, as in TiKV. The metric `unserved` counts the shards that no group serves.
 //! `shard-moves` counts completed migrations, and `failed` counts failed client operations.
+//! `partition n1` isolates that node, and `partition a | b` separates the two sides.
 
 use std::fmt::Write;
 use std::rc::Rc;
@@ -29,9 +30,12 @@ const UNRELIABLE: &str = "network latency 1ms..27ms, loss 10%\n";
 /// The unreliable network of DSLabs.
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
 /// `one-owner`: at most one group serves a shard at a time. `settled`: at the end, every group has
-/// the latest configuration and all migrations have finished.
+/// the latest configuration and all migrations have finished. `durable`: no acknowledged write is
+/// lost.
 const INVARIANTS: &str = "expect linearizable\nexpect durable\nexpect one-owner\nexpect settled\n";
 const OPERATION_MIX: &str = "40% get 20% put 20% cas 20% append";
+/// Events to simulate per call of `Session::compute`, which returns true once it is done.
+const EVENTS_PER_BATCH: u32 = 1_000_000;
 
 /// Asserts all expectations. `one-owner` and `settled` may stay untested, as when no shard moves.
 fn run_checked(scenario: &str) -> Session {
@@ -70,7 +74,7 @@ fn nodes_of(group: u32) -> String {
 /// Seeks to `millis` and returns a metric, converted from millionths to whole units.
 fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
     session.seek(Time(millis * 1_000));
-    while !session.compute(1_000_000) {}
+    while !session.compute(EVENTS_PER_BATCH) {}
     let found = session.metrics().into_iter().find(|it| it.name == name);
     found.unwrap_or_else(|| panic!("missing metric `{name}`")).value / 1_000_000
 }
@@ -78,7 +82,7 @@ fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
 /// Every configuration of the run, oldest first, as (shard count per group, configuration).
 fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
     session.seek(session.end());
-    while !session.compute(1_000_000) {}
+    while !session.compute(EVENTS_PER_BATCH) {}
     let view = session.lab_views::<Process>().next().expect("scenario should have a sharded store");
     let shard_counts = |it: &Configuration| {
         it.groups
@@ -123,7 +127,7 @@ fn read_with_group_down(group: u32, shards: u32, script: &str) -> (Session, [i64
     let (_, last) = configurations(&mut session).pop().expect("a configuration should exist");
     let is_down = |key: &u32| {
         let owner = last.owner(last.shard(&shardlab_storage::Key::new(&format!("user:{key}"))));
-        owner.is_some_and(|owner| owner.0 == group)
+        owner.is_some_and(|owner_id| owner_id.0 == group)
     };
     assert_eq!(
         (total, failed),
@@ -179,8 +183,9 @@ mod mit {
                     Process::Client(_) => None,
                 });
             let stores = servers.flat_map(|it| it.replicas()).map(|(_, it)| &it.state().store);
+            // A group also stores the shards that it is still handing over to another group.
             let data = stores.flat_map(|it| {
-                it.shards().map(|it| &it.1.data).chain(it.outgoing_shards().map(|it| &it.data))
+                it.shards().map(|(_, shard)| &shard.data).chain(it.outgoing_shards().map(|it| &it.data))
             });
             // Each shard has three replicas.
             data.map(|it| it.live_and_history_bytes()).sum::<u64>() / 3
@@ -261,7 +266,7 @@ mod mit {
             let key = shardlab_storage::Key::new(key);
             configs
                 .iter()
-                .map(|(_, it)| it.owner(it.shard(&key)).map(|it| it.0))
+                .map(|(_, it)| it.owner(it.shard(&key)).map(|group_id| group_id.0))
                 .collect::<Vec<_>>()
         };
         // Pick a key that stays in g1, a group that no caller crashes or removes.
@@ -321,6 +326,7 @@ mod mit {
         // `run_store` needs a client, so "no clients" is one that stops before the first command.
         let (clients, stop_traffic) =
             (clients.max(1), if clients == 0 { "at 900ms stop-traffic c\n" } else { "" });
+        // Six joins and leaves move six shards each.
         let mut session = run_store(
             network,
             2,
@@ -360,6 +366,7 @@ mod mit {
 
     #[test]
     fn partition_controller_join_5c() {
+        // n7 to n9 are the controllers.
         for node in 7..=9 {
             let script = format!(
                 "at 1s crash {0}\nat 1s join g2\nat 2s partition n{node}\nat 3s restart {0}\nat 5s heal\nexpect configurations = 3",
@@ -504,12 +511,8 @@ mod dslabs {
     fn test04_shards_move_on_move() {
         let moves: String =
             (0..10).map(|shard| format!("at 2500ms move s{shard} to g2\n")).collect();
-        assert_eq!(
-            final_shard_counts(
-                &mut read_with_group_down(1, 100, &format!("at 1s join g2\n{moves}")).0
-            ),
-            [40, 60]
-        );
+        let (mut session, _) = read_with_group_down(1, 100, &format!("at 1s join g2\n{moves}"));
+        assert_eq!(final_shard_counts(&mut session), [40, 60]);
     }
 
     #[test]
@@ -539,6 +542,7 @@ mod dslabs {
 
     fn constant_movement(network: &str) {
         let mut script = staggered("join", 2..=3, (500, 0));
+        // A stride of 5 visits all 12 shards in a scattered order.
         for round in 0..16 {
             writeln!(
                 script,
@@ -636,7 +640,7 @@ mod pd_simulator {
                 [1, 2, 3].map(|group| {
                     it.shards_in_key_order()[..6]
                         .iter()
-                        .filter(|shard| it.owner(**shard).is_some_and(|it| it.0 == group))
+                        .filter(|shard| it.owner(**shard).is_some_and(|group_id| group_id.0 == group))
                         .count()
                 })
             };

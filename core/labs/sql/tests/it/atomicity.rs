@@ -34,7 +34,7 @@ const ABORTED: &str =
 const HOLD_LOCK: &str = r#"at 1s ann: run "begin; select v from a where id = 1 for update"
     at 5s ann: run "commit""#;
 
-/// A finished run over four accounts, one per shard.
+/// A finished run over four accounts, one per shard: account 1 is on node `n1`, and so on.
 struct Bank {
     scenario: String,
     session: Session,
@@ -60,7 +60,7 @@ impl Bank {
         let errors: Vec<_> =
             session.diagnostics().into_iter().filter(|it| !it.is_warning).collect();
         assert_eq!(errors, [], "{scenario}");
-        while !session.compute(10_000) {}
+        while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
         Self { scenario, session }
     }
@@ -270,7 +270,7 @@ fn a_block_resumed_from_a_savepoint_is_lost_in_a_restart() {
 fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
     // The prepare round's retransmission timer fires at 5.25 s, while the commit decision is being
     // written; the crash then loses the decision. Sending it on that timer would commit the debit
-    // on n1 but not the credit on the partitioned n2.
+    // on node n1 but not the credit on the partitioned n2.
     Bank::run(&format!(
         r#"disk sync 200ms
         network latency 1ms
@@ -286,7 +286,7 @@ fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
 
 /// Three clients send transfers, split randomly into requests, while the gateway keeps crashing.
 fn random_transfers(seed: u64) -> String {
-    let mut rng = Rng::derive(seed, 0);
+    let mut rng = Rng::derive(seed, /* stream */ 0);
     let sync_ms = rng.between(1, 40);
     let mut events = format!("seed {seed}\nnetwork latency 1ms..9ms\ndisk sync {sync_ms}ms\n");
     for client in ["ann", "bob", "cyd"] {
@@ -317,6 +317,7 @@ fn random_transfers(seed: u64) -> String {
 
 #[test]
 fn random_transfers_preserve_the_total_across_gateway_crashes() {
+    // A quick test run uses 8 of these seeds, and a full run all of them.
     for seed in scale::seeds(8, 1..=24) {
         let bank = Bank::run(&random_transfers(seed));
         let balances = bank.balances();
@@ -326,9 +327,10 @@ fn random_transfers_preserve_the_total_across_gateway_crashes() {
     }
 }
 
-/// The snapshot is the gateway's saved state on disk, not an MVCC snapshot. If one step saved two
-/// snapshots, the second would wait for the slow disk and could land after Bob's commit decision.
-/// The restarted gateway would then not resend that decision to n2.
+/// The gateway persists its state as whole snapshots (unrelated to MVCC). If it saved two while
+/// handling one input, here Ann's update and BEGIN, the second would wait for the slow disk and
+/// could land after Bob's commit decision. After `restart`, which first crashes the running
+/// gateway, it would then not resend that decision to n2.
 #[test]
 fn a_stale_snapshot_does_not_overwrite_a_commit_decision() {
     let events = format!(

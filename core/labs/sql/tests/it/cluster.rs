@@ -9,6 +9,9 @@
 //! read on another replica. `nemesis` injects random faults: `lose` drops messages, `one-way`
 //! partitions in one direction, `slow` delays a node's links, and `tear` crashes a node with torn
 //! writes. `scale::seeds(n, range)` yields `n` seeds in a quick run and the range in a full one.
+//!
+//! A `Session` is one simulation run, not a SQL session. The metric `result(dan)` is the first
+//! value of Dan's last result, and `shard-reads(bob)` counts Bob's read requests to shards.
 
 use std::cell::Cell;
 use std::fmt::Write as _;
@@ -36,7 +39,7 @@ pub(crate) fn completed_statements(session: &Session) -> Vec<CompletedStatement>
 }
 
 fn cluster_view(session: &Session) -> SqlClusterView {
-    view_model::cluster(session, 0).expect("a SQL cluster")
+    view_model::cluster(session, /* cluster index */ 0).expect("a SQL cluster")
 }
 
 const TABLES: &str = "create table users (id int primary key, name text, country text);\
@@ -138,13 +141,15 @@ fn view_reports_results_costs_and_completions() {
         at 3s ann: run \"select m from t\"\nat 4s ann: run \"select n from t where id = 5\"\nend 5s\n";
     let session = run_to_end(LABS, text);
     let history = completed_statements(&session);
+    // Skip CREATE TABLE and INSERT; `history[2]` is the first SELECT.
     let views: Vec<StatementView> = history.iter().skip(2).map(StatementView::new).collect();
     let [scatter_query, failed_query, point_query] = views.as_slice() else {
         panic!("expected three statements, found {views:?}")
     };
 
     assert_eq!((scatter_query.status, scatter_query.rows), (CompletionStatus::Succeeded, 60));
-    assert_eq!(history[2].cells(0), ["101", "NULL"]);
+    assert_eq!(history[2].cells(/* row */ 0), ["101", "NULL"]);
+    // `seq` identifies the statement. The row range is clipped to the 60 rows that exist.
     let last_window = view_model::result_rows(&session, history[2].seq, 58..67);
     assert_eq!(last_window, [["159", "NULL"], ["160", "NULL"]]);
     assert!(history[2].csv().ends_with("159,\n160,\n"));
@@ -319,6 +324,7 @@ fn global_indexes_and_resharding_survive_faults() {
         let scenario = FAULT_SCENARIO
             .replace("FAULTS", "crash pause partition lose duplicate reorder slow")
             .replace("TOPOLOGY", topology);
+        // Crash the gateway within 60 ms of the first resharding, which starts at 1 s.
         let crashes =
             format!("at {}ms crash gateway\nat 1200ms restart gateway\n", 1_000 + seed * 7 % 60);
         let text = format!("seed {seed}\n{scenario}{RESHARDING}{crashes}");
@@ -457,7 +463,7 @@ fn unique_key_waiter_does_not_poll() {
         assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{commit_time}: {verdicts:?}");
         let bob = client_results(&session, "bob");
         assert!(bob[0].contains("duplicate key"), "{commit_time}: {bob:?}");
-        session.events(0, u32::MAX).len()
+        session.events(/* from */ 0, /* count */ u32::MAX).len()
     };
     // A longer wait causes no extra events.
     assert_eq!(event_count("3s"), event_count("8s"));
@@ -524,7 +530,8 @@ fn transfers_are_atomic_under_faults() {
 
 /// Generates a scenario of random concurrent transactions under random faults.
 fn random_sessions(seed: u64, uses_prepared_txns: bool) -> String {
-    let mut rng = Rng::derive(seed, 21);
+    let rng_stream = 21;
+    let mut rng = Rng::derive(seed, rng_stream);
     let fault_mixes =
         ["slow", "crash", "partition lose duplicate reorder", "crash pause partition slow"];
     let topologies = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
@@ -594,7 +601,8 @@ fn random_sessions_are_correct_under_faults() {
     let mut failures = Vec::new();
     // Regression: with seed 441, statements acquired locks that a transaction was still releasing.
     for seed in seeds.into_iter().chain([441]) {
-        let text = random_sessions(seed, seed % 4 == 1);
+        let uses_prepared_txns = seed % 4 == 1;
+        let text = random_sessions(seed, uses_prepared_txns);
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
         let last = client_results(&session, "dan");
@@ -638,8 +646,9 @@ thread_local! {
     static ROWS_PROCESSED: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Interrupts long statements. Its fake clock returns milliseconds and advances by one per 1,000
-/// rows, so the time limit has passed by `ROW_THRESHOLD` rows, below which it is not enforced.
+/// Interrupts a statement once it exceeds both a time limit and `ROW_THRESHOLD` processed rows. The
+/// closure is a fake clock that advances 1 ms per 1,000 rows. At that rate the time limit always
+/// passes first, so the row threshold alone decides.
 static BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
     ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
     ROWS_PROCESSED.get() / 1_000
@@ -674,6 +683,7 @@ fn dry_run_leaves_cluster_unchanged_and_is_cancelled_over_budget() {
     assert_eq!(summary("ann", "select count(*) from t").as_deref(), Some("600"));
     assert_eq!(summary("bob", "select count(*) from t").as_deref(), Some("100"));
     assert_eq!(summary("ann", "delete from t where id = 200"), None, "should block on Bob's lock");
+    // `new` is a client that has run nothing yet.
     assert_eq!(
         summary("new", "insert into t values (0); select min(id) from t").as_deref(),
         Some("0")
@@ -686,7 +696,7 @@ fn dry_run_leaves_cluster_unchanged_and_is_cancelled_over_budget() {
     let (count, rows) = try_statement("ann", "select count(*) from t a, t b where a.id <> b.id");
     assert_eq!(count.as_deref(), Some("359400"));
     assert!((200_000..600_000).contains(&rows), "{rows} rows reported");
-    // Expensive on the shards, at the gateway, and across many rounds.
+    // Expensive on the shards, at the gateway, and across many iterations of a recursive CTE.
     for expensive_query in [
         "select count(*) from t a, t b, t c where a.id <> b.id + c.id and c.id < 300",
         "select count(*) from generate_series(1, 150000000)",

@@ -18,7 +18,8 @@ thread_local! {
     static ROWS_PROCESSED: Cell<u32> = const { Cell::new(0) };
 }
 
-/// A budget whose clock, read in milliseconds, advances one microsecond per row.
+/// A budget with a fake clock that advances one microsecond per row. The callback receives the
+/// number of rows just processed and returns the time in milliseconds.
 fn test_budget() -> &'static ExecutionBudget {
     Box::leak(Box::new(ExecutionBudget::new(|rows| {
         ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
@@ -31,7 +32,7 @@ const BASE_SCENARIO: &str = "sql 2 shards\nend 3s\nexpect correct-results\n\
 const EXPENSIVE_QUERY: &str = "select count(*) from generate_series(1, 2500000)";
 const EVENTS_PER_STEP: u32 = 100;
 
-/// Computes until done or halted. Returns the most rows processed by one call.
+/// Simulates until done or halted. Returns the most rows processed by one `compute` call.
 fn compute_all(session: &mut Session) -> u32 {
     let mut max_rows = 0;
     for _ in 0..100_000 {
@@ -74,7 +75,8 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
             halt.0 >= earliest_halt_us && session.is_at_halt() && !session.is_complete(),
             "{line}"
         );
-        // No navigation passes the halt or exposes the interrupted event.
+        // Playback controls cannot reach the interrupted event or run it again. The position stays
+        // before the halt, or at 0 if the halt is at 0.
         ROWS_PROCESSED.set(0);
         session.advance(Duration::seconds(1));
         session.step_event();
@@ -120,7 +122,7 @@ fn only_edits_before_a_halt_clear_it() {
         (session.halted_at(), session.trace_hash()),
         (None, run_to_end(LABS, BASE_SCENARIO).trace_hash())
     );
-    // An edit revokes the override of the budget.
+    // An edit undoes `lift_time_limit`.
     session.lift_time_limit();
     session.edit(&expensive_scenario);
     compute_all(&mut session);
@@ -155,6 +157,8 @@ fn high_per_row_cost_halts_run() {
 
 #[test]
 fn cheap_statements_are_time_sliced() {
+    // No statement is expensive enough to halt the run, but together they exceed `ROW_THRESHOLD`.
+    // `seek` and `compute` must return between them, so that the page stays responsive.
     let text = format!(
         "{BASE_SCENARIO}every 1ms from 1s until 1030ms bob: run \"select count(*) from generate_series(1, 200000)\"\n"
     );

@@ -96,13 +96,14 @@ fn every_plan_type_completes_or_reports_the_unresponsive_shard() {
             if option.is_empty() { "reset scatter".into() } else { format!("set {option}") };
         if !plan_fragment.is_empty() {
             let plan =
-                rows(&mut cluster(3, TABLES), &format!("{option}; explain {sql}")).join("\n");
+                rows(&mut cluster(/* shards */ 3, TABLES), &format!("{option}; explain {sql}")).join("\n");
             assert!(plan.contains(plan_fragment), "{sql}\n{plan}");
         }
         let fault_free_latency = first_outcome(&option, sql, "", "").latency;
         for (inject, heal) in [
             ("partition NODE | gateway", "heal"),
             ("crash NODE", "restart NODE"),
+            // `slow` multiplies the latency of the node's links.
             ("slow NODE 100x", "slow NODE 1x"),
         ] {
             let mut delayed = 0;

@@ -13,12 +13,14 @@ const TABLE: &str =
 
 #[test]
 fn prepared_transactions_survive_crashes() {
+    // Runs in which the PREPARE succeeded, and in which the crash made it fail.
     let (mut survived, mut lost) = (0, 0);
     for (node, decision) in
         ["gateway", "n1"].into_iter().flat_map(|it| [(it, "commit"), (it, "rollback")])
     {
         // Crash at roughly 1 ms intervals during the prepare (3 s) and the decision (4 s).
         for crash_time_us in (0..16).flat_map(|it| [3_000_000 + it * 997, 4_000_000 + it * 997]) {
+            // `bob` sends the decision twice, because the crash may interrupt the first attempt.
             let text = format!(
                 "sql 2 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 3ms\n\
                 at 1s ann: run \"{TABLE}; alter table t shard by range (id) at (2); begin; update t set n = 1\"\n\
@@ -42,5 +44,6 @@ fn prepared_transactions_survive_crashes() {
             assert_eq!(client_results(&session, "cyd"), ["UPDATE 3", sum], "{text}");
         }
     }
-    assert!(survived > 70 && lost > 8, "{survived} survived, {lost} lost");
+    // The crash times must cover both outcomes.
+    assert!(survived > 70 && lost > 8, "{survived} prepares succeeded, {lost} failed");
 }

@@ -103,6 +103,7 @@ fn amplification_is_near_textbook_estimates() {
         let measured = engine_view
             .measured
             .map(|number| number.expect("amplification should be measured").millionths);
+        // `measured` holds the same three amplification factors. All values are in millionths.
         let ranges = [expected.write, expected.read, expected.space];
         for (measured, (low, high)) in measured.into_iter().zip(ranges) {
             // The estimates assume a large engine in steady state, so allow a margin.
@@ -161,14 +162,15 @@ fn ycsb_workloads_have_standard_mixes() {
     ] {
         let scenario =
             format!("end 100ms\nengine lsm, 100 keys, ycsb {letter}\nexpect correct-reads\n");
-        assert_eq!(violations(&scenario), [""; 0]);
+        assert_eq!(violations(&scenario), Vec::<String>::new());
         let workload = parse(LABS, &scenario).0.clusters[0]
             .lab_spec
             .get::<Process>()
             .expect("an engine")
             .workload;
-        let (keys, mut rng) =
-            (KeyGenerator::new("", workload.key_count, workload.distribution), Rng::derive(1, 1));
+        // Engine keys are integers, so the generator needs no pattern for key names.
+        let keys = KeyGenerator::new("", workload.key_count, workload.distribution);
+        let mut rng = Rng::derive(1, 1);
         let (mut counts, mut inserted) = ([0; 5], 0);
         // Skip the first 100 operations, which load the keys. `counts` is ordered like `mix`.
         for op_index in 100..100_100 {

@@ -3,7 +3,8 @@
 //! In the scenarios, `t1: ...` is one step of a scripted session, and `nemesis` injects the listed
 //! faults at random. `total` is the sum of all committed rows, and `drift` is its difference from
 //! the expected sum, which reveals lost updates. `expect recovered` checks that committed rows
-//! survive an outage. A verdict's `measured` text is "nothing lost" even if there was no outage.
+//! survive an outage. If there was none, its verdict does not count as passed, but its `measured`
+//! text is still "nothing lost".
 //!
 //! `20 rows = 100` creates 20 rows of value 100. Clients run one of three workloads: `transfer`
 //! moves an amount between two rows, `increment` reads a row and writes it back plus one, and `add`
@@ -62,7 +63,7 @@ fn leader_crash_aborts_open_transactions() {
 
 #[test]
 fn workloads_stay_serializable_and_durable_under_faults() {
-    for seed in scale::seeds(4, 1..=12) {
+    for seed in scale::seeds(/* quick run */ 4, /* full run */ 1..=12) {
         let txn_kind = ["transfer", "increment", "add", "transfer for update"][seed as usize % 4];
         let expected_total =
             if txn_kind.starts_with("transfer") { "total = 2000" } else { "total > 2000" };
@@ -152,7 +153,7 @@ fn session_commits_survive_a_crash() {
     }
 }
 
-/// The leader is partitioned while a commit is replicating, and the step is retransmitted.
+/// The leader is partitioned while a commit is replicating, and the client resends the commit.
 #[test]
 fn commit_outcome_matches_later_read_after_leader_partition() {
     for seed in 1..=30 {
@@ -219,13 +220,14 @@ fn session_writes_do_not_count_as_drift() {
 }
 
 /// The old leader, n2, has a slow clock, so it keeps serving after another has been elected.
+/// (`clock … drift` sets a clock's rate; it is unrelated to the `drift` metric.)
 #[test]
 fn history_includes_deposed_leader_responses() {
     let (session, db) =
         run("end 12s\ndatabase a: serializable, x = 1, 3 replicas, election 1s..1400ms\n\
          at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s partition n2 | n1 n3\n\
          at 5600ms t1: write x = 2\nat 5650ms t2: read x\nat 7s heal\nat 9s t1: commit\n");
-    let events = session.events(0, 100_000);
+    let events = session.events(/* from */ 0, /* count */ 100_000);
     // Only a leader runs the database, so the last opening marks the new leader's takeover.
     let opened = events
         .iter()
@@ -282,7 +284,7 @@ fn wiping_all_disks_violates_durability() {
 /// writes early, and `replay` delivers a late duplicate of a message.
 #[test]
 fn transfers_preserve_total_under_all_fault_kinds() {
-    let seeds = scale::seeds(7, 0..=6);
+    let seeds = scale::seeds(/* quick run */ 7, /* full run */ 0..=6);
     let (mut commits, mut violations) = (0, Vec::new());
     for &seed in &seeds {
         let options = [
@@ -303,7 +305,7 @@ fn transfers_preserve_total_under_all_fault_kinds() {
         );
         let mut session = Session::open(LABS, &text);
         assert_eq!(session.diagnostics(), []);
-        while !session.compute(100_000) {}
+        while !session.compute(/* max_events */ 100_000) {}
         commits += metric(&session, "commits") as usize;
         // Without an outage, `expect recovered` is untested rather than true; accept that.
         let failed = session

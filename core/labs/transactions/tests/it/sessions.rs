@@ -7,6 +7,10 @@
 //!
 //! `like mysql` selects the model of a product. A view's `findings` are its isolation anomalies.
 //! `run_strict` runs a scenario to its end and panics on any parser diagnostic.
+//!
+//! `12 clients transfer` adds a background workload that moves amounts between rows. The workload
+//! `add` increments a row in one statement, whereas `increment` reads it and then writes it.
+//! `expect recovered` requires committed writes to survive a restart.
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
@@ -165,7 +169,7 @@ fn step_can_be_inserted_at_current_time() {
     session.seek(Time(2_500_000));
     session.insert_statement("t1: commit");
     assert!(session.text().contains("at 2.5s  t1: commit"), "{}", session.text());
-    while !session.compute(1_000) {}
+    while !session.compute(/* max_events */ 1_000) {}
     session.seek(session.end());
     assert_eq!(views(&session)[0].transactions[0].status, TransactionStatus::Committed);
 }
@@ -178,7 +182,8 @@ fn blocked_session_queues_later_steps() {
     );
     let views = views(&session);
     let blocked_step = &views[0].steps[1];
-    // t2's write completes during step 2, t1's commit, which overtakes t2's queued commit.
+    // Steps are numbered in execution order. t2's commit waits behind its blocked write, so step 2
+    // is t1's commit, during which that write completes.
     assert_eq!((blocked_step.blocked_by.len(), blocked_step.completed_at), (1, Some(2)));
     assert_eq!(views[0].rows[0].versions.last().and_then(|it| it.value), Some(3));
     assert!(views[0].transactions.iter().all(|it| it.status == TransactionStatus::Committed));
@@ -218,7 +223,8 @@ fn savepoint_rollback_aborts_its_versions() {
         (Some(3), TransactionStatus::Committed),
     ];
     assert_eq!(statuses(1), expected);
-    // The error releases the row lock, so t2 resumes at that step.
+    // Step 4 inserts a duplicate key. The error releases the lock on y that t1 took after its
+    // savepoint, so t2's blocked write (step 3) completes then.
     assert_eq!((views[0].steps[3].blocked_by.len(), views[0].steps[3].completed_at), (1, Some(4)));
     assert!(views[0].findings.is_empty(), "{:?}", views[0].findings);
     assert_eq!(metric_value(&session, "total"), 5);
@@ -255,7 +261,7 @@ fn metric_value(session: &Session, name: &str) -> i64 {
 #[test]
 fn only_unlocked_read_committed_transfers_lose_updates_under_faults() {
     let mut runs_with_drift = 0;
-    let seeds = scale::seeds(4, 1..=40);
+    let seeds = scale::seeds(/* quick */ 4, /* full */ 1..=40);
     for seed in &seeds {
         let session = run_strict(LABS, &format!("seed {seed}\n{BANK}"));
         for name in ["serializable", "optimistic", "locks", "pessimistic"] {
@@ -364,6 +370,8 @@ fn restart_discards_old_snapshots() {
         at 4s t2: begin as of 1s\nt2: begin as of commit 0\nt2: begin as of 4s\n";
     let result: Vec<StepResult> =
         run_database(text).expect("a database view").steps.drain(2..).map(|it| it.result).collect();
+    // The snapshot at 1 s predates the restart. `as of commit 0` names a commit number, which a
+    // database with hybrid timestamps does not accept.
     assert_eq!(
         result,
         [
@@ -379,6 +387,8 @@ fn hermitage_table_matches_published_results_except_known_differences() {
     for (_, level, _) in level::LEVELS {
         for (column, anomaly) in hermitage::ANOMALIES.into_iter().enumerate() {
             let cell = hermitage::cell(*level, column, run_database).expect("a database view");
+            // A cell says whether the level prevents the anomaly: `prevented` as measured here, and
+            // `published` as the symbol in the table of Kleppmann's Hermitage test suite.
             let differs = cell.published.is_some_and(|symbol| symbol != cell.prevented.symbol());
             assert_eq!(
                 differs,
@@ -507,12 +517,14 @@ fn row_count_and_skew_edits_change_contention() {
                 value: exponent_text,
             });
             assert_eq!(zipf_thousandths(&session), Some(exponent_thousandths));
-            while !session.compute(1_000) {}
+            while !session.compute(/* max_events */ 1_000) {}
             assert_eq!(metric_value(&session, "drift"), 0, "{rows} rows");
             metric_value(&session, "commits")
         },
     );
     assert!(commits[0] < commits[1] && commits[1] < commits[2], "{commits:?}");
+    // The edits must leave alone the `zipf` in the comment and in the `vary` (parameter sweep)
+    // line.
     assert!(session.text().ends_with("# zipf 7\nvary zipf 3 4\n"));
 }
 
@@ -573,6 +585,7 @@ fn stale_read_violates_strict_serializability() {
     assert_eq!(strict_verdict("t1: write x = 11\nt1: commit\nt2: read x\n").0, Some(true));
     let historical_read = "t1: write x = 11\nt1: commit\nt1: write x = 12\nt1: commit\nt2: begin as of commit 1\nt2: read x\n";
     let (verdict, measured) = strict_verdict(historical_read);
+    // The suffix `-realtime` marks an anomaly whose cycle includes a real-time edge.
     assert!(
         verdict == Some(false) && measured.contains("-realtime: t2 did not see t1's write to x"),
         "{measured}"
@@ -596,7 +609,7 @@ fn commits_reach_disk_in_order() {
 
 #[test]
 fn steps_buffered_during_a_pause_stay_serializable() {
-    let mut rng = shardlab_base::Rng::derive(15, 31);
+    let mut rng = shardlab_base::Rng::derive(/* seed */ 15, /* stream */ 31);
     for level in ["serializable", "like locking serializable", "like cockroachdb"].repeat(100) {
         let mut text =
             format!("end 4s\ndatabase {level}, x = 0, y = 0\nat 1s pause n1\nat 2s resume n1\n");

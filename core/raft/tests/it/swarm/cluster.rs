@@ -2,7 +2,7 @@
 //!
 //! Probabilities are in parts per million. A replica ID identifies a node together with its disk: a
 //! node that loses its disk takes a new one, and no longer counts as the voter that it was.
-//! `world` is the simulator, and `world.seq()` is the number of its events so far.
+//! `world` is the simulator, and `world.next_event_seq()` is the number of its events so far.
 
 mod faults;
 
@@ -54,6 +54,7 @@ pub(crate) struct SwarmRun {
     world: World<Replica>,
     rng: Rng,
     checker: RaftChecker,
+    /// Simulator events that `process_events` has not checked yet.
     events: Vec<Event<Replica>>,
     /// The first node to reach each applied index and its state's checksum, which all must match.
     checksums: BTreeMap<Index, (NodeId, Checksum)>,
@@ -74,7 +75,7 @@ pub(crate) struct SwarmRun {
 
 impl SwarmRun {
     pub(crate) fn new(seed: u64, bugs: Bugs) -> Self {
-        let mut rng = Rng::derive(seed, 77);
+        let mut rng = Rng::derive(seed, /* stream */ 77);
         let voters = [3, 5, 7][rng.below(3) as usize];
         // Spare nodes start outside the membership and may be added later.
         let spares = rng.below(3) as u32;
@@ -355,13 +356,14 @@ impl SwarmRun {
     }
 
     /// Whether a fault may destroy this node's disk. The margin of one keeps a quorum even if a
-    /// membership change adds a voter that is unavailable. A lying disk rules out any loss.
+    /// membership change adds a voter that is unavailable. Runs with a `lying_disk` destroy none.
     fn may_lose_disk(&self, node: NodeId) -> bool {
         self.lying_disk.is_none()
             && (self.unlimited_disk_loss || !self.lacks_quorum_with_margin(&[node], 1))
     }
 
-    /// Whether too many disks are lost or down. Safety must still hold, but liveness need not.
+    /// Whether lost disks and the `down` nodes leave no quorum. Safety must then still hold, but
+    /// liveness need not.
     fn lacks_quorum(&self, down: &[NodeId]) -> bool {
         self.lacks_quorum_with_margin(down, 0)
     }
@@ -391,8 +393,9 @@ impl SwarmRun {
     }
 
     /// Whether every node's membership is committed. Otherwise, nodes may disagree on who votes,
-    /// and a minority outage can legitimately block elections: a candidate may need nodes that are
-    /// down, or nodes that refuse it for their newer log but, as learners, cannot campaign.
+    /// and a minority outage can legitimately block elections. A candidate may need votes from
+    /// nodes that are down. Or it may need the vote of a node with a newer log, which refuses, but
+    /// which is a learner in its own membership and so never campaigns itself.
     fn is_membership_committed(&self) -> bool {
         let nodes = (0..self.node_count()).filter_map(|node| self.world.machine(NodeId(node)));
         nodes.into_iter().all(|replica| replica.node.membership_index() <= self.committed)

@@ -57,6 +57,7 @@ impl Replica {
         }
     }
 }
+/// Lets `run_embedded` run the Raft node inside this machine. Its outputs pass through unchanged.
 
 impl Embeds<Node<TestPayload>> for Replica {
     fn lift_trace_event(event: RaftEvent<TestPayload>) -> Self::TraceEvent {
@@ -110,6 +111,8 @@ impl Machine for Replica {
                     }
                     Request::Read { lease } => {
                         read = Some(id);
+                        // `read_id` comes back with the result. `client_token` identifies the
+                        // caller, and only a deliberately planted bug uses it.
                         let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
                         self.node.request_read_index(read_id, client_token, lease, ctx);
                         Ok(Reply::Accepted)

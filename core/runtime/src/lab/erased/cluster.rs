@@ -46,7 +46,7 @@ pub trait DynSpec: DynEq {
     fn lab(&self) -> &'static LabInfo;
     /// Properties that depend on the cluster's options.
     fn capabilities(&self) -> &dyn Capabilities;
-    /// Whether the command belongs to this lab.
+    /// Whether the command belongs to this lab; `unsupported_command` may still reject it.
     fn accepts_command(&self, command: &LabCommand) -> bool;
     /// Whether the planted bug belongs to this lab.
     fn defines_bug(&self, bug: Bug) -> bool;
@@ -54,17 +54,20 @@ pub trait DynSpec: DynEq {
     fn unsupported_command(&self, command: &LabCommand) -> Option<String>;
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String>;
     /// `Some(true)` if the command restores the cluster's initial state, `Some(false)` if it
-    /// departs from it, and `None` if neither. The scenario minimizer uses this to keep a change
-    /// together with its reversal. `resolve` expands a name in the command to node names.
+    /// departs from it, and `None` if neither. The minimizer, which deletes statements from a
+    /// failing scenario, uses this to keep a change together with its reversal. `resolve` expands
+    /// the name of a node or of a set of nodes to node names.
     fn restores_initial_state(
         &self,
         command: &LabCommand,
         common: &CommonConfig,
         resolve: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool>;
-    /// Checks limits shared with the scenario's other clusters of this lab.
+    /// Checks limits shared with the lab's other clusters, and reports errors through `reader`.
     fn check_shared_limits(&self, reader: &mut Reader<'_, '_>, others: &[&Spec])
     -> ParseResult<()>;
+    /// A warning if clock drift is unsafe for this cluster or `modes`. The range is the lowest and
+    /// highest drift in the scenario, in parts per million.
     fn clock_drift_warning(
         &self,
         drift_range_ppm: (i32, i32),
@@ -301,10 +304,10 @@ pub trait DynCommand: DynEq + DynClone {
     fn set_session(&mut self, session: &str);
     /// Names other than nodes that the command introduces, such as that of an inserted row.
     fn declared_objects(&self) -> Vec<&str>;
-    /// Node names in the arguments, and true if a name must not stand for several nodes.
+    /// The node names in the arguments, and whether each must be a single node. If not, a name may
+    /// also be that of a set of nodes, such as a group that the scenario declares.
     fn referenced_nodes(&self) -> (Vec<&str>, bool);
     /// Translates the command into a request to `node`; `None` if it does not apply to that node.
-    /// `state` is indexed by cluster.
     fn command_request(
         &self,
         cluster_states: &mut [ClusterState],
@@ -345,7 +348,7 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         node: NodeId,
     ) -> Option<Request> {
         let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
-        // A node of another lab has no configuration of lab `L`.
+        // Return early for a node of another lab, which has no configuration of lab `L`.
         cluster.config(node)?;
         let state =
             Typed::<L, _>::downcast_mut(&mut *cluster_states.get_mut(cluster.cluster_index())?.0)?;

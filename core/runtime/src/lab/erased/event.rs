@@ -50,19 +50,19 @@ pub trait DynMessage: Any + Debug {
     fn write_digest(&self, state: &mut StableHasher);
     /// Size on the wire.
     fn bytes(&self) -> u64;
-    /// Number of entries that the receiver processes one by one.
+    /// Number of log entries or similar items, each of which costs the receiver simulated CPU time.
     fn entries(&self) -> u64;
-    /// The smaller form that the trace keeps, if there is one. `digest` is the full message's hash.
+    /// A smaller form for the trace to keep, if there is one. `digest` is the send event's hash.
     fn summarize_for_trace(&self, digest: u64) -> Option<Message>;
     /// Name of the message's type.
     fn kind(&self) -> &'static str;
-    /// Glyph that the message is drawn with.
+    /// The category, such as request or acknowledgement, that selects the message's glyph.
     fn class(&self) -> MessageClass;
     /// One-line description.
     fn text(&self, nodes: &NodeTable) -> String;
     /// How the message counts toward the cost of client reads.
     fn role(&self) -> MessageRole;
-    /// A copy with an injected alteration; `None` if the mutation does not apply to this message.
+    /// A copy whose term or value a fault has replaced; `None` if the mutation does not apply.
     fn mutated(&self, mutation: &MessageMutation) -> Option<Message>;
 }
 
@@ -255,7 +255,7 @@ impl<L: Lab> DynEvent for Typed<L, L::Event> {
 pub enum TraceEvent {
     /// Emitted by the shared client.
     Client(client::ClientEvent),
-    /// Emitted by a lab's machine.
+    /// Emitted by the state machine of one of a lab's nodes.
     Lab(LabEvent),
     /// Emitted by the scenario.
     Script(ScriptEvent),
@@ -280,7 +280,7 @@ impl TraceEvent {
         self.lab_event()?.get::<L>()
     }
 
-    /// Whether messages sent in the same step are periodic, and so not caused by a read.
+    /// Whether the messages sent along with this event are periodic, and so not caused by a read.
     #[must_use]
     pub fn starts_periodic_round(&self) -> bool {
         self.lab_event().is_some_and(|event| event.starts_periodic_round())

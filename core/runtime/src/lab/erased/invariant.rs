@@ -119,10 +119,11 @@ impl InvariantRef {
 
 /// Object-safe form of `Invariant`.
 pub trait DynInvariant: Any + Debug {
+    /// Whether the invariant is checked only at the end of a run, rather than throughout it.
     fn is_checked_at_end(&self) -> bool;
     /// Whether the invariant is vacuous without client operations.
     fn requires_operations(&self) -> bool;
-    /// See [`Invariant::holds`]. Always true for a cluster of another lab.
+    /// Whether the invariant holds so far. Always true for a cluster of another lab.
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool;
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
@@ -158,11 +159,14 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
     }
 }
 
+/// The cluster's monitor and metrics in the types of lab `L`; `None` if it belongs to another lab.
 fn downcast_input<'a, L: Lab>(cluster: &ErasedCheckInput<'a>) -> Option<Observed<'a, L>> {
     let (monitor, metrics) = (cluster.monitor.get::<L>()?, cluster.metrics.lab.get::<L>()?);
     Some(CheckInput { monitor, metrics, now: cluster.now })
 }
 
+// `Self::…` calls the inherent methods of the same names. `client()` selects the lab-independent
+// observations about the cluster's clients.
 impl DynInvariant for ClientInvariant {
     fn is_checked_at_end(&self) -> bool {
         Self::is_checked_at_end(*self)

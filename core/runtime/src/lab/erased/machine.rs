@@ -3,6 +3,7 @@
 //! Each lab `L` (one kind of simulated system) has its own types, and erasing them lets several
 //! labs share a simulation. `Typed<L, T>` tags a value with its lab. The type `L` is also the lab's
 //! state machine, hence `Typed<L, L>`.
+//! `L::Spec` implements the lab's hook traits, and `L::FORMAT` holds its display functions.
 //!
 //! `handle! { Name(Box<dyn Trait>) for T }` declares a wrapper `Name` around the trait object.
 //! `Name::new::<L>` erases a `T`, and `get::<L>` recovers it.
@@ -80,10 +81,12 @@ impl Machine for Process {
         message.bytes()
     }
 
+    /// The number of log entries or similar items, each of which costs simulated CPU time.
     fn message_entries(message: &Message) -> u64 {
         message.entries()
     }
 
+    /// A compact stand-in for the message in the trace. `digest` is the hash of the send event.
     fn summarize_for_trace(message: &Message, digest: u64) -> Option<Message> {
         message.summarize_for_trace(digest)
     }
@@ -136,12 +139,14 @@ pub trait DynProcess: Any + Debug + DynClone {
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>);
     /// Node state for the inspector.
     fn state_fields(&self, nodes: &NodeTable) -> Vec<Field>;
-    /// Does part of an expensive request's work ahead of time, within `budget` and outside
-    /// simulated time. Returns true when done.
+    /// Computes part of an expensive request, such as re-placing all keys, so that the UI can
+    /// render in between. Simulated time does not advance. Deducts the units of work done from
+    /// `budget`, and returns true when none are left to do.
     fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool;
     /// Completed and total units of that work.
     fn precompute_progress(&self) -> Option<(usize, usize)>;
-    /// The term in which the node leads or, with several Raft groups, how many of them it leads.
+    /// Decides which node a scenario means by `leader`: the one with the highest rank. The rank is
+    /// the term in which the node leads or, with several Raft groups, how many of them it leads.
     fn leader_rank(&self) -> Option<u32>;
     /// The term in which the node leads the named Raft group.
     fn group_leader_term(&self, name: &str) -> Option<u32>;
@@ -197,7 +202,7 @@ handle! {
     Config(Rc<dyn DynConfig>) for L::Config
 }
 
-/// Operations on a `Config`. Undocumented methods forward to `Machine` or `Setup`.
+/// Operations on a `Config`, each forwarded to the lab that it belongs to.
 pub trait DynConfig: Any + Debug {
     fn boot(&self, durable: &Durable, ctx: &mut Context<'_, Process>) -> Process;
     fn new_disk(&self) -> Durable;
@@ -209,6 +214,7 @@ pub trait DynConfig: Any + Debug {
     fn describe_disk(&self, durable: &Durable) -> Option<String>;
     /// Initial key-value items carried by the configuration.
     fn preloaded(&self) -> Option<Vec<Item>>;
+    /// Translates an operator's command, such as leave; `None` if the lab does not support it.
     fn admin_request(&self, command: &AdminCommand) -> Option<Request>;
 }
 

@@ -44,6 +44,7 @@ pub trait DynMetrics: Any + Debug + DynClone {
         common: &mut CommonMetrics,
     );
     fn record_completion(&mut self, completed: &CompletedOp, at: Time);
+    /// Records the time that a node spent processing a message.
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
     fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number>;

@@ -1,11 +1,12 @@
-//! Type erasure: lets one simulation run the machines of any registered labs.
+//! Type erasure: lets one simulation run the state machines of any registered labs (kinds of
+//! simulated system).
 //!
 //! Every erased type follows one pattern. A handle such as [`Message`] points to an object-safe
 //! trait such as [`DynMessage`], which is implemented once, for `Typed<L, L::Message>`. `new::<L>`
 //! erases a value and `get::<L>` recovers it.
 //!
-//! **Invariant:** an erased value has the same digest as the value itself, so trace hashes do not
-//! depend on the registry.
+//! **Invariant:** an erased value hashes like the value itself, so trace hashes do not depend on
+//! which labs are registered.
 
 use core::any::Any;
 use core::fmt;

@@ -1,4 +1,7 @@
-//! Durability tracking for log-replicated stores.
+//! Durability tracking for log-replicated stores: counts the keys whose latest acknowledged write
+//! lies beyond the end of a node's durable log.
+//!
+//! `entries` is the simulator's record of acknowledged writes, with one `LedgerEntry` per key.
 
 use super::entry::LedgerEntry;
 use alloc::collections::BTreeMap;
@@ -66,6 +69,7 @@ impl DurableLogs {
             self.rebuild(entries);
         }
         self.floor = min_index;
+        // Discard the counts of all versions that every disk now holds.
         self.key_counts.extract_if(..=min_index, |_, _| true).for_each(drop);
         true
     }

@@ -8,10 +8,12 @@ use smallvec::SmallVec;
 pub(super) struct LedgerEntry {
     pub(super) key: Key,
     pub(super) highest_acked_version: Version,
+    /// Whether the highest acknowledged version is a deletion.
     pub(super) is_tombstone: bool,
     /// The latest start time among the key's acknowledged writes.
     pub(super) last_write_start: Time,
-    /// One-based epoch of the last rebalance that moved the key; zero if none has.
+    /// The last rebalance that moved the key, counting from one; zero if none has. A key counts as
+    /// moved only once per rebalance, however many of its replicas move.
     pub(super) moved_in_epoch: u32,
     pub(super) replicas: SmallVec<[KeyReplica; 3]>,
 }
@@ -47,7 +49,7 @@ impl Keyed for LedgerEntry {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct KeyStatus {
     pub(super) is_live: bool,
-    /// No replica or hint has the acknowledged version or a newer one.
+    /// Neither a replica nor a hinted-handoff copy has the acknowledged version or a newer one.
     pub(super) lost: bool,
     /// No running replica has the acknowledged version or a newer one.
     pub(super) unavailable: bool,

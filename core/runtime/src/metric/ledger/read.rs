@@ -100,7 +100,7 @@ impl ReplicaLedger {
         self.entries.iter().filter(is_under_replicated).count() as u64
     }
 
-    /// Up to `limit` keys with their holders, sampled evenly in ring order.
+    /// Up to `limit` keys with the nodes that hold them, sampled evenly in order of key hash.
     #[must_use]
     pub fn sample(&self, limit: usize) -> Vec<(Key, Vec<NodeId>)> {
         let stride = (self.entries.len() as usize).div_ceil(limit.max(1)).max(1);
@@ -113,7 +113,7 @@ impl ReplicaLedger {
             .collect()
     }
 
-    /// Key counts in `buckets` equal arcs of the ring.
+    /// Key counts in `buckets` equal arcs of the hash ring.
     #[must_use]
     pub fn keys_per_arc(&self, buckets: usize) -> Vec<u32> {
         let mut counts = alloc::vec![0; buckets.max(1)];

@@ -20,7 +20,8 @@ const MIN_FAULT_INTERVAL: Duration = Duration::millis(1);
 /// The end times of the faults scheduled so far on one node.
 #[derive(Clone, Copy, Debug, Default)]
 struct NodeFaults {
-    /// The node is crashed or paused, or its disk is full or lies about fsync.
+    /// The node is crashed or paused. A full or lying disk also counts, to keep faults from
+    /// overlapping.
     down_until: Time,
     /// The disk was wiped or corrupted, and its data has not been re-replicated yet.
     disk_lost_until: Time,
@@ -40,7 +41,7 @@ struct FaultSchedule {
     /// Nodes that have joined and not left.
     added_nodes: Vec<String>,
     join_count: usize,
-    /// The smallest membership ever requested.
+    /// The size of the smallest Raft membership requested so far.
     min_members: usize,
     leader_fault_until: Time,
 }
@@ -52,8 +53,8 @@ impl FaultSchedule {
 
     /// True if one more disk may be lost now.
     fn tolerates_disk_loss(&self, targets: &NemesisTargets, node_index: usize, at: Time) -> bool {
-        // With `acks_without_down_replicas`, writes are acknowledged without the replicas that are down.
-        // Such a replica lacks those writes until it has caught up, so it counts as a lost disk.
+        // With `acks_without_down_replicas`, a replica that was down lacks acknowledged writes
+        // until it has caught up, so it counts as a lost disk. `Time::ZERO` means "never down".
         let catch_up = CATCH_UP_TIME;
         let is_lagging = |node: &NodeFaults| {
             targets.acks_without_down_replicas
@@ -123,6 +124,8 @@ pub(super) fn generate_schedule(
         let end = at + random_duration(&mut rng, spec.duration);
         let end = end.min(spec.until);
         let node_index = rng.below(nodes.len() as u64) as usize;
+        // With `targets_leader`, aim half of the faults at the leader. The others, and those that
+        // cannot be aimed at it, hit the random node.
         if !(spec.targets_leader
             && rng.bernoulli(50 * PERCENT)
             && add_leader_fault(fault, (at, end), &mut schedule, &mut rng))
@@ -155,6 +158,7 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
     let candidates: Vec<&'static str> = all_faults
         .filter(|keyword| *keyword != MIX && targets.supports(keyword) && !faults.contains(keyword))
         .collect();
+    // Each schedule draws its own probability, 15% to 70%, of including a fault kind.
     let inclusion_ppm = rng.between(150_000, 700_000) as u32;
     let explicit_count = faults.len();
     faults.extend(candidates.iter().copied().filter(|_| rng.bernoulli(inclusion_ppm)));
@@ -181,6 +185,8 @@ fn add_leader_fault(
     {
         return false;
     }
+    // `restart leader` and `resume leader` refer to the node that was stopped, not its successor.
+    // `a | b` blocks messages in both directions, and `a -> b` only from `a` to `b`.
     let [fault_command, recovery_command] = match fault {
         "crash" => [String::from("crash leader"), String::from("restart leader")],
         "pause" => [String::from("pause leader"), String::from("resume leader")],
@@ -245,6 +251,7 @@ fn add_fault(
         }
         // The first failed write halts the node, so restart it once space is available.
         "full" if may_crash => {
+            // Recovery restores the disk's original capacity; `none` means unlimited.
             let size = targets.disk_sizes[node_index]
                 .map_or(String::from("none"), |size| format!("{size}B"));
             schedule.push(at, format!("disk {node} full"));
@@ -276,6 +283,7 @@ fn add_fault(
             let lag = random_duration(rng, (Duration::millis(1), Duration::millis(200)));
             schedule.push(at, format!("disk {node} lie {}", format_time(Time(lag.0))));
             schedule.push(end, format!("disk {node} honest"));
+            // The last write becomes durable `lag` after the fault ends; 500 ms is a safety margin.
             schedule.nodes[node_index].unsynced_until = end + lag + Duration::millis(500);
             schedule.nodes[node_index].down_until = end;
         }

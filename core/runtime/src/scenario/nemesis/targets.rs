@@ -21,10 +21,11 @@ pub(super) struct NemesisTargets {
     pub(super) supports_join: bool,
     /// How many disks may be lost at once; the minimum over all clusters.
     pub(super) tolerated_disk_losses: usize,
-    /// Time to re-replicate a lost disk; `None` without automatic repair.
+    /// The shortest time in which a cluster re-replicates a lost disk; `None` if any never does.
     pub(super) repair_time: Option<Duration>,
-    /// Writes are acknowledged without replicas that are down.
+    /// Some cluster acknowledges a write without waiting for replicas that are down.
     pub(super) acks_without_down_replicas: bool,
+    /// Some cluster depends on wall clocks, so clock faults can affect it.
     pub(super) uses_wall_clock: bool,
     pub(super) may_crash: bool,
     /// Initial capacity of each node's disk, in bytes; `None` if unlimited.
@@ -63,6 +64,8 @@ impl NemesisTargets {
                 continue;
             };
             for (size, node) in targets.disk_sizes.iter_mut().zip(&targets.nodes) {
+                // A statement without names applies to all nodes. `change.size` is `None` to keep
+                // the capacity, and `Some(None)` to make it unlimited.
                 if names.is_empty() || names.contains(node) {
                     *size = change.size.unwrap_or(*size);
                 }

@@ -8,7 +8,8 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::text::{Diagnostic, Line};
 
-/// Faults that the cluster does not support are reported by `scenario::check` instead.
+/// Warns about faults that are valid but ineffective. A fault that needs another kind of cluster,
+/// such as a leadership transfer without Raft, is reported by `scenario::check` instead.
 pub(in crate::scenario) fn check_faults(
     scenario: &Scenario,
     lines: &[Line<'_>],
@@ -48,8 +49,9 @@ impl NemesisTargets {
     fn no_effect_reason(&self, spec: &NemesisSpec, fault: &str) -> Option<&'static str> {
         let is_single_node = self.nodes.len() == 1;
         let includes = |fault: &str| spec.faults.contains(&fault);
-        // `jump` steps the wall clock, `lie` makes fsync return early, `transfer` moves leadership,
-        // and `members` changes the membership. `MIX` enables a random subset of all faults.
+        // `jump` steps the wall clock, `lie` makes fsync return early, `one-way` is an asymmetric
+        // partition, `replay` delivers a late duplicate message, `transfer` moves leadership, and
+        // `members` changes the membership. `MIX` enables a random subset of all faults.
         match fault {
             "skew" | "jump" if !self.uses_wall_clock => Some(
                 "no node depends on its wall clock; timeouts and leases use the monotonic \

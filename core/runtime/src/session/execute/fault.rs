@@ -1,4 +1,6 @@
 //! Node faults other than crashes.
+//!
+//! `run.world` is the simulator, and `out` collects its trace events.
 
 use super::super::build::{EventBuffer, apply_disk_change};
 use super::super::run::Run;
@@ -37,13 +39,15 @@ pub(super) fn inject(
         Command::Node(_, change) => run.world.set_costs(node, *change, out),
         _ => {}
     });
-    // Remember the skew and drift for nodes that join later under one of these names.
+    // Remember the skew and drift for nodes that join later and match one of these names.
     match command {
         Command::Skew { offset_micros: offset, .. } => {
-            run.record_clock_override(names, *offset, None);
+            let new_drift_ppm = None;
+            run.record_clock_override(names, *offset, new_drift_ppm);
         }
         Command::Drift { drift_ppm: drift, .. } => {
-            run.record_clock_override(names, 0, Some(*drift));
+            let added_skew_micros = 0;
+            run.record_clock_override(names, added_skew_micros, Some(*drift));
         }
         _ => {}
     }

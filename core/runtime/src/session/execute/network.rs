@@ -1,4 +1,7 @@
 //! Network faults: partitions, link changes and tampering with in-flight messages.
+//!
+//! Commands refer to nodes by name. One name can denote several nodes, such as a region, or `n1`
+//! in every cluster. `run.world` is the simulator, and `out` collects its trace events.
 
 use super::super::build::EventBuffer;
 use super::super::run::Run;

@@ -3,6 +3,9 @@
 //! Trace events are identified by sequence number (`seq`), and `op` is a client's request ID. A
 //! *batch* is an atomic operation made of several single-key *accesses*. *Loaded* keys are those
 //! that the scenario stores directly, without a client.
+//!
+//! A history interns keys and values as `Symbol`s; `ABSENT` is the value of a missing key. An
+//! operation's `call_ref` and `return_ref` are the `seq`s of its two events.
 
 use crate::client::{self, OpKind, Outcome, ScanRows};
 use crate::lab::{Process, ScriptEvent, TraceEvent};
@@ -23,8 +26,8 @@ struct HistoryBuilder {
     history: History,
     /// Maps `(client, request ID)` to `(operation index, index within the batch)`.
     pending: BTreeMap<(NodeId, u32), (u32, u32)>,
-    /// Client and causing event of the last invocation. Invocations from the same step form one
-    /// batch.
+    /// The client of the last invocation and the `seq` of the event that caused it. Invocations
+    /// that share both come from one step of the client, and form one batch.
     last_step: Option<(NodeId, u32)>,
     /// Initial value and load event of each key not yet accessed.
     loaded: BTreeMap<Symbol, (Symbol, u32)>,
@@ -61,7 +64,7 @@ impl HistoryExtractor {
         }
     }
 
-    /// Reads up to `max_events` events. Returns true at the end of the trace.
+    /// Reads up to `max_events` events per pass. Returns true once the second pass is complete.
     pub(super) fn read(&mut self, trace: &Trace<Process>, run: &Run, max_events: u32) -> bool {
         let mut events = trace.since(self.next).take(max_events as usize);
         self.next = self.next.saturating_add(max_events);
@@ -105,7 +108,7 @@ impl HistoryExtractor {
         }
         let TraceEvent::Client(traced) = traced else { return };
         match traced {
-            // Historical reads are checked by the `stable-snapshots` invariant.
+            // A read at a past timestamp need not be linearizable; a separate invariant checks it.
             client::ClientEvent::Invoked(invocation) if invocation.is_historical => {
                 builder.historical_reads += 1;
             }
@@ -129,7 +132,8 @@ impl HistoryExtractor {
                         OpKind::Put => Input::Put(written),
                         OpKind::Delete => Input::Delete,
                         OpKind::Cas => Input::Cas { expected, new: written },
-                        // `null` parses as a tombstone, but appending it appends the text "null".
+                        // A scenario's `null` parses as a tombstone, but appending it appends the
+                        // text "null". `intern_value` would turn it into `ABSENT` instead.
                         OpKind::Append => Input::Append(value.as_ref().map_or(ABSENT, |value| {
                             builder.history.symbols.intern(&value.format())
                         })),
@@ -214,8 +218,9 @@ impl HistoryBuilder {
         self.keys.put(Item { key: key.clone(), version: Version(0), value: Value::Tombstone });
     }
 
-    /// Records a scan as one read per covered key, present or not. Unwritten keys found with their
-    /// initial value fit any linearization and are omitted, except for the start key.
+    /// Records a scan as one read per known key in the scanned range, whether returned or not.
+    /// Unwritten keys found with their initial value fit any linearization and are omitted. The
+    /// start key (`rows.from`) is always recorded, so every scan appears in the history.
     fn record_scan(
         &mut self,
         scan_id: (NodeId, u32),

@@ -17,7 +17,8 @@ use shardlab_check::{Budget, LinearizabilityChecker};
 #[derive(Clone, Debug)]
 pub struct HistoryFileCheck {
     checker: LinearizabilityChecker,
-    /// The result for a transactional history, in which case `checker` only holds the operations.
+    /// The result for a transactional history, which `open` checks all at once. `checker` then
+    /// checks nothing and only holds the operations for display.
     isolation: Option<IsolationReport>,
 }
 
@@ -105,7 +106,8 @@ impl HistoryFileCheck {
         self.checker.progress()
     }
 
-    /// The result so far. Times are logical positions among all invocations and returns.
+    /// The result so far for `key`, which defaults to the violated or else the busiest key. Bars
+    /// are drawn in logical time: the position of an event among all invocations and returns.
     #[must_use]
     pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
         let history = &**self.checker.history();
@@ -116,7 +118,7 @@ impl HistoryFileCheck {
                 /* key */ None,
                 /* counterexample_only */ false,
                 reason,
-                &|_, logical_time| u64::from(logical_time),
+                /* display time */ &|_line, logical_time| u64::from(logical_time),
             );
             return OperationHistoryView { verdict, holds, ..view };
         }
@@ -148,7 +150,7 @@ impl HistoryFileCheck {
             key,
             counterexample_only,
             reason,
-            &|_, logical_time| u64::from(logical_time),
+            /* display time */ &|_line, logical_time| u64::from(logical_time),
         )
     }
 }
@@ -156,6 +158,7 @@ impl HistoryFileCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
+    const DETECT_FORMAT: &str = "";
 
     const STALE_READ_LOG: &str =
         "INFO  jepsen.util - 0 :invoke :write 1\nINFO  jepsen.util - 0 :ok :write 1
@@ -166,11 +169,11 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
     #[test]
     fn reports_minimal_counterexample() {
         let mut check =
-            HistoryFileCheck::open("", STALE_READ_LOG.as_bytes()).expect("valid Jepsen log");
-        while !check.advance(5) {}
+            HistoryFileCheck::open(DETECT_FORMAT, STALE_READ_LOG.as_bytes()).expect("valid Jepsen log");
+        while !check.advance(/* work */ 5) {}
         let (_, total_operations) = check.progress();
         assert_eq!(total_operations, 4);
-        let full_view = check.to_view(None, false);
+        let full_view = check.to_view(/* key */ None, /* counterexample_only */ false);
         assert_eq!(
             (full_view.verdict.as_str(), full_view.bars.len(), full_view.counterexample_len),
             ("not linearizable", 4, 3)
@@ -182,7 +185,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         // and the correct read. A bar's `state` is the register's value after it.
         assert_eq!(linearization_indexes, [Some(1), Some(2), None, Some(3)]);
         assert_eq!((full_view.bars[1].state.as_str(), full_view.bars[2].culprit), ("2", true));
-        let counterexample = check.to_view(None, true);
+        let counterexample = check.to_view(/* key */ None, /* counterexample_only */ true);
         assert!(
             counterexample.bars.iter().all(|bar| bar.in_counterexample)
                 && counterexample.bars.len() == 3
@@ -191,14 +194,14 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 
     #[test]
     fn parse_errors_report_line() {
-        assert_eq!(HistoryFileCheck::open("", b"").map(|_| ()).map_err(|(line, _)| line), Err(1));
+        assert_eq!(HistoryFileCheck::open(DETECT_FORMAT, b"").map(|_| ()).map_err(|(line, _)| line), Err(1));
         assert_eq!(
-            HistoryFileCheck::open("", b"apples").map(|_| ()).map_err(|(line, _)| line),
+            HistoryFileCheck::open(DETECT_FORMAT, b"apples").map(|_| ()).map_err(|(line, _)| line),
             Err(1)
         );
         let truncated = STALE_READ_LOG.replace("3 :ok :read 2", "3 :o");
         assert_eq!(
-            HistoryFileCheck::open("", truncated.as_bytes()).map(|_| ()).map_err(|(line, _)| line),
+            HistoryFileCheck::open(DETECT_FORMAT, truncated.as_bytes()).map(|_| ()).map_err(|(line, _)| line),
             Err(7)
         );
     }
@@ -210,18 +213,18 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
         let mut check =
-            HistoryFileCheck::open("", text.as_bytes()).expect("valid transaction history");
-        assert!(check.advance(1));
-        let view = check.to_view(None, true);
+            HistoryFileCheck::open(DETECT_FORMAT, text.as_bytes()).expect("valid transaction history");
+        assert!(check.advance(/* work */ 1));
+        let view = check.to_view(/* key */ None, /* counterexample_only */ true);
         assert_eq!((view.verdict.as_str(), view.bars.len()), ("strict-serializable", 2));
         // Every transaction has returned (`to`), and none is given a linearization order.
         assert!(view.bars.iter().all(|bar| bar.linearization_index.is_none() && bar.to.is_some()));
         assert!(view.bars[1].label.contains("[1]"), "{:?}", view.bars[1]);
-        // Aborting the writer turns the same read into G1a.
+        // Aborting the writer turns the same read into an aborted read (Adya's G1a).
         let text = text.replacen("\"ok\"", "\"fail\"", 1);
-        let view = HistoryFileCheck::open("", text.as_bytes())
+        let view = HistoryFileCheck::open(DETECT_FORMAT, text.as_bytes())
             .expect("valid transaction history")
-            .to_view(None, true);
+            .to_view(/* key */ None, /* counterexample_only */ true);
         assert_eq!((&*view.verdict, view.holds), ("not read-committed", Some(false)));
         assert!(view.reason.starts_with("G1a: "), "{}", view.reason);
     }

@@ -32,7 +32,7 @@ pub const LINEARIZABLE: &str = "linearizable";
 /// Checker budget per history: about half a second in a browser.
 pub const BUDGET: Budget = Budget { work: 60_000_000, max_memory_words: 16 << 20 };
 
-/// One cluster's history and its checker, which is finished once `HistoryChecker` returns it.
+/// One cluster's history and its checker. In the results of `HistoryChecker`, the check is done.
 #[derive(Clone, Debug)]
 pub struct CheckedHistory {
     /// Cluster index.
@@ -44,7 +44,7 @@ pub struct CheckedHistory {
     historical_reads: u64,
 }
 
-/// Worst-case cost of reading one event, in checker work units.
+/// Work units charged for reading one trace event, or for loading one operation into a checker.
 const CHECK_COST_PER_EVENT: u64 = 20;
 
 /// Incrementally extracts and checks the histories of a finished run.
@@ -71,8 +71,9 @@ impl HistoryChecker {
         scenario: &Scenario,
         mut work: u64,
     ) -> Option<Vec<CheckedHistory>> {
-        let events = u32::try_from(work / CHECK_COST_PER_EVENT).unwrap_or(u32::MAX);
-        if !self.extractor.read(trace, run, events) {
+        let max_events = u32::try_from(work / CHECK_COST_PER_EVENT).unwrap_or(u32::MAX);
+        // `read` returns true once the whole trace has been read.
+        if !self.extractor.read(trace, run, max_events) {
             return None;
         }
         while let Some((cluster, history, historical_reads)) = self.extractor.pop() {
@@ -105,7 +106,7 @@ impl HistoryChecker {
 }
 
 /// Whether this is a synthetic write of a key's initial value. Only those last exactly one tick of
-/// the history's logical clock.
+/// the history's logical clock, because real calls and returns all have even timestamps.
 fn is_initial_write(operation: &Operation) -> bool {
     operation.return_time == operation.call_time + 1
 }
@@ -141,7 +142,7 @@ impl CheckedHistory {
         counterexample_only: bool,
         trace: &Trace<Process>,
     ) -> OperationHistoryView {
-        let time = |event: u32, _| trace.get(event).map_or(0, |event| event.at.0);
+        let time = |event: u32, _logical_time| trace.get(event).map_or(0, |event| event.at.0);
         view_model::history_view(&self.checker, key, counterexample_only, self.reason(trace), &time)
     }
 
@@ -203,6 +204,8 @@ impl CheckedHistory {
 pub fn expects_linearizability(expectation: &Expectation) -> bool {
     matches!(&expectation.assertion, Assertion::Invariant(invariant, _) if invariant == LINEARIZABLE)
 }
+/// In the result, `measured` is a short summary of what was found, and `basis` tells a real result
+/// from one that is due to an empty history, an exhausted budget or a truncated run.
 
 /// The verdict on a linearizability expectation. `checked` is `None` until the check completes.
 #[must_use]

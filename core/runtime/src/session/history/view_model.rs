@@ -25,6 +25,7 @@ pub struct OperationHistoryView {
     pub reason: String,
     /// Operation count across all keys.
     pub operations: u32,
+    /// Number of keys in the whole history.
     pub keys: u32,
     /// Label and operation count of up to `MAX_LISTED_KEYS` partitions: the one with the violation,
     /// if any, then the others by descending count.
@@ -178,8 +179,9 @@ fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
     let mut states = Vec::new();
     for index in order {
         let operation = history.operations[*index as usize];
-        // The checker ignores the output of an operation that returned after the culprit. If the
-        // recorded output is illegal in this order, replay the operation without it.
+        // The linearization ends at the culprit's return. An operation that returned later was
+        // still pending then, so the checker ignored its output, which may be illegal in this
+        // order. In that case, replay the operation without its output.
         let without_output = Operation { output: Output::Unknown, ..operation };
         // `KvEntry` is the sequential model of one key; `apply` fails if the output is illegal.
         let next = model::apply(&KvEntry, history, &values, &operation);

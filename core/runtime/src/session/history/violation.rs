@@ -73,13 +73,13 @@ pub(super) fn describe_violation(
     // value.
     let before = violation.counterexample.iter().filter(|index| {
         let operation = &history.operations[**index as usize];
-        let found = match operation.output {
+        let implied_value = match operation.output {
             Output::Found(found) => Some(found),
             _ => written_value(index),
         };
         **index != violation.culprit
             && operation.return_time < culprit.call_time
-            && found != observed_value
+            && implied_value != observed_value
     });
     let last = before.max_by_key(|index| history.operations[**index as usize].return_time);
     let Some(last) = last else {
@@ -135,7 +135,8 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
     let after = last.map_or_else(String::new, |last| {
         format!(" after {} had completed at {}", describe(last), time_of(last))
     });
-    // Blame the latest batch that the sentence has not mentioned yet, or else the culprit.
+    // Pick the batch that the sentence says "must be atomic": the latest one not mentioned yet, or
+    // else the culprit. Atomicity is relevant only if the violation spans several keys.
     let is_batch = |index: &u32| operation(*index).is_batch() && violation.keys.len() > 1;
     let batch = others().rfind(|index| Some(*index) != last && is_batch(index));
     let batch = batch.or(Some(culprit).filter(is_batch));

@@ -14,27 +14,31 @@ use shardlab_sim::{Fault, PowerState, SimEventKind};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FailureSignature {
-    /// Whether the verdict was measured or arose otherwise, for example from an unknown metric.
+    /// Whether the verdict comes from a measurement or from an error, such as an unknown metric.
     basis: VerdictBasis,
-    /// Number of trace events that support the verdict, which a candidate must not lower. The cap
-    /// of two lets a long counterexample shrink to a pair of events.
+    /// Number of trace events that support the verdict, capped at two. A candidate must not lower
+    /// it, so a long counterexample may shrink to a pair of events but no further.
     evidence_count: usize,
-    /// Whether the expectation concerns client operations and some completed. Must stay true.
+    /// Whether the expectation concerns client operations and some completed. If so, a candidate
+    /// must complete some too, or it might fail merely for lack of traffic.
     has_operations: bool,
-    /// Whether the metric was zero. Zero throughput is a different failure from low throughput.
+    /// Whether the expectation's metric was zero; `None` without a metric value. Zero throughput is
+    /// a different failure from low throughput.
     is_zero: Option<bool>,
     /// Whether the expectation holds in the final state, in which case the violation was transient.
     holds_at_end: Option<bool>,
-    /// For an invariant that combines several others, the names of the violated ones.
+    /// For an invariant that combines several others, the names of the violated ones. A candidate
+    /// must violate at least one of them and no others.
     violated_conjuncts: Vec<&'static str>,
-    /// The worst outage of the run. Must not increase.
+    /// The worst outage of the run. A candidate's must be no worse, or removing a restart could
+    /// replace the failure with plain unavailability.
     outage: OutageSeverity,
     /// The status of every expectation, in source order.
     statuses: Vec<ExpectationStatus>,
     /// Whether the expectation holds once all faults are removed. The shrinker sets and checks this
     /// with an extra run, to reject candidates that fail only because the cluster became too small.
     pub(super) caused_by_faults: bool,
-    /// Diagnostic messages. A candidate must not add any.
+    /// The scenario's errors and warnings. A candidate must not add any.
     pub(super) diagnostics: Vec<String>,
 }
 
@@ -55,7 +59,7 @@ enum ExpectationStatus {
     Held,
     /// The run never exercised the expectation.
     Untested,
-    /// The run was cut short, or the checker exhausted its budget.
+    /// The run was cut short, or a checker gave up its search.
     Undecided,
     Failed,
 }
@@ -76,7 +80,7 @@ impl ExpectationStatus {
             Self::Held => other == Self::Held,
             Self::Untested => matches!(other, Self::Held | Self::Untested),
             Self::Undecided => other != Self::Failed,
-            // Other failures need not be preserved.
+            // Only the failure being shrunk must persist; other failed expectations may change.
             Self::Failed => true,
         }
     }
@@ -155,7 +159,7 @@ impl OutageSeverity {
     pub(super) fn worst_in_run(session: &mut Session) -> Self {
         let (mut worst, mut next_seq) = (Self::QuorumAvailable, 0);
         loop {
-            let ended = session.compute_without_checkpoints(1);
+            let ended = session.compute_without_checkpoints(/* max_events */ 1);
             let trace = session.timeline.trace();
             let new_events =
                 (next_seq..).map_while(|seq| trace.get(seq)).inspect(|_| next_seq += 1);

@@ -21,20 +21,21 @@ enum FaultKind {
     Power,
     Pause,
     Partition,
-    /// A link setting, by its position in the list that `effects` builds.
+    /// A link setting such as latency, by its index in the link `settings` array in `effects`.
     Link(usize),
-    /// A disk setting, by its position in the list that `effects` builds.
+    /// A disk setting, by its index in the disk `settings` array in `effects`.
     Disk(usize),
-    /// A processing cost, by its position in the list that `effects` builds.
+    /// A processing cost, by its index in the `costs` array in `effects`.
     NodeCost(usize),
     ClockSkew,
     ClockDrift,
-    /// State changed by the lab-specific command with this keyword.
+    /// State changed by a command that only one lab (simulated system) has, such as a Raft
+    /// membership change. Holds the command's keyword.
     Lab(&'static str),
     Membership,
 }
 
-/// A fault kind and the affected node or link; `None` means all.
+/// A fault kind and the affected node, link or (for `Lab`) cluster; `None` means all.
 type FaultTarget = (FaultKind, Option<String>);
 
 /// A target, and whether the statement `RECOVERS` or `BREAKS` it.
@@ -133,7 +134,7 @@ fn overlaps(recovery: &FaultTarget, faulted: &FaultTarget) -> bool {
     recovered_kind == fault_kind && faulted_name.is_none() || covers(recovery, faulted)
 }
 
-/// Whether two names can denote the same node, such as `n1` and `a.n1`.
+/// Whether two names can denote the same node, such as `n1` and the cluster-qualified `a.n1`.
 fn may_alias(one: &str, other: &str) -> bool {
     let is_short_form_of = |short: &str, full: &str| {
         full.strip_suffix(short).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
@@ -147,6 +148,7 @@ fn effects(
     command: &Command,
     clock_offsets: &mut BTreeMap<String, i64>,
 ) -> Vec<Effect> {
+    // The name of a group, rack or region expands to its nodes.
     let nodes = |names: &[String]| -> Vec<String> {
         let resolved = names.iter().flat_map(|name| scenario.resolve_nodes(name));
         resolved.map(String::from).collect()
@@ -191,7 +193,8 @@ fn effects(
                     change.apply(&mut base);
                 }
             }
-            // A change is a recovery if it restores the scenario's initial value or the default.
+            // A change is a recovery if it restores the scenario's initial value (`base`) or the
+            // default. A bandwidth of 0 means unlimited.
             let settings = [
                 change.latency.map(|it| it == base.latency || it == default.latency),
                 change.bandwidth.map(|it| it == base.bandwidth || it == 0),
@@ -227,7 +230,8 @@ fn effects(
             ];
             let mut all =
                 setting_effects(FaultKind::Disk, &targets_or_all(nodes(names)), &settings);
-            // A failed write halts the process until it is restarted.
+            // A reduced capacity or a raised failure rate can make a write fail, which halts the
+            // process until it is restarted.
             let [.., restores_capacity, restores_failure_rate] = settings;
             if restores_capacity == Some(false) || restores_failure_rate == Some(false) {
                 let stopped = targets_or_all(nodes(names)).into_iter();
@@ -236,6 +240,7 @@ fn effects(
             all
         }
         Command::Node(names, change) => {
+            // The defaults: processing is free, the NIC is unlimited, and the speed is normal.
             let mut base = NodeCostChange {
                 per_message: Some(Duration::ZERO),
                 per_entry: Some(Duration::ZERO),
@@ -261,6 +266,7 @@ fn effects(
             setting_effects(FaultKind::NodeCost, &targets_or_all(nodes(names)), &costs)
         }
         Command::Skew { nodes: names, offset_micros: skew } => {
+            // Skews add up, so a skew is a recovery if it brings the node's total back to zero.
             let skew_effects = nodes(names).into_iter().map(|name| {
                 let offset = clock_offsets.entry(name.clone()).or_default();
                 *offset = offset.saturating_add(*skew);
@@ -280,6 +286,8 @@ fn effects(
             let is_target =
                 |spec: &&ClusterSpec| cluster.as_ref().is_none_or(|name| *name == spec.name);
             let clusters = scenario.clusters.iter().filter(is_target);
+            // Per cluster: true if the command restores the initial state, false if it departs from
+            // it. Clusters for which it does neither are omitted.
             let restored: Vec<bool> = clusters
                 .filter_map(|spec| {
                     spec.lab_spec.restores_initial_state(
@@ -301,6 +309,7 @@ fn effects(
         Command::Join { nodes: names, .. } | Command::AddLearner(names) => {
             node_effects(FaultKind::Membership, names, RECOVERS)
         }
+        // No statement undoes these commands, so there is nothing to pair.
         Command::Tear(_)
         | Command::Intercept { .. }
         | Command::Mutate { .. }

@@ -31,7 +31,7 @@ impl Decimal {
         (first, weight)
     }
 
-    /// At least 16 significant digits and the scale of either operand, as in PostgreSQL.
+    /// At least 16 significant digits and no less scale than either operand, as in PostgreSQL.
     fn quotient_scale(&self, other: &Self) -> usize {
         let ((dividend_group, weight), (divisor_group, divisor_weight)) =
             (self.leading_group(), other.leading_group());

@@ -112,7 +112,7 @@ impl Decimal {
         }
     }
 
-    /// PostgreSQL's storage size: a header plus two bytes per four digits.
+    /// Approximates PostgreSQL's storage size: a 3-byte header plus two bytes per four digits.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         let count = match self {
@@ -152,7 +152,8 @@ impl Decimal {
         }
     }
 
-    /// Both mantissas at the larger scale, if they fit in 128 bits.
+    /// Both mantissas at the larger scale, and that scale. `None` unless both values are `Short`
+    /// and the rescaled mantissas fit in 128 bits.
     fn mantissas_at_common_scale(&self, other: &Self) -> Option<(i128, i128, usize)> {
         let (
             Self::Short { mantissa: left, scale },

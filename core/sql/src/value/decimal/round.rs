@@ -35,7 +35,8 @@ impl Decimal {
                 scale,
             );
         }
-        // Dropping more digits than exist always leaves less than half, so cap the divisor.
+        // With one digit more than the mantissa has, the quotient is already 0 and the remainder is
+        // below half the divisor. A larger divisor would round the same way, so cap it there.
         let length = digits::digit_count(&self.digits()) as i64;
         let divisor = digits::mul_pow10(&[1], dropped_digits.min(length + 1) as usize);
         let (mut quotient, remainder) = digits::div_rem(&self.digits(), &divisor);

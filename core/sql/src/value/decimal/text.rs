@@ -1,4 +1,7 @@
 //! Conversions between decimals, strings and doubles.
+//!
+//! A decimal is an integer mantissa divided by `10^scale`. `Decimal::Short` has a 64-bit mantissa.
+//! The `digits` module and method represent its magnitude as a big integer with base-10^9 limbs.
 
 use super::{Decimal, digits, overflow_error};
 use crate::error::SqlResult;
@@ -67,7 +70,8 @@ impl Decimal {
     /// The nearest double, possibly infinite.
     #[must_use]
     pub fn to_f64(&self) -> f64 {
-        // Up to 2^53 and 10^22 both operands are exact, so the quotient is correctly rounded.
+        // A double holds a mantissa below 2^53 and a power of ten up to 10^22 exactly, so their
+        // quotient is correctly rounded.
         if let Self::Short { mantissa, scale: scale @ ..=22 } = self
             && mantissa.unsigned_abs() < 1 << 53
         {

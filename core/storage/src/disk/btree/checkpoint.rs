@@ -27,8 +27,8 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// `superblock.journal_file` is `None` only under a deliberately planted bug; the in-place writes
-    /// then precede the superblock.
+    /// `superblock.journal_file` is `None` only under a deliberately planted bug; the in-place
+    /// writes then precede the superblock.
     #[must_use]
     pub fn new(pages: &[FileChange], superblock: Superblock) -> Self {
         let mut steps = VecDeque::new();

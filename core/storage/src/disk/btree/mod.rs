@@ -6,6 +6,9 @@
 //!
 //! **Invariant:** a page is overwritten only after its changes are in the WAL and a copy is in the
 //! journal, a file of full page images that protects against torn writes.
+//!
+//! `bugs` switches on deliberate defects, which the simulator's checkers must detect. The tree does
+//! no I/O: it appends reads and file changes to `out`, and the changes of one call form a *batch*.
 
 pub mod checkpoint;
 pub mod page;
@@ -42,6 +45,7 @@ struct BatchInfo {
     /// Highest WAL sequence number in the batch.
     wal_seq: Option<u32>,
     has_checkpoint_step: bool,
+    /// The superblock that the batch writes, if any.
     superblock: Option<Superblock>,
 }
 
@@ -90,7 +94,8 @@ impl Btree {
         let mut pool =
             BufferPool::new((config.cache_bytes / u64::from(config.page_bytes.max(1))) as usize);
         if newest.is_none() {
-            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page_bytes)), DIRTY);
+            let (root_id, full_range) = (0, (0, Key::MAX));
+            pool.put(Rc::new(Page::leaf(root_id, full_range, config.page_bytes)), DIRTY);
         }
         let mut bytes_read = Superblock::BYTES;
         // Redo in-place writes that may not have completed.
@@ -136,7 +141,7 @@ impl Btree {
         };
         for entry in entries {
             bytes_read += entry.bytes();
-            while let Err(id) = tree.find_leaf(entry.key, &mut 0) {
+            while let Err(id) = tree.find_leaf(entry.key, /* pages_accessed */ &mut 0) {
                 let block = files.block(page_addr(id));
                 bytes_read += u64::from(config.page_bytes);
                 tree.load_page(id, block);
@@ -209,7 +214,7 @@ impl Btree {
         // After an append to the rightmost leaf, a split moves only the last entry, so that
         // sequential inserts leave full pages.
         let mut is_rightmost_append = false;
-        // An entry without a value is a delete.
+        // Only the length of a value is simulated. An entry without one is a delete.
         match (entries.binary_search_by_key(&entry.key, |existing| existing.key), entry.value_len) {
             (Ok(index), Some(_)) => entries[index] = entry,
             (Ok(index), None) => drop(entries.remove(index)),
@@ -315,7 +320,8 @@ impl Btree {
     }
 
     /// Whether pages that cannot be evicted, being dirty or part of the running checkpoint, fill
-    /// the pool. Without a running checkpoint, no stall would ever end, so the pool is never full.
+    /// the pool. False if no checkpoint is running: only the end of one frees pages, so a stalled
+    /// write would have nothing to wait for.
     fn is_full(&self) -> bool {
         self.checkpoint.is_some()
             && self.pool.dirty_pages + self.pool.checkpoint_pages >= self.pool.capacity()

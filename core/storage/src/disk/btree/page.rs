@@ -27,7 +27,7 @@ pub struct Page {
     pub low: Key,
     /// Inclusive upper fence key.
     pub high: Key,
-    /// On-disk size in bytes.
+    /// Page capacity in bytes, which the page occupies on disk however full it is.
     pub size: u32,
     pub kind: PageKind,
 }
@@ -42,7 +42,7 @@ pub struct Superblock {
     pub next_page: PageId,
     /// Recovery replays the WAL from this segment.
     pub first_wal_segment: u32,
-    /// Highest sequence number covered by the checkpoint.
+    /// Sequence number of the last write that the checkpoint includes.
     pub last_seq: u32,
     /// The doublewrite file, which holds copies of this checkpoint's pages.
     pub journal_file: Option<u32>,

@@ -7,6 +7,8 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+const MIN_CAPACITY_PAGES: usize = 8;
+
 #[derive(Clone, Debug)]
 struct Frame {
     page: Rc<Page>,
@@ -34,7 +36,7 @@ impl BufferPool {
         Self {
             frames: BTreeMap::new(),
             clock_hand: 0,
-            capacity: capacity.max(8),
+            capacity: capacity.max(MIN_CAPACITY_PAGES),
             dirty_pages: 0,
             checkpoint_pages: 0,
         }

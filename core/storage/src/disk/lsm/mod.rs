@@ -51,7 +51,7 @@ impl Memtable {
 struct BatchInfo {
     /// Highest WAL sequence number in the batch.
     wal_seq: Option<u32>,
-    /// Whether each job has a write in the batch.
+    /// Whether each job, indexed by `FLUSH` and `COMPACTION`, has a write in the batch.
     has_job_write: [bool; 2],
     /// Index of the job whose new manifest is in the batch.
     manifest_job: Option<usize>,
@@ -83,6 +83,7 @@ pub struct Lsm {
     batch: BatchInfo,
     /// Writes blocked by a write stall, with their operation IDs.
     stalled: VecDeque<(u32, StorageOp)>,
+    /// Removals of obsolete files, to be issued with the next batch.
     pending_deletes: Vec<FileChange>,
 }
 
@@ -172,6 +173,7 @@ impl Lsm {
     }
 
     fn write(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
+        // Only a value's length is modelled. `None` makes the entry a tombstone.
         let value_len =
             if let StorageOp::Put { value_len, .. } = op { Some(value_len) } else { None };
         let entry = self.wal.append(op.key(), value_len);
@@ -279,7 +281,7 @@ impl Lsm {
         if let Some(levels) = self.next_levels.take() {
             self.levels = levels;
         }
-        // Only a flush sets `first_wal_segment`, and only a compaction has a `plan`.
+        // Only a flush sets `first_wal_segment`, the oldest segment that is still needed after it.
         if let Some(file) = job.first_wal_segment {
             self.frozen = None;
             self.wal.truncate_before(file, &mut self.pending_deletes);

@@ -112,8 +112,8 @@ impl Lsm {
         Ok(None)
     }
 
-    /// Collects up to `count` entries in `task.found`. A round merges one block per run, and keeps
-    /// keys only up to where the first of these blocks ends, since that run's next block may hold
+    /// Collects up to `count` entries in `task.scan_results`. A round merges one block per run, and
+    /// keeps keys only up to the lowest end of these blocks, since that run's next block may hold
     /// newer versions of later keys. `Err` is an uncached block that must be read first.
     fn scan(
         &mut self,
@@ -138,7 +138,7 @@ impl Lsm {
                 let index = run.partition_point(|table| table.last_key < from);
                 let Some(table) = run.get(index) else { continue };
                 let addr = table.block(from);
-                // `table.index` holds the first key of each block.
+                // The first key of the run's next block, which may be in the next table.
                 let next = table.block_first_keys.get(addr.block as usize + 1);
                 let next = next.copied().or_else(|| run.get(index + 1).map(|next| next.first_key));
                 complete_through =

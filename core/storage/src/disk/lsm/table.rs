@@ -6,8 +6,9 @@ use super::bloom::BloomFilter;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// Modelled sizes in footers and manifests: the fixed header, and each key, address or length.
+/// Simulated size of the fixed part of a footer or manifest. Nothing is actually serialized.
 const HEADER_BYTES: u64 = 32;
+/// Simulated size of each key, block address or length in a footer or manifest.
 const FIELD_BYTES: u64 = 8;
 
 /// SSTable metadata, stored in the footer.
@@ -28,7 +29,7 @@ pub struct SsTable {
 #[derive(Clone, Debug)]
 pub struct BuiltTable {
     pub table: Rc<SsTable>,
-    /// Data blocks followed by the footer.
+    /// The writes that create the table's file: its data blocks, then the footer.
     pub changes: Vec<FileChange>,
 }
 
@@ -109,13 +110,14 @@ pub struct Manifest {
     pub first_wal_segment: u32,
     /// Upper bound on the sequence numbers in the tables.
     pub max_seq: u32,
-    /// Footer addresses by level and run, newest run first.
+    /// Each table's footer address, indexed by level, sorted run (newest first) and table.
     pub levels: Vec<Vec<Vec<BlockAddr>>>,
 }
 
 impl Manifest {
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        // A run is stored as its length followed by one address per table.
         let run_bytes = |run: &Vec<BlockAddr>| (1 + run.len() as u64) * FIELD_BYTES;
         HEADER_BYTES + self.levels.iter().flatten().map(run_bytes).sum::<u64>()
     }

@@ -50,6 +50,7 @@ impl AllowedValues {
     }
 }
 
+/// `outcome` decides the fate of each in-flight file change, given its index in issue order.
 fn crash_image(driver: &Driver, outcome: impl Fn(usize) -> WriteOutcome) -> Files {
     let mut files = driver.durable.clone();
     for (index, change) in driver.in_flight_writes.iter().flatten().enumerate() {
@@ -62,7 +63,8 @@ fn crash_image(driver: &Driver, outcome: impl Fn(usize) -> WriteOutcome) -> File
     files
 }
 
-/// Recovers from `files` and validates every key.
+/// Recovers from `files` and validates every key. The returned driver treats the recovered entries
+/// as acknowledged.
 fn recover_and_check(
     config: EngineConfig,
     bugs: StorageBugs,
@@ -90,7 +92,8 @@ fn recover_and_check(
     Ok(driver)
 }
 
-/// Crashes after every step of a random workload. Returns the crash count and the first violation.
+/// After every step of a random workload, recovers from several possible crash images. Returns the
+/// number of images checked and the first violation.
 fn run_crash_test(
     config: EngineConfig,
     bugs: StorageBugs,
@@ -128,7 +131,8 @@ fn run_crash_test(
                 if index == target { WriteOutcome::Applied } else { WriteOutcome::Lost }
             }));
         }
-        // One more image with a random outcome per write, drawn from two bits each.
+        // One more image with a random outcome per write. Each takes two of the random `bits`,
+        // which are reused after 31 writes.
         images.push(crash_image(&driver, |index| {
             [WriteOutcome::Applied, WriteOutcome::Torn, WriteOutcome::Lost]
                 [(bits >> (index % 31 * 2) & 3) as usize % 3]
@@ -204,7 +208,8 @@ fn terminates_on_corrupt_disk() {
                     older = driver.durable.clone();
                 }
             }
-            // Mix in stale and torn blocks.
+            // Among each file's first 60 blocks, revert about a quarter to their state at step 500
+            // and tear another quarter.
             let mut files = driver.durable.clone();
             for file in files.file_ids() {
                 for block in 0..60 {
@@ -234,6 +239,7 @@ fn terminates_on_corrupt_disk() {
 
 #[test]
 fn detects_planted_durability_bugs() {
+    // LSM trees with levelled and with tiered compaction, and a B-tree.
     let [levelled, tiered, btree] = configs().map(|(_, config)| config);
     // Each `early_` bug acts before the data that it depends on is durable. `no_journal` overwrites
     // B-tree pages without a journal copy.

@@ -27,6 +27,8 @@ pub(crate) fn configs() -> [(&'static str, EngineConfig); 3] {
     ]
 }
 
+/// Disables every planted bug, the deliberate defects that tests use to show that they catch
+/// errors.
 const NO_BUGS: StorageBugs = StorageBugs {
     early_ack: false,
     filter_omits_tombstones: false,

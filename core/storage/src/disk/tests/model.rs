@@ -90,8 +90,12 @@ fn detects_planted_read_bugs() {
         .into_iter()
         .flat_map(|config| [(config, filter_omits_tombstones), (config, early_drop)])
     {
-        let found = (0..6).any(|seed| run_workload(config, bugs, seed, 300).0.is_some());
-        assert!(found, "{config:?} with {bugs:?}");
+        let key_count = 300;
+        let is_detected = (0..6).any(|seed| {
+            let (mismatch, _events) = run_workload(config, bugs, seed, key_count);
+            mismatch.is_some()
+        });
+        assert!(is_detected, "{config:?} with {bugs:?}");
     }
 }
 

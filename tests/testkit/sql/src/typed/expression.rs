@@ -51,7 +51,7 @@ impl StatementGenerator {
             }
         };
         let value =
-            if self.percent_chance(10) { "NULL".into() } else { self.expand(values, ty, &[], 0) };
+            if self.percent_chance(10) { "NULL".into() } else { self.expand(values, ty, /* scope */ &[], /* depth */ 0) };
         // NULL and quoted literals need a cast to have a type.
         if value.starts_with(['N', '\'']) { format!("{value}::{type_name}") } else { value }
     }
@@ -99,7 +99,7 @@ impl StatementGenerator {
             0..10 => self.column(ty, scope),
             10..12 => self.literal(ty),
             12..14 => self.expand(GENERIC_TEMPLATES, ty, scope, depth - 1),
-            14 => format!("({} ORDER BY 1 LIMIT 1)", self.select(&[ty], scope, 0)),
+            14 => format!("({} ORDER BY 1 LIMIT 1)", self.select(&[ty], scope, /* depth */ 0)),
             _ => self.expand(ty.templates(), ty, scope, depth - 1),
         }
     }
@@ -113,6 +113,7 @@ impl StatementGenerator {
             scope.iter().filter_map(|(name, _)| name.strip_suffix('k')).collect();
         // Arms 9 to 12 generate subqueries, so depth 0 excludes them.
         match self.rng.below(if depth == 0 { 9 } else { 13 }) {
+            // Repeat a partial index's predicate, so that the query can use that index.
             0 if !qualifiers.is_empty() => {
                 self.choose(&PARTIAL_INDEX_PREDICATES).replace('@', self.choose(&qualifiers))
             }
@@ -120,7 +121,7 @@ impl StatementGenerator {
             1 | 2 if !qualifiers.is_empty() => {
                 let templates = "@a = $l AND @b $o $l; @b IN ($l, $l) AND @a $o $l; @a IN ($l, $l) AND @b = $l AND @s $o 'a'; \
                     @a IS NULL AND @b BETWEEN $l AND $l; (@a = $l OR @a = $l) AND (@b = $l OR @b IS NULL)";
-                self.expand(templates, ExprType::Integer, scope, 0)
+                self.expand(templates, ExprType::Integer, scope, /* depth */ 0)
                     .replace('@', self.choose(&qualifiers))
             }
             9 => format!(
@@ -130,7 +131,7 @@ impl StatementGenerator {
             ),
             10 => format!("{negation}EXISTS ({})", self.select(&[ty], scope, depth - 1)),
             11 | 12 => {
-                let (source, source_columns) = self.table_source(&[], depth - 1);
+                let (source, source_columns) = self.table_source(/* lateral_scope */ &[], depth - 1);
                 format!(
                     "{negation}EXISTS (SELECT 1 FROM {source} WHERE {})",
                     self.join_condition(scope, &source_columns)

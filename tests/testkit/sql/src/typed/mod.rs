@@ -70,7 +70,7 @@ fn columns(alias: &str) -> Vec<(String, ExprType)> {
 impl StatementGenerator {
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self { rng: Rng::derive(seed, 8), alias_count: 0 }
+        Self { rng: Rng::derive(seed, /* stream */ 8), alias_count: 0 }
     }
 
     pub fn choose<T: Clone>(&mut self, list: &[T]) -> T {
@@ -82,7 +82,8 @@ impl StatementGenerator {
     }
 
     fn random_type(&mut self) -> ExprType {
-        self.choose(&COLUMNS).1
+        let (_, ty) = self.choose(&COLUMNS);
+        ty
     }
 
     fn fresh_alias(&mut self) -> String {
@@ -104,7 +105,8 @@ impl StatementGenerator {
             format!("CREATE INDEX {name}_p ON {name} ({key}) WHERE {predicate}"),
             format!("CREATE INDEX {name}_i ON {name} ({})", self.choose(&["a, b", "b", "d"])),
         ];
-        statements.extend((0..self.choose(&[1, 8, 20, 24])).map(|_| self.insert(name)));
+        let insert_count = self.choose(&[1, 8, 20, 24]);
+        statements.extend((0..insert_count).map(|_| self.insert(name)));
         statements
     }
 
@@ -118,7 +120,7 @@ impl StatementGenerator {
         let table = self.choose(&TABLES);
         let scope = columns(table);
         let (column, ty) = self.choose(&COLUMNS[1..]);
-        let (value, filter) = (self.literal(ty), self.condition(&scope, 1));
+        let (value, filter) = (self.literal(ty), self.condition(&scope, /* depth */ 1));
         let sql = match self.rng.below(8) {
             0 => format!("DELETE FROM {table} WHERE k % 4 = 0 AND {filter}"),
             1..4 => format!("UPDATE {table} SET {column} = {value} WHERE k % 3 = 0 AND {filter}"),

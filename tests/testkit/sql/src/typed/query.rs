@@ -79,7 +79,7 @@ impl StatementGenerator {
             _ => format!("{} = {}", self.column(ty, left), self.column(ty, right)),
         };
         if self.percent_chance(25) {
-            format!("{equality} AND {}", self.condition(&[left, right].concat(), 0))
+            format!("{equality} AND {}", self.condition(&[left, right].concat(), /* depth */ 0))
         } else {
             equality
         }
@@ -97,11 +97,11 @@ impl StatementGenerator {
             }
             _ => "min($x); max($x)",
         };
-        self.expand(templates, ty, scope, 0)
+        self.expand(templates, ty, scope, /* depth */ 0)
     }
 
     pub(super) fn select(&mut self, types: &[ExprType], outer: &Scope, depth: u32) -> String {
-        let (mut clauses, mut local_scope) = self.table_source(&[], depth);
+        let (mut clauses, mut local_scope) = self.table_source(/* lateral_scope */ &[], depth);
         for _ in 0..self.rng.below(u64::from(depth) + 1) {
             let operator =
                 self.choose(&["INNER", "INNER", "INNER", "LEFT", "LEFT", "RIGHT", "FULL"]);
@@ -132,7 +132,7 @@ impl StatementGenerator {
                 let call = self.aggregate(*ty, &local_scope, /* is_window */ true);
                 format!(
                     "{call} OVER ({})",
-                    self.expand(WINDOWS, ExprType::Integer, &local_scope, 0)
+                    self.expand(WINDOWS, ExprType::Integer, &local_scope, /* depth */ 0)
                 )
             }
             false => self.expression(*ty, &full_scope, depth),

@@ -48,6 +48,8 @@ pub fn MessagePanel(
                 action("Delay", "slow", format!("delay {target} by 10ms")),
                 action("Duplicate", "plus", format!("duplicate {target}")),
             ];
+            // Offer to forge only the fields that this message has. 99 is an arbitrary high Raft
+            // term.
             let can_mutate = |mutation| player.read(|session| session.can_mutate(seq, &mutation));
             if can_mutate(MessageMutation::Term(99)) {
                 actions.push(action(
@@ -73,6 +75,7 @@ pub fn MessagePanel(
             })
         })
     });
+    // Buttons that crash the sender just before or after sending, or the receiver around delivery.
     let crash_controls = move || {
         let (from, to, sent_at, arrives_at) = endpoints.get()?;
         Some(

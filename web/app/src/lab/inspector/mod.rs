@@ -1,4 +1,6 @@
 //! The inspector: state, available actions and causes of the selected items.
+//!
+//! `seq` is the sequence number of a trace event. A lab is one kind of simulated system.
 
 pub mod link;
 pub mod message;
@@ -75,7 +77,9 @@ fn EventPanel(player: Player, seq: u32) -> impl IntoView {
     move || event_panel(player, seq, event.get())
 }
 
-/// An `Explained` event holds a multi-line query plan, which is shown preformatted.
+/// An `Explained` event holds a multi-line query plan, which is shown preformatted. `crash_buttons`
+/// offers to crash a node just before or after a time in microseconds, which its last argument
+/// names.
 fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoView {
     // Empty unless the event is the response to a stale read.
     let stale_read_events = player.read(|session| session.explain_event(seq));

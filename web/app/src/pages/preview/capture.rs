@@ -35,7 +35,7 @@ impl Capture {
             provide_context(labs);
             let player = Player::open(labs, scenario);
             player.mutate(|session| {
-                // Unlike the player's own session, this one never yields or halts on slow events.
+                // Replace the player's session with one that never yields or halts on slow events.
                 *session = Session::open(labs.engines, scenario);
                 while !session.compute(EVENTS_PER_STEP) {}
                 session.seek(if is_card { card_time(labs, session) } else { Time::ZERO });
@@ -78,17 +78,19 @@ fn card_time(labs: &Labs, session: &Session) -> Time {
 
 fn card_verdict(session: &Session) -> Option<CardVerdict> {
     let all_verdicts = session.verdicts();
+    // `measured` is the observed value as text, such as `18.9 %`.
     let mut measured = all_verdicts.iter().filter(|verdict| !verdict.measured.is_empty());
     // An expected violation is the point of its scenario, so it takes precedence.
     let expected_violation =
         measured.clone().find(|verdict| verdict.outcome() == Outcome::ExpectedViolation);
     let verdict = expected_violation.or_else(|| measured.next())?;
     let (class, sign, _) = verdicts::outcome_style(verdict.outcome());
+    let hit_resource_limit = session.truncation().is_some();
     Some(CardVerdict {
         class: class.to_owned(),
         sign: sign.to_owned(),
         measured: verdict.measured.clone(),
         expectation: verdict.text.clone(),
-        summary: verdicts::summary(&all_verdicts, session.truncation().is_some()),
+        summary: verdicts::summary(&all_verdicts, hit_resource_limit),
     })
 }

@@ -2,6 +2,10 @@
 //!
 //! A history comes from the simulation or is *imported* from a file. An imported one is drawn in
 //! event order, without a time axis or faults. Lengths are in pixels.
+//!
+//! Each operation is a *bar* from its call to its return. If the history is not linearizable, the
+//! *counterexample* is a minimal set of operations that shows it, and the *culprit* is the one that
+//! cannot be linearized. The `spacetime-*` CSS classes are shared with the space-time diagram.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -35,7 +39,7 @@ pub(super) fn history_diagram(
     let layout = Memo::new(move |_| {
         let bars = bars.read();
         let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
-        // A short counterexample fits on screen; a long history scrolls.
+        // A short history may shrink to fit a narrow screen; a longer one scrolls instead.
         let min_width = if bars.len() <= MAX_UNSCROLLED_BARS { 200.0 } else { 420.0 };
         let (container_width, _) = size.get();
         let width =

@@ -1,4 +1,5 @@
-//! The state of an uploaded or pasted history of client operations, which a web worker checks.
+//! The state of an uploaded or pasted history of client operations.
+//! A web worker checks the history for consistency violations.
 
 use js_sys::Uint8Array;
 use leptos::prelude::*;
@@ -14,7 +15,8 @@ const MAX_FILE_BYTES: f64 = 64_000_000.0;
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Import {
-    /// Empty while the run's own history is shown.
+    /// The display name of the import. Empty if nothing is imported, in which case the panel shows
+    /// the history of the running simulation.
     pub(super) name: RwSignal<String>,
     pub(super) report: RwSignal<Option<HistoryReport>>,
     /// Operations checked and operations in total.
@@ -77,12 +79,13 @@ impl Import {
         self.check(text.as_bytes().into());
     }
 
-    /// Requests another part of the history, if one is open.
+    /// Asks the worker, if any, to report on another key or on only the counterexample.
     pub(super) fn select(self, selection: Selection) {
         self.worker.send(&Request::HistorySelection(selection));
     }
 
     fn check(self, bytes: Uint8Array) {
+        // Without a `format`, the worker detects it from the contents.
         let job = HistoryJob { format: None, bytes: Bytes(bytes) };
         self.worker.start(job, move |response| match response {
             HistoryResponse::Invalid(error) => self.reject(error),

@@ -3,6 +3,9 @@
 //!
 //! The `Player` owns the simulated run and its playback. The diagram draws each operation as a bar
 //! from its call to its return.
+//!
+//! In a `HistoryReport`, `key` names the displayed key, or several if atomic batches connect them,
+//! and `key_operations` counts their operations. `keys` and `operations` count the whole history.
 
 mod diagram;
 mod import;
@@ -41,6 +44,7 @@ struct HistoryState {
 
 impl HistoryState {
     fn is_imported(self) -> bool {
+        // An import is open while a file or pasted text is loaded, whatever the state of the form.
         self.import.is_open()
     }
 
@@ -136,7 +140,8 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                         <Button label="Cancel" class="small" data_role="history-cancel" on_press=move |()| state.close_import() />
                     </Show>
                     <span class="muted" data-role="history-elapsed">{move || {
-                        let elapsed = unit::time(state.import.elapsed_ms.get()? * 1000.0);
+                        let elapsed_micros = state.import.elapsed_ms.get()? * 1000.0;
+                        let elapsed = unit::time(elapsed_micros);
                         Some(format!("parsed and checked in {elapsed}"))
                     }}</span>
                     <Show when=move || !state.import.is_checking()>
@@ -256,6 +261,7 @@ fn operation_details(
 ) -> impl IntoView + use<> {
     let is_imported = state.is_imported();
     // `call_id` and `return_id` are line numbers if imported, and trace sequence numbers otherwise.
+    // `from` is the call time, and `state` the model's state after the operation.
     let format_time_or_line = |time: u64, line: u32| {
         if is_imported { format!("line {line}") } else { unit::time(time as f64) }
     };

@@ -17,7 +17,7 @@ pub struct CompletionItem {
 pub fn CompletionList(
     /// The items and the selected index.
     completions: RwSignal<(Vec<CompletionItem>, usize)>,
-    /// Line and column to anchor the popup to.
+    /// Line and column to anchor the popup to; `None` hides it.
     anchor: Memo<Option<(usize, usize)>>,
     on_accept: Callback<CompletionItem>,
 ) -> impl IntoView {

@@ -40,7 +40,8 @@ struct Line {
     diagnostic: Option<(String, bool)>,
 }
 
-/// Splits text into styled segments, ignoring span edges that are not valid offsets.
+/// Splits each line into styled segments at the starts and ends ("edges") of spans and diagnostics,
+/// ignoring edges that are not valid offsets. `spans` must be in text order.
 fn highlight_lines(
     text: &str,
     spans: &[HighlightSpan],
@@ -72,6 +73,7 @@ fn highlight_lines(
         let segments = pairs.filter(|(start, end)| start < end).map(|(start, end)| {
             let highlight = line_spans.iter().find(|it| it.start <= start && start < it.end);
             let mut class = highlight.map_or("", |it| it.class).to_owned();
+            // An empty diagnostic range is treated as one byte long.
             if line_diagnostics
                 .iter()
                 .any(|it| it.start <= start && end <= it.end.max(it.start + 1))

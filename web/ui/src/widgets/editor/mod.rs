@@ -135,7 +135,7 @@ pub fn Editor(
             }
             "y" if ctrl_or_meta => {
                 event.prevent_default();
-                on_undo.run(false);
+                on_undo.run(/* is_undo */ false);
             }
             " " if ctrl_or_meta => {
                 event.prevent_default();

@@ -1,6 +1,8 @@
 //! A leaderless (Dynamo-style) cluster, workload and basic fault schedule derived from a seed.
 //!
-//! Probabilities are in parts per million.
+//! This is swarm testing: each seed enables its own random subset of features. `bugs` are planted
+//! bugs for the checker to find. Probabilities, as passed to `bernoulli`, are in parts per million.
+//!
 //! Odd seeds add "extra" faults: the disk, clock, client and message faults of `super::faults`.
 
 use std::rc::Rc;
@@ -28,6 +30,7 @@ pub(super) const CLIENTS: u32 = 3;
 /// Counts that show whether a run exercised each mechanism.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Coverage {
+    /// Reads that were required to observe the last write.
     pub(super) checked_reads: u64,
     /// Copies of acknowledged writes that were lost.
     pub(super) lost_copies: u64,
@@ -58,6 +61,7 @@ pub(super) struct SwarmRun {
     pub(super) spec: Spec,
     pub(super) regions: u32,
     pub(super) has_extra_faults: bool,
+    /// Whether a disk may still be wiped in this run.
     pub(super) may_lose_disk: bool,
     /// A counter that makes every written value unique.
     pub(super) last_value_stamp: u32,
@@ -65,7 +69,7 @@ pub(super) struct SwarmRun {
 
 impl SwarmRun {
     fn new(seed: u64, bugs: &[Bug]) -> Self {
-        let mut rng = Rng::derive(seed, 17);
+        let mut rng = Rng::derive(seed, /* stream */ 17);
         let has_extra_faults = seed % 2 == 1;
         // Every fourth seed spans several regions, alternately two and three.
         let regions = if seed % 4 == 3 { 2 + (seed / 4 % 2) as u32 } else { 1 };
@@ -100,7 +104,8 @@ impl SwarmRun {
         let mut world = World::new(seed, links);
         let config = Rc::new(spec.node_config(layout.clone(), bugs));
         for node in 0..nodes {
-            world.add_node(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
+            let rng_stream = u64::from(node);
+            world.add_node(rng_stream, Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
@@ -185,6 +190,7 @@ impl SwarmRun {
             2..=5 if self.regions > 1 => Some(ConsistencyLevel::LocalQuorum),
             0 => Some(ConsistencyLevel::One),
             1 => Some(ConsistencyLevel::All),
+            // Use the cluster's configured quorum sizes.
             _ => None,
         };
         let request = match self.rng.below(8) {

@@ -75,7 +75,7 @@ impl SwarmRun {
         let healthy = DiskProfile::default();
         match kind {
             ExtraFault::TornWrite => {
-                // Tear or partially apply the pending disk writes.
+                // Makes the crash below lose, complete or tear each disk write that is in flight.
                 self.with_world(|world, out| world.enable_torn_writes(node, out));
                 self.submit_random_op();
                 let delay_micros = self.rng.below(4_000);
@@ -132,13 +132,14 @@ impl SwarmRun {
                 self.reset_links();
             }
             ExtraFault::ClockSkew | ExtraFault::ClockDrift => {
-                // Last write wins orders writes by client clocks, so skewing those would lose
-                // writes by design. In that mode, only storage nodes are affected.
+                // In last-write-wins (`lww`) mode, client clocks order the writes, so skewing them
+                // would lose writes by design. Only storage nodes are affected then.
                 let target = match self.spec.lww {
                     true => node,
                     false => NodeId(self.rng.below(u64::from(self.nodes + CLIENTS)) as u32),
                 };
-                // A skew within ±5 s, or a drift within ±5%.
+                // One draw serves both faults: a skew within ±5 s or, divided by 100, ±50,000 ppm
+                // of drift.
                 let offset_micros = self.rng.below(10_000_000) as i64 - 5_000_000;
                 match kind {
                     ExtraFault::ClockSkew => {
@@ -173,7 +174,7 @@ impl SwarmRun {
                 self.with_world(|world, out| world.start(client, out));
             }
             ExtraFault::LongPause => {
-                // A pause longer than the tombstone grace period.
+                // Pause for 7 × 350 ms, which exceeds the 2 s after which tombstones may be purged.
                 self.with_world(|world, out| world.pause(node, out));
                 (0..7).for_each(|_| self.submit_op_and_run_ms(350));
                 self.with_world(|world, out| world.resume(node, out));

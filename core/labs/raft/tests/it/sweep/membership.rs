@@ -68,7 +68,7 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
     let mut last_snapshot_install = BTreeMap::new();
     // Avoid formatting messages and disk writes, which make up most of the trace.
     let mut seqs = Vec::new();
-    // `explain` is called only for its access to the raw trace.
+    // `explain` lends the raw trace to a closure. Its result is not needed, so that is left empty.
     drop(session.explain(|view| {
         let events = view.trace.since(0);
         let events =

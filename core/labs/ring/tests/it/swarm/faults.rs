@@ -69,6 +69,7 @@ const STRATEGIES: [&str; 16] = [
     "rendezvous",
 ];
 
+/// No fault lasts beyond this time: statements scheduled later are moved up to it.
 const HEAL_AT_MS: u64 = 20_000;
 
 #[derive(Debug, Clone)]
@@ -87,7 +88,7 @@ pub(crate) struct RingFaultSchedule {
 impl RingFaultSchedule {
     #[must_use]
     pub(crate) fn from_seed(seed: u64) -> Self {
-        let mut rng = Rng::derive(seed, 0x0077_6561);
+        let mut rng = Rng::derive(seed, /* stream */ 0x0077_6561);
         let disk_loss_mode = match rng.below(10) {
             0..6 => DiskLossMode::NoDiskLoss,
             6..9 => DiskLossMode::BoundedDiskLoss,
@@ -369,6 +370,7 @@ impl RingFaultSchedule {
             let _ = writeln!(scenario, "at 27s z{key}: put calm{key} x");
         }
         if self.disk_loss_mode != DiskLossMode::Unconstrained {
+            // No data is lost, and every key is fully replicated at the end of the run.
             scenario += "expect lost = 0\nexpect durable\nexpect replicated\n";
         }
         scenario

@@ -1,9 +1,10 @@
 //! Tests of a shard's Percolator-style transaction locks.
 //!
-//! A transaction is identified by its client and `op`, the client's sequence number. A prewrite
-//! lists the client's `unresolved` transactions; the shard may forget the records of the others.
-//! A record is the stored outcome of a transaction. Most tests use one that writes the primary key
-//! "a" and the secondary key "x", which a split at "m" separates. Bare numbers are timestamps.
+//! A transaction is identified by its client and `op`, the client's sequence number. Its *record*
+//! is its stored outcome. A prewrite lists the client's `unresolved` transactions, which may still
+//! hold a lock; the shard may forget the records of the others. Most tests use a transaction that
+//! writes the primary key "a" and the secondary key "x", which a split at "m" separates. `absorb`
+//! merges two shards, and `digest` is a hash that changes with every write.
 
 use super::*;
 use crate::chunk::CopyCursor;
@@ -77,8 +78,8 @@ fn late_steps_do_not_change_a_decided_transaction() {
     assert_eq!((data.key_count(), data.locks().len()), (0, 0));
 }
 
-/// Prewrites "b" and "y" at time `t = 100 * op`. The commit has timestamp `t + 5` and is applied at
-/// `t + 9`.
+/// Runs client 1's transaction number `op`, which prewrites "b" and "y" at time `t = 100 * op`. The
+/// commit has timestamp `t + 5` and is applied at `t + 9`.
 fn run_txn(data: &mut ShardData, op: u32, unresolved: &[u32]) {
     let (now, keys) = (100 * u64::from(op), ["b", "y"]);
     for step in [
@@ -125,7 +126,7 @@ fn record_is_retained_only_while_unresolved() {
 /// A backdated version bears the time at which it was applied (209) but is visible from its earlier
 /// commit timestamp (205).
 /// Once the garbage collection horizon reaches the later time, no allowed read can tell the two
-/// apart, so the history is dropped.
+/// apart, so the shard forgets the commit timestamp.
 #[test]
 fn a_version_is_backdated_until_the_horizon_has_passed_it() {
     let mut data = ShardData::default();
@@ -152,7 +153,8 @@ fn a_version_is_backdated_until_the_horizon_has_passed_it() {
         gc_horizon: MvccTimestamp(309),
         ..ReadWindow::default()
     });
-    // `history_size` is the count and bytes of retained old versions.
+    // `history_size` is the number of old versions, and their bytes plus those of the remembered
+    // commit timestamps.
     assert_eq!((visible_version_ts(&mut data, 309), data.history_size()), (309, (0, 0)));
 }
 
@@ -175,7 +177,8 @@ fn locks_survive_split_and_merge() {
     );
     let mut reverse_merged = right.clone();
     left.absorb(&right);
-    reverse_merged.absorb(&half_committed().split_at("m").0);
+    let (original_left, _) = half_committed().split_at("m");
+    reverse_merged.absorb(&original_left);
     assert_eq!(left.bytes(), half_committed().bytes());
     assert_rolls_forward(left);
     assert_rolls_forward(reverse_merged);

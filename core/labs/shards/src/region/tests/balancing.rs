@@ -7,11 +7,14 @@ use crate::region::balance::{BalanceRules, NoMove, RegionLoad, balance};
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
+/// Region IDs and store IDs are both `u32`.
 type Regions = Vec<RegionLoad<u32, u32>>;
 
+/// Tolerates stores up to 10 % above the mean load, and accepts any improvement, however small.
 const RULES: BalanceRules = BalanceRules { threshold_percent: 10, min_gain: 0 };
 
-/// Regions with three random replicas. The first `hot` are loaded and owned by store 0.
+/// Regions with three random replicas. The first `hot` regions have load 1 and are owned by store
+/// 0; the others are idle.
 fn random_regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     let region = |id: u32| {
         let mut store_ids: Vec<u32> = (0..stores).collect();
@@ -86,23 +89,25 @@ fn hot_count_spreads(regions: &Regions, hot: u32, stores: u32) -> (usize, usize)
 
 #[test]
 fn hot_reads_balance_owner_counts_within_one() {
+    let (regions, hot, stores) = (200, 24, 6);
     for seed in 0..20 {
-        let mut cluster = random_regions(200, 24, 6, &mut Rng::derive(seed, 1));
-        converge(&mut cluster, 6, &RULES);
-        let (owner_spread, _) = hot_count_spreads(&cluster, 24, 6);
+        let mut cluster = random_regions(regions, hot, stores, &mut Rng::derive(seed, /* stream */ 1));
+        converge(&mut cluster, stores, &RULES);
+        let (owner_spread, _) = hot_count_spreads(&cluster, hot, stores);
         assert!(owner_spread < 2, "seed {seed}");
     }
 }
 
 #[test]
 fn hot_writes_balance_owner_and_replica_counts_within_two() {
+    let (regions, hot, stores) = (200, 12, 6);
     for seed in 0..20 {
-        let mut cluster = random_regions(200, 12, 6, &mut Rng::derive(seed, 1));
+        let mut cluster = random_regions(regions, hot, stores, &mut Rng::derive(seed, /* stream */ 1));
         for region in &mut cluster {
             region.replica_load = region.load;
         }
-        converge(&mut cluster, 6, &RULES);
-        let (owner_spread, replica_spread) = hot_count_spreads(&cluster, 12, 6);
+        converge(&mut cluster, stores, &RULES);
+        let (owner_spread, replica_spread) = hot_count_spreads(&cluster, hot, stores);
         assert!(
             owner_spread <= 2 && replica_spread <= 2,
             "seed {seed}: {owner_spread} {replica_spread}"
@@ -114,7 +119,7 @@ fn hot_writes_balance_owner_and_replica_counts_within_two() {
 fn no_store_ends_more_than_15_percent_above_mean_load() {
     // Seven stores and 7,000 operations a second, all of them on one store at first.
     for seed in 0..20 {
-        let mut rng = Rng::derive(seed, 1);
+        let mut rng = Rng::derive(seed, /* stream */ 1);
         let region = |id| RegionLoad {
             id,
             load: rng.between(20, 80),
@@ -139,16 +144,18 @@ fn no_store_ends_more_than_15_percent_above_mean_load() {
 fn region_moves_only_if_balance_improves() {
     let region =
         |id, load, owner| RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() };
+    let stores = [1, 2];
     let cluster = [region(1, 100, 1), region(2, 10, 2)];
-    assert!(matches!(balance(&cluster, &[1, 2], &RULES), Err(NoMove::NoImprovement(_))));
+    assert!(matches!(balance(&cluster, &stores, &RULES), Err(NoMove::NoImprovement(_))));
     // A cooler region on the same store does move.
     let cluster = [region(1, 100, 1), region(2, 10, 2), region(3, 20, 1)];
     let (step, stats) =
-        balance(&cluster, &[1, 2], &RULES).expect("moving the cooler region should help");
+        balance(&cluster, &stores, &RULES).expect("moving the cooler region should help");
     assert_eq!((step.region, step.from, step.to), (3, 1, 2));
+    // `stats` describes the stores' loads before the move.
     assert_eq!((stats.max, stats.mean, stats.min), (120, 65, 10));
     assert!(matches!(
-        balance(&[region(1, 10, 1), region(2, 10, 2)], &[1, 2], &RULES),
+        balance(&[region(1, 10, 1), region(2, 10, 2)], &stores, &RULES),
         Err(NoMove::Balanced(_))
     ));
 }

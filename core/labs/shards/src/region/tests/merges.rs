@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use shardlab_base::Duration;
 
 const MB: u64 = 1 << 20;
-/// Limits from the TiKV PD simulator.
+/// Limits from the simulator of TiKV's Placement Driver (PD). Loads are operations per second.
 const LIMITS: RegionLimits = RegionLimits {
     split_bytes: 144 * MB,
     split_load: 3_000,
@@ -14,6 +14,7 @@ const LIMITS: RegionLimits = RegionLimits {
     cooldown: Duration::seconds(60),
 };
 
+/// A region whose last split or move is long past the cooldown.
 fn stats(bytes: u64, load: u64) -> RegionStats {
     RegionStats { bytes, load, since_change: Duration::seconds(600) }
 }
@@ -40,7 +41,8 @@ fn merge_all(mut regions: Vec<RegionStats>) -> Vec<RegionStats> {
 
 #[test]
 fn merging_reduces_small_regions_to_a_quarter() {
-    // PD's region-merge case: 10 MB regions, 5% tolerance.
+    // PD's region-merge case, with its 5% tolerance. Regions of 10 MB merge pairwise into 20 MB and
+    // then 40 MB, which exceeds `merge_bytes`, so a quarter as many remain.
     let merged = merge_all(vec![stats(10 * MB, 0); 320]);
     assert!(merged.len().abs_diff(320 / 4) <= 320 / 4 / 20, "{}", merged.len());
     assert_eq!(merged.iter().map(|it| it.bytes).sum::<u64>(), 3_200 * MB);

@@ -13,6 +13,7 @@ const KEYS: u64 = 10_000;
 const OPS_PER_SECOND: usize = 10_000;
 const BUSY_OPS_PER_SECOND: u64 = 2_500;
 const TICKS_PER_SECOND: usize = 10;
+/// How long a busy region is sampled before it may split.
 const SAMPLE_SECONDS: usize = 10;
 const SEED: u64 = 2;
 
@@ -59,7 +60,7 @@ fn simulate_splits(
     seconds: usize,
     per_request: bool,
 ) -> (usize, usize) {
-    let mut rng = Rng::derive(seed, 1);
+    let mut rng = Rng::derive(seed, /* stream */ 1);
     let mut regions = vec![Region::new(0)];
     let mut last_split_second = 0;
     for second in 0..seconds {
@@ -102,9 +103,9 @@ fn simulate_splits(
 
 #[test]
 fn uniform_load_yields_five_regions_and_skewed_load_nine() {
-    let (uniform, skewed) = (cumulative_weights(false), cumulative_weights(true));
+    let (uniform, skewed) = (cumulative_weights(/* is_skewed */ false), cumulative_weights(/* is_skewed */ true));
     let per_request = false;
-    // CockroachDB's last splits occur after 34 and 97 seconds.
+    // For comparison, the last splits in CockroachDB's simulator come after 34 and 97 seconds.
     assert_eq!(simulate_splits(&uniform, SEED, 120, per_request), (5, 35));
     assert_eq!(simulate_splits(&skewed, SEED, 120, per_request), (9, 95));
 }
@@ -158,7 +159,7 @@ fn reports_why_no_split_helps() {
     assert_eq!(decision(hot), no_split(true, false));
     // Ascending keys.
     assert_eq!(decision(0..2_000), no_split(false, true));
-    // A hot key that moves upwards.
+    // All requests go to key 0 and then to key 1, so the load is both hot and ascending.
     assert_eq!(decision((0..4_000).map(|position| position / 2_000)), no_split(true, true));
 }
 

@@ -4,6 +4,9 @@
 //! before they are durable. That node must never crash, since Raft cannot tolerate the undetected
 //! loss of synced writes. `may_lose_disk` says whether the run can afford to destroy a node's disk.
 //! `outcome` counts the compound faults that were injected.
+//!
+//! `world` is the simulator, and `world.machine(node)` a node's process, if it is up. `leaders()`
+//! lists every node that believes it is the leader, including deposed ones.
 
 use shardlab_base::{DelayDistribution, Duration, NodeId};
 use shardlab_raft::machine::Request;
@@ -25,9 +28,9 @@ impl SwarmRun {
         // whose guard fails, fall through to clock drift or a single-message fault.
         match self.rng.below(31) {
             0 | 1 => {
-                let left = NodeSelector::Only(self.random_nodes());
-                let NodeSelector::Only(nodes) = &left else { return };
-                let right = NodeSelector::AllExcept(nodes.clone());
+                let nodes = self.random_nodes();
+                let left = NodeSelector::Only(nodes.clone());
+                let right = NodeSelector::AllExcept(nodes);
                 let one_way = self.rng.bernoulli(300_000);
                 self.world.partition(NetworkPartition { left, right, one_way }, &mut self.events);
             }
@@ -74,8 +77,8 @@ impl SwarmRun {
                 let learners: Vec<NodeId> =
                     self.random_nodes().into_iter().filter(|it| !voters.contains(it)).collect();
                 if self.rng.bernoulli(300_000) {
-                    // A no-op, as the sets are disjoint; the draw keeps existing seeds
-                    // reproducible.
+                    // This removes nothing, as the sets are disjoint. The branch stays because
+                    // dropping its random draw would change the run of every existing seed.
                     voters.retain(|it| !learners.contains(it));
                 }
                 for leader in self.leaders() {
@@ -91,7 +94,7 @@ impl SwarmRun {
             }
             16 | 17 => self.submit(node, TestCommand::Compact),
             18 => self.submit(node, TestCommand::Raft(Request::Campaign)),
-            // Wipe or corrupt the disk; recovery detects it at the next start.
+            // Wipe or corrupt the disk. The node detects the damage when it next starts.
             19 if self.may_lose_disk(node) => {
                 self.world.wipe(node, &mut self.events);
             }
@@ -268,14 +271,16 @@ impl SwarmRun {
         self.outcome.recovery_crash_faults += 1;
     }
 
-    /// Duplicates a snapshot's first chunk and delays one copy. Returns whether it was in flight.
+    /// Duplicates a snapshot's first chunk and delays one copy. Returns false, doing nothing, if no
+    /// such chunk is in flight from `leader` to `node`.
     fn duplicate_first_chunk(&mut self, leader: NodeId, node: NodeId) -> bool {
         let is_on_link =
             |envelope: &InFlightMessage| envelope.from == leader && envelope.to == node;
         let mut in_flight: Vec<_> =
             self.world.in_flight().filter(|(envelope, _)| is_on_link(envelope)).collect();
         in_flight.sort_by_key(|(envelope, _)| envelope.due);
-        // Only the final chunk carries `snapshot`, so this skips single-chunk transfers.
+        // Earlier chunks only simulate their size; the final one carries the actual `snapshot`.
+        // Requiring `None` thus skips single-chunk transfers.
         let is_first_chunk = |message: &Message<TestPayload>| {
             matches!(message.body, Body::InstallSnapshot { offset: 0, snapshot: None, .. })
         };
@@ -304,7 +309,8 @@ impl SwarmRun {
         let (from, to) = (NodeSelector::AllExcept(vec![]), NodeSelector::AllExcept(vec![]));
         self.world.add_rule(LinkRule { from, to, change }, &mut self.events);
         for node in std::mem::take(&mut self.full_disks) {
-            // Force recovery: a write may have failed without the node being notified yet.
+            // A write to the full disk may have failed without the node knowing yet, which would
+            // halt it after this healing. Crash it now, so that it restarts below.
             self.world.crash(node, &mut self.events);
         }
         for node in (0..self.node_count()).map(NodeId) {
