@@ -93,7 +93,7 @@ pub struct Client {
     process: Child,
     input: ChildStdin,
     output: Receiver<String>,
-    pid: String,
+    backend_pid: String,
 }
 
 impl Client {
@@ -120,15 +120,15 @@ impl Client {
                 }
             }
         });
-        let mut client = Self { process, input, output, pid: String::new() };
-        client.pid = client.query("select pg_backend_pid();").concat();
+        let mut client = Self { process, input, output, backend_pid: String::new() };
+        client.backend_pid = client.query("select pg_backend_pid();").concat();
         client
     }
 
     /// The backend process ID.
     #[must_use]
     pub fn pid(&self) -> &str {
-        &self.pid
+        &self.backend_pid
     }
 
     /// Sends a statement without waiting. An echoed `~` marks the end of its output.
@@ -174,8 +174,9 @@ impl Client {
             if self.read_response(lines, Duration::from_millis(3)) {
                 return true;
             }
-            let blocked = format!("select cardinality(pg_blocking_pids({}));", self.pid);
-            if control.query(&blocked).concat() != "0" {
+            let count_blockers =
+                format!("select cardinality(pg_blocking_pids({}));", self.backend_pid);
+            if control.query(&count_blockers).concat() != "0" {
                 // The lock may have been released since the check.
                 return self.read_response(lines, Duration::from_millis(1));
             }

@@ -59,7 +59,7 @@ fn a_wiped_replica_catches_up_while_writes_go_on() {
 }
 
 #[test]
-fn an_invariant_of_another_lab_suggests_the_local_one() {
+fn an_invariant_of_another_lab_suggests_the_declared_labs_equivalent() {
     let diagnostics =
         Session::open(LABS, "transfers 3 shards\nexpect serializable\n").diagnostics();
     assert!(

@@ -17,7 +17,7 @@ fn assert_verdicts(histories: &[KnownHistory]) {
 
 #[test]
 fn bundled_histories_match_known_verdicts() {
-    let histories = KnownHistory::golden();
+    let histories = KnownHistory::bundled();
     assert!(histories.iter().filter(|it| it.linearizable).count() >= 5, "{histories:?}");
     assert!(histories.iter().filter(|it| !it.linearizable).count() >= 5, "{histories:?}");
     assert_verdicts(&histories);

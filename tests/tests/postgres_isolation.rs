@@ -112,7 +112,7 @@ enum TrialOutcome {
     /// Only one engine reported a serialization failure at this step.
     SerializationMismatch {
         /// True if our engine reported the failure, and false if PostgreSQL did.
-        ours: bool,
+        only_ours_failed: bool,
     },
 }
 
@@ -126,9 +126,9 @@ enum SessionOp {
 type TxnHistory = Vec<(SessionOp, Option<StatementOutput>)>;
 
 /// Whether some serial order reproduces the transactions' results and the final rows.
-fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], rows: &[(i64, i64)]) -> bool {
+fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], final_rows: &[(i64, i64)]) -> bool {
     if remaining.is_empty() {
-        return engine.committed_rows() == rows;
+        return engine.committed_rows() == final_rows;
     }
     (0..remaining.len()).any(|first| {
         let (mut engine, mut remaining) = (engine.clone(), remaining.to_vec());
@@ -145,7 +145,7 @@ fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], rows: &[(i64, i64
             }
         });
         engine.commit(id);
-        is_same && has_serial_order(&engine, &remaining, rows)
+        is_same && has_serial_order(&engine, &remaining, final_rows)
     })
 }
 
@@ -155,7 +155,7 @@ struct Trial<'c> {
     control: &'c mut Client,
     engine: Engine,
     txn_ids: Vec<TransactionId>,
-    waiting: Vec<bool>,
+    is_session_blocked: Vec<bool>,
     transcript: Vec<String>,
     /// Once this is not `Same`, PostgreSQL gets no more statements and our engine finishes alone.
     outcome: TrialOutcome,
@@ -187,7 +187,7 @@ impl Trial<'_> {
             && (is_serialization_failure(ours) || is_serialization_failure(theirs))
         {
             return Some(TrialOutcome::SerializationMismatch {
-                ours: is_serialization_failure(ours),
+                only_ours_failed: is_serialization_failure(ours),
             });
         }
         panic!("{level:?}: results differ (ours | PostgreSQL)\n{}", self.transcript.join("\n"));
@@ -195,7 +195,7 @@ impl Trial<'_> {
 
     /// Records our result and compares it with PostgreSQL's.
     fn record_result(&mut self, session: usize, ours: &StatementStatus, level: IsolationLevel) {
-        self.waiting[session] = matches!(ours, StatementStatus::Blocked(_));
+        self.is_session_blocked[session] = matches!(ours, StatementStatus::Blocked(_));
         match (ours, self.txn_histories[session].last_mut()) {
             (StatementStatus::Done(StatementOutput::Ended { committed: true }), _) => {
                 self.committed.push(self.txn_histories[session].clone());
@@ -267,14 +267,14 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         client.query(begin);
     }
     let mut remaining_steps: Vec<u64> = (0..session_count).map(|_| rng.between(2, 7)).collect();
-    let (waiting, transcript) =
+    let (is_session_blocked, transcript) =
         (vec![false; session_count], vec![format!("seed {seed}, {level:?}")]);
     let mut trial = Trial {
         clients,
         control,
         engine,
         txn_ids,
-        waiting,
+        is_session_blocked,
         transcript,
         outcome: TrialOutcome::Same,
         txn_histories: vec![Vec::new(); session_count],
@@ -283,7 +283,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
     };
     loop {
         let runnable: Vec<usize> = (0..session_count)
-            .filter(|session| remaining_steps[*session] > 0 && !trial.waiting[*session])
+            .filter(|session| remaining_steps[*session] > 0 && !trial.is_session_blocked[*session])
             .collect();
         let Some(session) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
         else {
@@ -340,7 +340,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
     }
     let (outcome, had_conflict_abort) = (trial.outcome, trial.had_conflict_abort);
     let (waiting, transcript, ours) =
-        (trial.waiting, trial.transcript, trial.engine.committed_rows());
+        (trial.is_session_blocked, trial.transcript, trial.engine.committed_rows());
     if outcome == TrialOutcome::Same {
         assert!(waiting.iter().all(|it| !it), "{}", transcript.join("\n"));
         let rows = normalize_response(&control.query(&sql(Statement::Read(Filter::All))));
@@ -375,33 +375,38 @@ fn interleavings_match_postgres() {
     let trials = seeds.len();
     let mut clients: Vec<Client> = (0..4).map(|_| Client::open(&server)).collect();
     let mut control = Client::open(&server);
-    let (mut same, mut timing_dependent, mut failed_only_here, mut failed_only_in_postgres) =
+    let (mut same, mut timing_dependent, mut failed_only_in_ours, mut failed_only_in_postgres) =
         (0, 0, 0, 0);
     let mut false_positives = 0;
     for seed in seeds {
         let (outcome, had_conflict_abort) = run_trial(&mut clients, &mut control, seed);
         // PostgreSQL aborted needlessly if our engine completed the same trial without an abort.
         false_positives += u32::from(
-            outcome == TrialOutcome::SerializationMismatch { ours: false } && !had_conflict_abort,
+            outcome == TrialOutcome::SerializationMismatch { only_ours_failed: false }
+                && !had_conflict_abort,
         );
         match outcome {
             TrialOutcome::Same => same += 1,
             TrialOutcome::Deadlock | TrialOutcome::Race => timing_dependent += 1,
-            TrialOutcome::SerializationMismatch { ours: true } => failed_only_here += 1,
-            TrialOutcome::SerializationMismatch { ours: false } => failed_only_in_postgres += 1,
+            TrialOutcome::SerializationMismatch { only_ours_failed: true } => {
+                failed_only_in_ours += 1
+            }
+            TrialOutcome::SerializationMismatch { only_ours_failed: false } => {
+                failed_only_in_postgres += 1
+            }
         }
     }
     println!(
         "{trials} trials: {same} identical, {timing_dependent} identical until a deadlock or \
-         race; serialization failures: {failed_only_here} only here, {failed_only_in_postgres} only in PostgreSQL"
+         race; serialization failures: {failed_only_in_ours} only here, {failed_only_in_postgres} only in PostgreSQL"
     );
     // Every third seed runs at the serializable level.
-    let rate = |count: u32| 100.0 * f64::from(count) / (trials as f64 / 3.0);
+    let percent_of_serializable = |count: u32| 100.0 * f64::from(count) / (trials as f64 / 3.0);
     println!(
         "all serializable trials have a serial order; we aborted first in {:.2}%; PostgreSQL had \
          {false_positives} false positives ({:.2}%)",
-        rate(failed_only_here),
-        rate(false_positives)
+        percent_of_serializable(failed_only_in_ours),
+        percent_of_serializable(false_positives)
     );
     // Most trials must be compared to their end, unless a single seed is being replayed.
     assert!(scale::is_replay() || same > trials * 7 / 10, "{same} of {trials}");

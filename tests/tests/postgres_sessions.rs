@@ -155,7 +155,7 @@ fn run_trial(
         };
         outcome = trial.step(index, &text);
     }
-    let mut output = trial.transcript;
+    let mut transcript = trial.transcript;
     if outcome.is_none() {
         for select_all in if with_foreign_keys {
             &[SELECT_TEST_ROWS, SELECT_CHILD_ROWS][..]
@@ -164,12 +164,12 @@ fn run_trial(
         } {
             let ours = format_reply(&trial.cluster.run(select_all).map(|mut it| it.remove(0)));
             let theirs = normalize_response(&trial.control.query(&format!("{select_all};")));
-            output.push(format!("final rows: {ours} | {theirs}"));
+            transcript.push(format!("final rows: {ours} | {theirs}"));
             if ours != theirs {
-                return (TrialOutcome::Mismatch, output.join("\n"));
+                return (TrialOutcome::Mismatch, transcript.join("\n"));
             }
         }
-        return (TrialOutcome::Same, output.join("\n"));
+        return (TrialOutcome::Same, transcript.join("\n"));
     }
     // Sessions may still be blocked, so cancel before rolling back.
     for client in clients.iter() {
@@ -180,7 +180,7 @@ fn run_trial(
         let mut output = Vec::new();
         while client.read_response(&mut output, Duration::from_millis(100)) {}
     }
-    (outcome.unwrap_or(TrialOutcome::Same), output.join("\n"))
+    (outcome.unwrap_or(TrialOutcome::Same), transcript.join("\n"))
 }
 
 #[test]

@@ -152,12 +152,12 @@ fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
         });
         // Each session's statements are reversed, so that `pop` yields the next one.
         let mut remaining = scripts.each_ref().map(|it| it.rsplit(';').collect::<Vec<_>>());
-        let mut zero_reads = 0;
+        let mut initial_value_reads = 0;
         while remaining.iter().any(|it| !it.is_empty()) {
             let index = rng.below(3) as usize;
             let Some(sql) = remaining[index].pop() else { continue };
             let result = execute(&mut cluster, index + 1, sql);
-            zero_reads += u32::from(result == "0");
+            initial_value_reads += u32::from(result == "0");
             if result == "!" {
                 assert!(!sql.starts_with("commit prepared"), "seed {seed}");
                 remaining[index] = vec!["rollback"];
@@ -165,12 +165,12 @@ fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
         }
         // Each transaction sets one row to 1, so the sum is the number of commits. At least one
         // must commit, but not all three if they form a cycle.
-        let committed = rows(&mut cluster, "select sum(n) from t");
+        let commit_count = rows(&mut cluster, "select sum(n) from t");
         assert!(
-            committed != ["0"] && (zero_reads < 3 || committed != ["3"]),
-            "seed {seed}: {committed:?}"
+            commit_count != ["0"] && (initial_value_reads < 3 || commit_count != ["3"]),
+            "seed {seed}: {commit_count:?}"
         );
-        attempted_cycles += u32::from(zero_reads == 3);
+        attempted_cycles += u32::from(initial_value_reads == 3);
     }
     assert!(u64::from(attempted_cycles) > runs / 15, "{attempted_cycles}");
 }

@@ -5,8 +5,8 @@ use clap::ValueEnum;
 use harness::postgres::{Client, Server};
 use shardlab_cli::sql::workload::{WorkloadArgs, WorkloadKind, run};
 use shardlab_testkit::report_skipped;
-/// `scale` is the number of TPC-C warehouses, or thousands of customers or records.
 
+/// `scale` is the number of TPC-C warehouses, or thousands of customers or records.
 fn workload_config(name: WorkloadKind, scale: u64, transactions: u64) -> WorkloadArgs {
     WorkloadArgs {
         name,
@@ -61,8 +61,9 @@ fn run_all(mut client: Option<Client>) {
 
 #[test]
 fn tpcc_cross_shard_rates_are_as_specified() {
-    for (kind, cost) in run(&workload_config(WorkloadKind::Tpcc, 3, 800), /* observer */ &mut |_, _| {})
-        .expect("the workload runs")
+    for (kind, cost) in
+        run(&workload_config(WorkloadKind::Tpcc, 3, 800), /* observer */ &mut |_, _| {})
+            .expect("the workload runs")
     {
         let expected_percent = match kind {
             "new-order" => 6..14,

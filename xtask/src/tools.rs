@@ -167,8 +167,8 @@ impl Tool {
         let mut profile =
             ["opt-level=0", "lto=false", "codegen-units=16"].map(String::from).to_vec();
         if self == Self::WasmBindgen {
-            let hot = ["walrus", "wasm-bindgen-cli-support", "wasmparser", "wasm-encoder"];
-            profile.extend(hot.map(|name| format!("package.{name}.opt-level=1")));
+            let hot_crates = ["walrus", "wasm-bindgen-cli-support", "wasmparser", "wasm-encoder"];
+            profile.extend(hot_crates.map(|name| format!("package.{name}.opt-level=1")));
         }
         install.args(profile.iter().map(|setting| format!("--config=profile.release.{setting}")));
         run(install.arg("--root").arg(prefix))?;

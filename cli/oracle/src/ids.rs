@@ -90,8 +90,8 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
     let previous =
         ulid::parse(vector.text("prev")?).map_err(|_| VectorError::field("prev", "a ULID"))?;
     let time = IdScheme::Ulid.components(previous).time;
-    let next =
-        IdGenerator::resume_after(IdScheme::Ulid, previous).generate(time, &mut Rng::derive(/* seed */ 1, /* stream */ 1));
+    let next = IdGenerator::resume_after(IdScheme::Ulid, previous)
+        .generate(time, &mut Rng::derive(/* seed */ 1, /* stream */ 1));
     let expected = &vector.0["next"];
     let actual = match next {
         Ok(id) => json!(ulid::encode(id)),

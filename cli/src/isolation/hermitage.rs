@@ -51,11 +51,11 @@ fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
         let [name, level_cell, _, marks @ ..] = cells.as_slice() else { return None };
         current_product = if name.is_empty() { current_product } else { name };
         let (_, rest) = level_cell.split_once('"')?;
-        let (keyword, rest) = rest.split_once('"')?;
+        let (level_name, rest) = rest.split_once('"')?;
         // SQL Server has a locking and a snapshot variant of "read committed".
         let suffix = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
         let is_match = current_product == *product
-            && format!("{}{suffix}", keyword.trim_end_matches(" isolation").replace(' ', "-"))
+            && format!("{}{suffix}", level_name.trim_end_matches(" isolation").replace(' ', "-"))
                 == level;
         // `R/O` means prevented only in read-only transactions, which our matrix marks as `some`.
         let mark =
@@ -70,11 +70,11 @@ type Difference = (String, Option<&'static str>);
 fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let header = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
     let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![header], 0);
-    for (dbms, level, (keyword, _)) in LEVELS {
-        let expected = published_row(readme, dbms.keyword(), keyword).unwrap_or_default();
-        let mut line = vec![dbms.keyword().to_owned(), (*keyword).to_owned()];
+    for (dbms, level, (level_keyword, _)) in LEVELS {
+        let expected = published_row(readme, dbms.keyword(), level_keyword).unwrap_or_default();
+        let mut line = vec![dbms.keyword().to_owned(), (*level_keyword).to_owned()];
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {
-            let name = format!("{} {keyword} {anomaly}", dbms.keyword());
+            let name = format!("{} {level_keyword} {anomaly}", dbms.keyword());
             // Holds our model's result (`prevented`) and our copy of Hermitage's (`published`).
             let our_cell = cell(*level, column, run_scenario)
                 .ok_or_else(|| IsolationError::InvalidCase(name.clone()))?;
@@ -109,8 +109,8 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
 pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
     print_matrix(&fs::read(&checkout.join("README.md"))?, &mut differences)?;
-    for (dbms, (keyword, _)) in PRODUCTS {
-        let file = checkout.join(keyword).with_extension("md");
+    for (dbms, (dbms_keyword, _)) in PRODUCTS {
+        let file = checkout.join(dbms_keyword).with_extension("md");
         if !file.exists() {
             continue;
         }
@@ -119,12 +119,12 @@ pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
         let previous_count = differences.len();
         for listing in &listings {
             if let Some(mismatch) = listing.first_mismatch().map_err(with_path)? {
-                let description = format!("{keyword}.md:{}: {mismatch}", mismatch.line);
+                let description = format!("{dbms_keyword}.md:{}: {mismatch}", mismatch.line);
                 differences.push((description, listing.explain_known_mismatch(&mismatch)));
             }
         }
         println!(
-            "{keyword}.md: {} of {} listings differ",
+            "{dbms_keyword}.md: {} of {} listings differ",
             differences.len() - previous_count,
             listings.len()
         );

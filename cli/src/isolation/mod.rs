@@ -308,11 +308,12 @@ impl PermutationRunner {
         }
         self.events.clear();
         for name in &permutation.steps {
-            let step = |session: &spec::SpecSession| {
+            let sql_of_step = |session: &spec::SpecSession| {
                 session.steps.iter().find(|(step, _)| step == name).map(|(_, sql)| sql.clone())
             };
             let found = spec.sessions.iter().enumerate();
-            let found = found.filter_map(|(index, session)| Some((index, step(session)?))).next();
+            let found =
+                found.filter_map(|(index, session)| Some((index, sql_of_step(session)?))).next();
             let (index, sql) = found.ok_or_else(|| Unsupported::Step(name.clone()))?;
             if self.cluster.is_blocked(index as u32 + 1) {
                 return Ok(Some(format!("cannot start {name}: its session is blocked")));
@@ -370,14 +371,14 @@ impl PermutationRunner {
 
     /// Whether some serial order of the committed sessions yields the same results and final state.
     fn check_serializable(&mut self, spec: &IsolationSpec, shards: usize) -> bool {
-        let commits = |index: usize| {
+        let has_no_failed_step = |index: usize| {
             let in_session =
                 |name: &str| spec.sessions[index].steps.iter().any(|(step, _)| step == name);
             let mut session_events = self.events.iter().filter(|(name, _)| in_session(name));
             !session_events.any(|(_, observed)| matches!(observed, StepOutcome::Failed(_)))
         };
         let committed: Vec<usize> =
-            (0..spec.sessions.len()).filter(|index| commits(*index)).collect();
+            (0..spec.sessions.len()).filter(|index| has_no_failed_step(*index)).collect();
         let final_rows = dump_tables(&mut self.cluster);
         let observed: Vec<(String, StepOutcome)> = self.normalized_events(spec);
         all_orderings(&committed).into_iter().any(|session_order| {
@@ -385,8 +386,9 @@ impl PermutationRunner {
             let names: Vec<String> = session_order
                 .iter()
                 .flat_map(|index| {
-                    let in_session =
-                        |name: &String| spec.sessions[*index].steps.iter().any(|(step, _)| step == name);
+                    let in_session = |name: &String| {
+                        spec.sessions[*index].steps.iter().any(|(step, _)| step == name)
+                    };
                     let started = self.started.iter().filter(|name| in_session(name));
                     started.cloned().collect::<Vec<_>>()
                 })

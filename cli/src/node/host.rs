@@ -18,17 +18,9 @@ type Message<S> = <Process<S> as Machine>::Message;
 
 pub(super) enum HostOutput<S: Service> {
     /// A message for a machine in another process.
-    Send {
-        from: NodeId,
-        to: NodeId,
-        message: Message<S>,
-    },
+    Send { from: NodeId, to: NodeId, message: Message<S> },
     /// The answer to a request, and the outcome of each operation in it.
-    Reply {
-        id: RequestId,
-        reply: Reply,
-        op_outcomes: Vec<Outcome>,
-    },
+    Reply { id: RequestId, reply: Reply, op_outcomes: Vec<Outcome> },
     /// A protocol event, which the machine traced as `NodeEvent::Lab`.
     Trace(S::TraceEvent),
 }
@@ -85,7 +77,7 @@ impl<S: Service> Host<S> {
         let machine = S::Process::boot(config, &durable, &mut ctx);
         self.machines
             .insert(node, HostedMachine { machine, durable, rng, timers: BTreeMap::new() });
-        self.apply(node, effects);
+        self.apply_effects(node, effects);
         self.deliver_local();
     }
 
@@ -150,10 +142,10 @@ impl<S: Service> Host<S> {
         let Some(hosted) = self.machines.get_mut(&node) else { return };
         let mut effects = Vec::new();
         hosted.machine.step(input, &mut Context::new(node, now(), &mut hosted.rng, &mut effects));
-        self.apply(node, effects);
+        self.apply_effects(node, effects);
     }
 
-    fn apply(&mut self, node: NodeId, effects: Vec<Effect<Process<S>>>) {
+    fn apply_effects(&mut self, node: NodeId, effects: Vec<Effect<Process<S>>>) {
         // A client traces each operation's outcome just before it replies.
         let mut outcomes = Vec::new();
         for effect in effects {

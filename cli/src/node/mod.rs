@@ -352,7 +352,6 @@ impl<S: Service> MaelstromNode<S> {
 
     /// Answers a pending request. `outcome` is that of the whole request, and `op_outcomes` has one
     /// entry per operation of a transaction.
-
     fn complete(&mut self, id: RequestId, outcome: &Outcome, op_outcomes: &[Outcome]) {
         let Some(PendingRequest { client, msg_id, is_cas, txn }) = self.pending.remove(&id) else {
             return;

@@ -151,7 +151,14 @@ impl Service for Sharded {
             .iter()
             .chain(&*layout.controllers)
             .filter(|it| it.0 % MAX_NODES == node_index);
-        let config = |node| Rc::new(spec.server_config(&layout, node, /* preloaded items */ &[], BugSet::default()));
+        let config = |node| {
+            Rc::new(spec.server_config(
+                &layout,
+                node,
+                /* preloaded items */ &[],
+                BugSet::default(),
+            ))
+        };
         local.map(|node| (*node, shards::Config::Server(config(*node)))).collect()
     }
 

@@ -165,13 +165,14 @@ fn analyze(
         return Err(PlaceError::InvalidOptions { diagnostics });
     }
     let unsupported = || PlaceError::UnsupportedStrategy(strategy.into());
-    let before =
-        placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX)).ok_or_else(unsupported)?;
+    let before = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
+        .ok_or_else(unsupported)?;
     while !session.compute(EVENTS_PER_STEP) {}
     session.seek(session.end());
-    let after =
-        placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX)).ok_or_else(unsupported)?;
-    let row = placement::views::comparison_row(session.cluster_nodes(CLUSTER_INDEX)).ok_or_else(unsupported)?;
+    let after = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
+        .ok_or_else(unsupported)?;
+    let row = placement::views::comparison_row(session.cluster_nodes(CLUSTER_INDEX))
+        .ok_or_else(unsupported)?;
     let lookup_ns = (0..TIMING_RUNS)
         .map(|_| {
             let started = Instant::now();

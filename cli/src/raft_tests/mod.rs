@@ -100,7 +100,7 @@ pub fn check(test_file: &TestFile) -> Vec<Failure> {
         };
         let actual = actual.unwrap_or_else(|error| format!("error: {error}"));
         if actual.trim_end() != entry.expected.trim_end() {
-            let (line, command) = (entry.line, entry.command_line());
+            let (line, command) = (entry.line, entry.display_summary());
             failures.push(Failure { line, command, expected: entry.expected.clone(), actual });
         }
     }

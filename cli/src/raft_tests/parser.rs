@@ -33,9 +33,9 @@ impl TestEntry {
         let (_, values) = self.arguments.iter().find(|(known, _)| known == name)?;
         Some(values)
     }
-    /// One line for failure reports: the command and arguments, then each input line after " / ".
 
-    pub(super) fn command_line(&self) -> String {
+    /// One line for failure reports: the command and arguments, then each input line after " / ".
+    pub(super) fn display_summary(&self) -> String {
         let mut text = self.command.clone();
         for (name, values) in &self.arguments {
             text += &format!(" {name}=({})", values.join(","));
@@ -52,12 +52,12 @@ impl TestFile {
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         let mut lines = text.lines().enumerate().peekable();
         let mut entries = Vec::new();
-        while let Some((line_number, line)) = lines.next() {
+        while let Some((line_index, line)) = lines.next() {
             let line = line.trim_end();
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
-            let line_number = line_number + 1;
+            let line_number = line_index + 1;
             let (command, arguments) = parse_command(line, line_number)?;
             let mut input = Vec::new();
             loop {

@@ -177,9 +177,9 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
     let end = start + Duration::from_secs_f64(args.seconds.clamp(1.0, 3_600.0));
     // Grace period for outstanding requests.
     let drain_deadline = end + Duration::from_secs(2);
-    let bar = terminal::spinner("maelstrom");
+    let spinner = terminal::spinner("maelstrom");
     let mut next_partition_toggle = Duration::from_secs_f64(args.partition_interval.max(0.0));
-    let (mut move_requests, mut moved) = (0, BTreeSet::new());
+    let (mut move_requests, mut completed_moves) = (0, BTreeSet::new());
     loop {
         let now = Instant::now();
         let is_move_due = args.move_interval > 0.0
@@ -234,7 +234,7 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
                     nodes.mark_ready(message["src"].as_str().unwrap_or_default());
                 } else if message["body"]["type"] == "moved" {
                     // Deduplicate: every replica of the new owner reports the move.
-                    moved.insert(message["body"].to_string());
+                    completed_moves.insert(message["body"].to_string());
                 } else {
                     network.send(message);
                 }
@@ -245,25 +245,28 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
             Ok(NodeOutput::Exited(node)) => return Err(RouterError::NodeExited(node)),
             Err(_) => {}
         }
-        bar.set_message(format!("{} operations", clients.completed()));
+        spinner.set_message(format!("{} operations", clients.completed()));
     }
-    bar.finish_and_clear();
+    spinner.finish_and_clear();
     drop(nodes);
     if let Some(path) = &args.history {
         fs::write(path, clients.history_lines().join("\n") + "\n")?;
     }
     if args.move_interval > 0.0 {
-        let hint = if moved.is_empty() {
+        let hint = if completed_moves.is_empty() {
             " (moves require `-- --shards N` and at least two groups)"
         } else {
             ""
         };
-        println!("{} shards moved after {move_requests} move requests{hint}", moved.len());
+        println!(
+            "{} shards moved after {move_requests} move requests{hint}",
+            completed_moves.len()
+        );
     }
     if args.workload == Workload::LinKv {
         // A migration test in which no shard moved fails.
         return Ok(check_linearizability(clients, &network)?
-            && (args.move_interval <= 0.0 || !moved.is_empty()));
+            && (args.move_interval <= 0.0 || !completed_moves.is_empty()));
     }
     let is_list_append = args.workload == Workload::TxnListAppend;
     let report = check_history(
@@ -273,8 +276,8 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
     )?;
     println!("{} transactions: {}", clients.completed(), clients.summary());
     println!("{} messages, {} dropped by loss or partitions", network.sent, network.lost);
-    let explain = true;
-    print!("{}", report.render(explain));
+    let explain_anomalies = true;
+    print!("{}", report.render(explain_anomalies));
     Ok(clients.succeeded() > 0 && report.allows(&args.level) == Some(true))
 }
 

@@ -365,7 +365,11 @@ mod tests {
                 .unwrap();
         let outcomes: Vec<_> = result.verdicts.iter().map(outcome).collect();
         assert_eq!((outcomes, result.holds), (vec![UNTESTED, "fails"], false));
-        assert!(result.render(HIDE_ZEROS).contains("  UNTESTED  durable"), "{}", result.render(HIDE_ZEROS));
+        assert!(
+            result.render(HIDE_ZEROS).contains("  UNTESTED  durable"),
+            "{}",
+            result.render(HIDE_ZEROS)
+        );
         assert_eq!(result.json()["verdicts"][0]["outcome"], UNTESTED);
     }
 

@@ -33,20 +33,22 @@ fn round_trips(data_type: Type, cell: &Value) -> bool {
 pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply> {
     let existing = cluster.gateway().catalog().tables.get(table).cloned();
     let dialect = cluster.gateway().settings.dialect;
-    let (mut names, mut types) = (Vec::new(), Vec::new());
+    let (mut names, mut candidates_by_column) = (Vec::new(), Vec::new());
     csv::read(text, &mut |cells| {
         if names.is_empty() {
-            let is_known =
+            let is_existing_column =
                 |name: &str| existing.as_ref().is_some_and(|it| it.column_position(name).is_some());
             let header = cells.iter().map(|it| it.to_text(dialect));
             // Fold names to lowercase like unquoted identifiers, unless they match a column as is.
-            names.extend(header.map(|it| if is_known(&it) { it } else { it.to_lowercase() }));
+            names.extend(
+                header.map(|it| if is_existing_column(&it) { it } else { it.to_lowercase() }),
+            );
             // SQLite has no date, timestamp or UUID types.
             let candidates =
                 CANDIDATE_TYPES.into_iter().filter(|it| it.is_number() || !dialect.is_sqlite());
-            types = vec![candidates.collect::<Vec<_>>(); cells.len()];
+            candidates_by_column = vec![candidates.collect::<Vec<_>>(); cells.len()];
         } else if existing.is_none() {
-            for (types, cell) in types.iter_mut().zip(cells) {
+            for (types, cell) in candidates_by_column.iter_mut().zip(cells) {
                 types.retain(|data_type| round_trips(*data_type, cell));
             }
         }
@@ -63,7 +65,7 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply
         let column = |(name, types): (&String, &Vec<Type>)| {
             format!("{} {}", quoted(name), types.first().unwrap_or(&Type::Text).name())
         };
-        let columns: Vec<String> = names.iter().zip(&types).map(column).collect();
+        let columns: Vec<String> = names.iter().zip(&candidates_by_column).map(column).collect();
         cluster.run(&format!("create table {} ({})", quoted(table), columns.join(", ")))?;
     }
     copy(cluster, table, &names, text.to_owned())

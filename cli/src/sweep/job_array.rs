@@ -193,8 +193,13 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             return Err(unknown_size());
         }
         let source = format!("{id}={task} {min}={low} {max}={high}");
-        part_from_index((task - low) / step, /* first_index */ 0, ((high - low) / step).saturating_add(1), source)
-            .map(Some)
+        part_from_index(
+            (task - low) / step,
+            /* first_index */ 0,
+            ((high - low) / step).saturating_add(1),
+            source,
+        )
+        .map(Some)
     }
 
     fn scheduler(&self, scheduler: &SchedulerVars) -> Result<Option<DetectedPart>, JobArrayError> {
@@ -248,17 +253,17 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 /// Converts a scheduler's index, counted from `first`.
 fn part_from_index(
     scheduler_index: u64,
-    first: u64,
+    first_index: u64,
     count: u64,
     source: String,
 ) -> Result<DetectedPart, JobArrayError> {
-    match scheduler_index.checked_sub(first) {
+    match scheduler_index.checked_sub(first_index) {
         Some(index) if index < count => {
             Ok(DetectedPart { part: SweepPart { number: index + 1, count }, source })
         }
         _ => {
-            let last = first.saturating_add(count - 1);
-            Err(JobArrayError::OutOfRange { variables: source, first, last })
+            let last = first_index.saturating_add(count - 1);
+            Err(JobArrayError::OutOfRange { variables: source, first: first_index, last })
         }
     }
 }

@@ -55,7 +55,7 @@ impl ParsedLine {
 
 /// Returns a single-seed summary for each record, and a warning for each torn line.
 fn parse_file(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String>), MergeError> {
-    let (mut summaries, mut torn) = (Vec::new(), Vec::new());
+    let (mut summaries, mut warnings) = (Vec::new(), Vec::new());
     let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
     while let Some((index, line)) = lines.next() {
         if line.trim_ascii().is_empty() {
@@ -65,13 +65,13 @@ fn parse_file(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String
             |source| MergeError::Parse { file: name.into(), line: index + 1, source };
         match ParsedLine::parse(line, lines.peek().is_none()).map_err(with_location)? {
             ParsedLine::Complete(summary) => summaries.push(summary),
-            ParsedLine::Torn(next) => {
-                torn.push(format!("{name}:{}: skipped a truncated line", index + 1));
-                summaries.extend(next);
+            ParsedLine::Torn(appended_record) => {
+                warnings.push(format!("{name}:{}: skipped a truncated line", index + 1));
+                summaries.extend(appended_record);
             }
         }
     }
-    Ok((summaries, torn))
+    Ok((summaries, warnings))
 }
 
 fn merge_files(files: Vec<(String, Vec<SweepSummary>)>) -> Result<SweepSummary, MergeError> {
@@ -101,8 +101,8 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
     for file in files {
         let name = file.display().to_string();
         let bytes = fs::read_bytes(file)?;
-        let (parsed, torn) = parse_file(&name, &bytes)?;
-        torn.iter().for_each(|warning| eprintln!("{warning}"));
+        let (parsed, warnings) = parse_file(&name, &bytes)?;
+        warnings.iter().for_each(|warning| eprintln!("{warning}"));
         summaries.push((name, parsed));
     }
     let summary = merge_files(summaries)?;
@@ -126,13 +126,13 @@ mod tests {
 
     /// Returns the summary and the number of torn lines.
     fn merge_contents(files: &[&[u8]]) -> Result<(SweepSummary, usize), MergeError> {
-        let (mut summaries, mut torn) = (Vec::new(), 0);
+        let (mut summaries, mut torn_line_count) = (Vec::new(), 0);
         for file in files {
             let (parsed, warnings) = parse_file("part.jsonl", file)?;
             summaries.extend(parsed);
-            torn += warnings.len();
+            torn_line_count += warnings.len();
         }
-        Ok((SweepSummary::merge_all(summaries.into_iter().map(Ok)).unwrap(), torn))
+        Ok((SweepSummary::merge_all(summaries.into_iter().map(Ok)).unwrap(), torn_line_count))
     }
 
     fn file(lines: &[String]) -> Vec<u8> {

@@ -171,7 +171,7 @@ impl SweepSummary {
         self.records_by_seed.values().all(|value| SeedOutcome::of(value) == SeedOutcome::Passed)
     }
 
-    fn expectations(&self) -> BTreeMap<String, ExpectationCounts> {
+    fn counts_by_expectation(&self) -> BTreeMap<String, ExpectationCounts> {
         let mut counts: BTreeMap<String, ExpectationCounts> = BTreeMap::new();
         for verdict in
             self.records_by_seed.values().flat_map(|value| value["verdicts"].as_array()).flatten()
@@ -189,8 +189,8 @@ impl SweepSummary {
     /// The number of seeds that raised each warning, keyed by line number and message.
     fn warnings(&self) -> BTreeMap<(u64, String), u64> {
         let mut counts = BTreeMap::new();
-        for line in self.records_by_seed.values() {
-            for warning in line["warnings"].as_array().into_iter().flatten() {
+        for record in self.records_by_seed.values() {
+            for warning in record["warnings"].as_array().into_iter().flatten() {
                 let message = warning["message"].as_str().unwrap_or_default().to_owned();
                 let line_number = warning["line"].as_u64().unwrap_or_default();
                 *counts.entry((line_number, message)).or_default() += 1;
@@ -202,9 +202,9 @@ impl SweepSummary {
     /// For each metric, its value in every seed, as a number and as display text.
     fn metrics(&self) -> BTreeMap<String, Vec<(f64, String)>> {
         let mut metrics: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
-        for line in self.records_by_seed.values() {
-            for (name, value) in line["metrics"].as_object().into_iter().flatten() {
-                let formatted = line["formatted"][name].as_str().map(str::to_owned);
+        for record in self.records_by_seed.values() {
+            for (name, value) in record["metrics"].as_object().into_iter().flatten() {
+                let formatted = record["formatted"][name].as_str().map(str::to_owned);
                 let formatted = formatted.unwrap_or_else(|| value.to_string());
                 let value = value.as_f64().map(|value| (value, formatted));
                 metrics.entry(name.clone()).or_default().extend(value);
@@ -286,11 +286,11 @@ pub(super) mod tests {
 
     #[test]
     fn untested_invariant_neither_passes_nor_fails() {
-        let untested = |seed, outcome: &str| {
+        let record_with_untested = |seed, other_outcome: &str| {
             json!({
                 "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": false, "truncated": null,
                 "verdicts": [
-                    { "text": "expect lost = 0", "holds": outcome == "holds", "outcome": outcome },
+                    { "text": "expect lost = 0", "holds": other_outcome == "holds", "outcome": other_outcome },
                     { "text": "expect fresh", "holds": false, "outcome": "untested" },
                 ],
             })
@@ -298,8 +298,8 @@ pub(super) mod tests {
         };
         let lines = [
             seed_record(1, true),
-            untested(2, "holds"),
-            untested(3, "fails"),
+            record_with_untested(2, "holds"),
+            record_with_untested(3, "fails"),
             seed_record(4, true),
         ];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();

@@ -7,10 +7,10 @@
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicBool, AtomicU32};
 
-/// `SOFT_LIMIT_MS` applies only above this many rows, so that a slow host does not interrupt
+/// `LARGE_JOB_LIMIT_MS` applies only above this many rows, so that a slow host does not interrupt
 /// small jobs.
 pub const ROW_THRESHOLD: u32 = 2_000_000;
-const SOFT_LIMIT_MS: u32 = 300;
+const LARGE_JOB_LIMIT_MS: u32 = 300;
 /// Applies regardless of row count, since single rows can be expensive.
 const HARD_LIMIT_MS: u32 = 3_000;
 
@@ -68,7 +68,7 @@ impl ExecutionBudget {
         let rows = previous_rows.saturating_add(new_rows);
         self.rows.store(rows, Relaxed);
         let elapsed = now.wrapping_sub(self.started_ms.load(Relaxed));
-        let limit = if rows > ROW_THRESHOLD { SOFT_LIMIT_MS } else { HARD_LIMIT_MS };
+        let limit = if rows > ROW_THRESHOLD { LARGE_JOB_LIMIT_MS } else { HARD_LIMIT_MS };
         if elapsed > limit && self.interruptible.load(Relaxed) {
             self.interrupted.store(true, Relaxed);
         }

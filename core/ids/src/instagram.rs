@@ -7,8 +7,8 @@ use super::layout::{BitField, FieldRole};
 
 /// 2011-08-24T21:07:01.721Z in Unix milliseconds, as in the published code.
 pub const EPOCH: u64 = 1_314_220_021_721;
-/// Each field's name, width in bits and role, most significant first.
 
+/// Each field's name, width in bits and role, most significant first.
 pub const FIELDS: &[BitField] = &[
     BitField::new("time", 41, FieldRole::Time { epoch: EPOCH }),
     BitField::new("shard", 13, FieldRole::Node),

@@ -27,7 +27,7 @@ pub struct LeafPages {
     /// Distinct leaves touched per window of `WINDOW_INSERTS` inserts, summed over all windows.
     touches: u64,
     /// `touches` just before the first insert of the latest window.
-    full_window_touches: u64,
+    touches_before_latest_window: u64,
 }
 
 /// Keys are copy-on-write, so clones are cheap.
@@ -57,7 +57,7 @@ impl LeafPages {
             splits: 0,
             rightmost_inserts: 0,
             touches: 0,
-            full_window_touches: 0,
+            touches_before_latest_window: 0,
         }
     }
 
@@ -69,7 +69,7 @@ impl LeafPages {
             return LeafInsert::Duplicate;
         };
         if self.inserts.is_multiple_of(WINDOW_INSERTS) {
-            self.full_window_touches = self.touches;
+            self.touches_before_latest_window = self.touches;
         }
         self.inserts += 1;
         let window = self.inserts.div_ceil(WINDOW_INSERTS);
@@ -146,7 +146,7 @@ impl LeafPages {
         let full_window_touches = if self.inserts.is_multiple_of(WINDOW_INSERTS) {
             self.touches
         } else {
-            self.full_window_touches
+            self.touches_before_latest_window
         };
         let touches = if windows == 0 { self.touches } else { full_window_touches };
         (u128::from(touches) * 1_000_000 / u128::from(windows.max(1))) as u64

@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn encodes_first_second_of_epoch() {
+    fn packs_id_one_second_after_epoch() {
         // `node` concatenates the two 5-bit node fields: datacenter 1 and worker 2.
         let parts =
             IdComponents { time: 1_000, node: 32 + 2, sequence: 3, ..IdComponents::default() };

@@ -199,10 +199,10 @@ impl Engine {
             Statement::Insert(..) => VecDeque::new(),
         };
         // `FirstUpdaterWins` uses the lock table, but still finds its rows in the snapshot.
-        let logs_reads = self.access_log.is_enabled()
+        let logs_snapshot_reads = self.access_log.is_enabled()
             && (!uses_lock_table || rules.write_policy == WritePolicy::FirstUpdaterWins);
         let read_versions =
-            if logs_reads { self.visible_versions(id, statement) } else { Vec::new() };
+            if logs_snapshot_reads { self.visible_versions(id, statement) } else { Vec::new() };
         let active_statement =
             ActiveStatement { rows, read_versions, ..ActiveStatement::new(statement) };
         match self.track_ssi_read(id, statement) {

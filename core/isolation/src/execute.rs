@@ -120,12 +120,12 @@ impl Engine {
         let effective_version = |row: &Row| {
             if optimistic { self.visible_version(id, row) } else { row.versions.last().copied() }
         };
-        let newest = || same_key().filter_map(|(_, row)| effective_version(row));
-        let other = newest().find(|it| it.writer != id && self.is_active(it.writer));
+        let effective_versions = || same_key().filter_map(|(_, row)| effective_version(row));
+        let other = effective_versions().find(|it| it.writer != id && self.is_active(it.writer));
         if let Some(other) = other {
             return self.wait(id, active_statement, (other.writer, other.id));
         }
-        if newest().any(|version| version.value.is_some()) {
+        if effective_versions().any(|version| version.value.is_some()) {
             return self.fail(id, TxnError::DuplicateKey);
         }
         // If this transaction still sees a row with the key, a concurrent one has deleted it. The
@@ -145,7 +145,7 @@ impl Engine {
         // Log the uniqueness check as a read. The log ignores incarnations, so 0 is a placeholder.
         if self.access_log.is_enabled() {
             active_statement.read_versions =
-                newest().map(|version| ((key, 0), version.id)).collect();
+                effective_versions().map(|version| ((key, 0), version.id)).collect();
             self.log_read(id, &mut active_statement);
         }
         match self.write(id, (key, incarnation), (None, Some(value))) {
@@ -176,14 +176,14 @@ impl Engine {
     ) -> Result<(), TxnError> {
         let optimistic = self.rules(id).write_policy == WritePolicy::Optimistic;
         let row = self.rows.get(&row_id);
-        let newest = row.and_then(|row| match optimistic {
+        let effective_version = row.and_then(|row| match optimistic {
             true => self.visible_version(id, row),
             false => row.versions.last().copied(),
         });
-        let Some(newest) = newest else { return Ok(()) };
+        let Some(newest) = effective_version else { return Ok(()) };
         let current = newest.value;
         // `None` only locks the row; `Some(None)` writes a tombstone.
-        let (filter, value) = match active_statement.statement {
+        let (filter, write_value) = match active_statement.statement {
             Statement::Read(_) | Statement::Insert(..) => return Ok(()),
             Statement::Lock(filter, _) => (filter, None),
             Statement::Delete(filter) => (filter, Some(None)),
@@ -213,7 +213,7 @@ impl Engine {
                 return Ok(());
             }
         }
-        match value {
+        match write_value {
             None => {
                 active_statement.result_rows.extend(current.map(|value| (row_id.0, value)));
                 self.lock_row(id, row_id);

@@ -16,7 +16,7 @@ use super::{
 };
 use smallvec::SmallVec;
 
-const WRITE_SET_CAPACITY: usize = 16;
+const INITIAL_WRITE_SET_CAPACITY: usize = 16;
 
 impl Engine {
     /// Returns `None` if the statement needs the general path.
@@ -120,7 +120,7 @@ impl Engine {
         txn.has_writes = true;
         if txn.touched_rows.last() != Some(&row_id) {
             if txn.touched_rows.is_empty() {
-                txn.touched_rows.reserve(WRITE_SET_CAPACITY);
+                txn.touched_rows.reserve(INITIAL_WRITE_SET_CAPACITY);
             }
             txn.touched_rows.push(row_id);
         }

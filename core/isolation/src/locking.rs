@@ -363,12 +363,12 @@ impl Engine {
         if let Some(other) = self.first_forbidden_blocker(id, blockers) {
             return self.abort_younger(id, active_statement, other);
         }
-        let cycle = if self.deadlock_policy == DeadlockPolicy::Detect {
+        let deadlocked_waiter = if self.deadlock_policy == DeadlockPolicy::Detect {
             self.find_deadlocked_waiter(id)
         } else {
             None
         };
-        let Some(waiter) = cycle else {
+        let Some(waiter) = deadlocked_waiter else {
             let other = blockers.first().copied().unwrap_or(id);
             active_statement.waits_for = Some(other);
             self.enqueue_waiter(id, active_statement);

@@ -8,9 +8,9 @@
 use super::{Filter, Key, TransactionId, Value};
 use alloc::vec::Vec;
 
-/// Log2 of the number of hash buckets. `PREDICATE_BUCKET` follows them.
+/// Log2 of the number of hash buckets. `OTHER_FILTERS_BUCKET` follows them.
 const BUCKET_BITS: u32 = 10;
-const PREDICATE_BUCKET: usize = 1 << BUCKET_BITS;
+const OTHER_FILTERS_BUCKET: usize = 1 << BUCKET_BITS;
 
 #[derive(Clone, Copy, Debug)]
 struct TrackedRead {
@@ -56,14 +56,14 @@ impl ReadSet {
     #[inline(always)]
     pub(super) fn add(&mut self, txn: TransactionId, filter: Filter) {
         if self.heads.is_empty() {
-            self.heads.resize(PREDICATE_BUCKET + 1, 0);
+            self.heads.resize(OTHER_FILTERS_BUCKET + 1, 0);
         }
         let sequence = self.total_added() + 1;
         let (bucket, last_predicate_read) = match filter {
             Filter::Key(key) => (bucket_of(key), self.last_predicate_read),
             Filter::Value(value) => (bucket_of(!value), sequence),
             Filter::All | Filter::Keys(_) | Filter::Range { .. } | Filter::MultipleOf(_) => {
-                (PREDICATE_BUCKET, sequence)
+                (OTHER_FILTERS_BUCKET, sequence)
             }
         };
         self.last_predicate_read = last_predicate_read;
@@ -101,7 +101,7 @@ impl ReadSet {
                     visit(read.txn);
                 }
             }
-            for read in self.bucket_reads(PREDICATE_BUCKET) {
+            for read in self.bucket_reads(OTHER_FILTERS_BUCKET) {
                 if read.filter.matches(key, value) {
                     visit(read.txn);
                 }

@@ -204,8 +204,11 @@ impl RowStore {
         &self,
         (first, last): (Key, Key),
     ) -> impl Iterator<Item = (&[RowId], &[LatestVersion], &[Row])> {
-        let (page, mut start, _) =
-            if first == Key::MIN { (0, 0, false) } else { self.find(&(first, /* incarnation */ 0)) };
+        let (page, mut start, _) = if first == Key::MIN {
+            (0, 0, false)
+        } else {
+            self.find(&(first, /* incarnation */ 0))
+        };
         let pages = self.pages.iter().skip(page).take_while(move |page| page.ids[0].0 <= last);
         pages.map(move |Page { ids, latest, rows }| {
             let is_fully_in_range = ids.last().is_some_and(|id| id.0 <= last);

@@ -46,10 +46,10 @@ impl Engine {
             self.transactions[id.index()].snapshot = Some(self.last_commit_ts);
         }
         if rules.validates_reads
-            && let Some((key, writer)) = self.earlier_intent(id, filter)
+            && let Some((key, writer_and_version)) = self.earlier_intent(id, filter)
         {
             self.transactions[id.index()].current_key = key;
-            return self.wait(id, active_statement, writer);
+            return self.wait(id, active_statement, writer_and_version);
         }
         if self.access_log.is_enabled() {
             active_statement.read_versions = self.visible_versions(id, statement);
@@ -91,7 +91,9 @@ impl Engine {
         }
         active_statement.affected_rows = changes.len() as u32;
         for (row_id, old, new) in changes {
-            if self.write(id, row_id, (old, new)).is_ok() && self.is_read_later(id, row_id.0) {
+            if self.write(id, row_id, (old, new)).is_ok()
+                && self.was_read_at_or_after_write_ts(id, row_id.0)
+            {
                 self.transactions[id.index()].is_commit_ts_pushed = true;
             }
         }
@@ -222,7 +224,7 @@ impl Engine {
 
     /// Whether another transaction read `key` at or after this one's timestamp (the timestamp cache
     /// check).
-    fn is_read_later(&self, id: TransactionId, key: Key) -> bool {
+    fn was_read_at_or_after_write_ts(&self, id: TransactionId, key: Key) -> bool {
         if self.bugs.has(Bug::SkipTimestampPush) {
             return false;
         }

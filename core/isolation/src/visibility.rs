@@ -160,12 +160,12 @@ impl Engine {
     fn scan(&self, scan: &mut ScanState, capacity: usize) {
         scan.rows.reserve(capacity);
         for page @ (ids, newest, _) in self.rows.pages_between(scan.filter.bounds()) {
-            let (previous_len, mut all_frozen) = (scan.rows.len(), true);
+            let (previous_len, mut all_frozen_and_live) = (scan.rows.len(), true);
             scan.rows.extend(ids.iter().zip(newest).map(|(id, newest)| {
-                all_frozen &= self.transactions.is_frozen(newest.writer) & newest.exists;
+                all_frozen_and_live &= self.transactions.is_frozen(newest.writer) & newest.exists;
                 (id.0, newest.value)
             }));
-            if !all_frozen {
+            if !all_frozen_and_live {
                 scan.rows.truncate(previous_len);
                 let matches_every_row = |_: Key, _: Value| true;
                 self.scan_page(scan, page, matches_every_row);

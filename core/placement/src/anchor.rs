@@ -41,9 +41,9 @@ impl Anchor {
             working_count: 0,
         }
     }
+
     /// The working bucket of a key (the paper's GETBUCKET). `(hash * n) >> 64` maps a hash to
     /// `0..n`.
-
     fn bucket(&self, key: u64) -> u32 {
         let rehash = |bucket: u32, size: u32| {
             let bits = mix(key ^ mix(u64::from(bucket) + 1));

@@ -53,9 +53,9 @@ impl Bounded {
 
     /// The most rows that one node may hold when there are `keys` rows in all.
     #[must_use]
-    pub fn load_bound(&self, keys: u32) -> u32 {
+    pub fn load_bound(&self, total_rows: u32) -> u32 {
         let nodes = self.loads.len().max(1) as u64;
-        (u64::from(keys) * u64::from(100 + self.slack_percent)).div_ceil(100 * nodes) as u32
+        (u64::from(total_rows) * u64::from(100 + self.slack_percent)).div_ceil(100 * nodes) as u32
     }
 
     #[must_use]

@@ -53,18 +53,18 @@ impl Table {
     #[must_use]
     pub fn extent(&self, group: &[usize]) -> Extent {
         let page_bytes = self.page_bytes.max(1);
-        let key = self.column_bytes.first().copied().unwrap_or(0);
-        let others = group.iter().filter(|&&column| column > 0);
-        let bytes = others
+        let key_bytes = self.column_bytes.first().copied().unwrap_or(0);
+        let non_key_columns = group.iter().filter(|&&column| column > 0);
+        let row_bytes = non_key_columns
             .filter_map(|&column| self.column_bytes.get(column))
-            .fold(self.header_bytes.saturating_add(key), |sum, width| {
+            .fold(self.header_bytes.saturating_add(key_bytes), |sum, width| {
                 sum.saturating_add(*width)
             })
             .max(1);
-        let rows_per_page = page_bytes / bytes;
+        let rows_per_page = page_bytes / row_bytes;
         match rows_per_page {
             0 => {
-                let pages_per_row = bytes.div_ceil(page_bytes);
+                let pages_per_row = row_bytes.div_ceil(page_bytes);
                 let pages = self.rows.saturating_mul(pages_per_row);
                 Extent { rows_per_page, pages_per_row, pages }
             }
@@ -160,9 +160,9 @@ mod tests {
     fn query_reads_only_needed_groups() {
         let table = users();
         let groups = [alloc::vec![0, 1], alloc::vec![2, 3]];
-        let names = query(&[0, 1], AccessPattern::PointLookup, 900_000);
-        assert_eq!(table.bytes_read(&table.unpartitioned(), &names), 5 * 8_192);
-        assert_eq!(table.bytes_read(&groups, &names), 8_192);
+        let name_lookup = query(&[0, 1], AccessPattern::PointLookup, 900_000);
+        assert_eq!(table.bytes_read(&table.unpartitioned(), &name_lookup), 5 * 8_192);
+        assert_eq!(table.bytes_read(&groups, &name_lookup), 8_192);
         let both_groups = query(&[1, 3], AccessPattern::PointLookup, 100_000);
         assert_eq!(table.bytes_read(&groups, &both_groups), 8_192 + 5 * 8_192);
         let scan = query(&[1], AccessPattern::Scan, 0);
@@ -170,7 +170,7 @@ mod tests {
         assert_eq!(table.bytes_read(&groups, &scan), 9 * 8_192);
         // A key-only query reads the first group.
         assert_eq!(table.groups_needed(&groups, &query(&[0], AccessPattern::PointLookup, 0)), [0]);
-        let mix = [names, both_groups];
+        let mix = [name_lookup, both_groups];
         assert_eq!(table.mean_bytes_read(&table.unpartitioned(), &mix), 5 * 8_192);
         assert_eq!(table.mean_bytes_read(&groups, &mix), (8_192 * 9 + 8_192 * 6) / 10);
         assert_eq!(table.bytes_stored(&groups), (9 + 5_000) * 8_192);

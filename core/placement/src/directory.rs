@@ -143,8 +143,11 @@ impl Placement for Directory {
         let mut total_keys: u64 =
             self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
         // The new node takes, from overloaded nodes, the largest tenants that fit its key quota.
-        let mut by_size: Vec<(u32, u64)> =
-            self.entries.iter().map(|(tenant, entry)| (entry.key_count, *tenant)).collect();
+        let mut by_size: Vec<(u32, u64)> = self
+            .entries
+            .iter()
+            .map(|(tenant_hash, entry)| (entry.key_count, *tenant_hash))
+            .collect();
         by_size.sort_by(|a, b| b.cmp(a));
         let mut loads: BTreeMap<NodeId, u64> =
             self.loads().into_iter().map(|load| (load.node, load.keys)).collect();
@@ -162,9 +165,9 @@ impl Placement for Directory {
         }
         let quota = total_keys * u64::from(spec.weight.max(1)) / total_weight.max(1);
         let mean = total_keys / remaining_nodes.max(1);
-        for (keys, tenant) in by_size {
+        for (keys, tenant_hash) in by_size {
             let keys = u64::from(keys);
-            let Some(entry) = self.entries.get_mut(&tenant) else { continue };
+            let Some(entry) = self.entries.get_mut(&tenant_hash) else { continue };
             let donor_load = loads.get(&entry.node).copied().unwrap_or(0);
             if entry.node != spec.node
                 && new_node_keys + keys <= quota

@@ -13,16 +13,16 @@ pub struct KeySet {
     ends: Vec<u32>,
     positions: Vec<u64>,
     sorted_sample: Vec<u32>,
-    density: Vec<u32>,
+    hash_histogram: Vec<u32>,
     distinct_count: u64,
     max_frequency: u64,
-    repeated: Vec<(u64, u32)>,
+    duplicate_counts: Vec<(u64, u32)>,
 }
 
 const SAMPLE_SIZE: usize = 4_096;
 
 /// Limit on the total size of all keys.
-pub const MAX_KEY_BYTES: usize = 256 << 20;
+pub const MAX_TOTAL_KEY_BYTES: usize = 256 << 20;
 
 pub const DENSITY_BUCKETS: usize = 360;
 
@@ -47,20 +47,20 @@ impl KeySetBuilder {
         self.set.is_empty()
     }
 
-    /// Returns false, adding nothing, if the total size would exceed `MAX_KEY_BYTES`.
+    /// Returns false, adding nothing, if the total size would exceed `MAX_TOTAL_KEY_BYTES`.
     pub fn push(&mut self, key: &[u8]) -> bool {
         let set = &mut self.set;
-        if set.bytes.len() + key.len() > MAX_KEY_BYTES {
+        if set.bytes.len() + key.len() > MAX_TOTAL_KEY_BYTES {
             return false;
         }
         let position = HashFunction::Xxh3.hash_bytes(key);
         set.bytes.extend_from_slice(key);
         set.ends.push(set.bytes.len() as u32);
         set.positions.push(position);
-        if set.density.is_empty() {
-            set.density.resize(DENSITY_BUCKETS, 0);
+        if set.hash_histogram.is_empty() {
+            set.hash_histogram.resize(DENSITY_BUCKETS, 0);
         }
-        set.density[density_bucket(position)] += 1;
+        set.hash_histogram[density_bucket(position)] += 1;
         true
     }
 
@@ -78,7 +78,7 @@ impl KeySetBuilder {
             set.distinct_count += 1;
             set.max_frequency = set.max_frequency.max(duplicates.len() as u64);
             if duplicates.len() > 1 {
-                set.repeated.push((duplicates[0], duplicates.len() as u32));
+                set.duplicate_counts.push((duplicates[0], duplicates.len() as u32));
             }
         }
         set
@@ -89,7 +89,7 @@ impl KeySet {
     /// Histogram of hashes over `DENSITY_BUCKETS` equal buckets; empty without keys.
     #[must_use]
     pub fn hash_histogram(&self) -> &[u32] {
-        &self.density
+        &self.hash_histogram
     }
 
     #[must_use]
@@ -105,7 +105,7 @@ impl KeySet {
     /// Sorted (hash, count) pairs of duplicated keys.
     #[must_use]
     pub fn duplicate_counts(&self) -> &[(u64, u32)] {
-        &self.repeated
+        &self.duplicate_counts
     }
 
     #[must_use]

@@ -3,7 +3,7 @@
 //! A key's colon-separated parts are its columns. Each level partitions one column by list, range
 //! or hash.
 
-use super::list::part;
+use super::list::key_part;
 use super::table::PartitionTable;
 use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeSet;
@@ -73,7 +73,7 @@ impl PartitionLevel {
     }
 
     fn column_value<'k>(&self, key: &'k [u8]) -> &'k [u8] {
-        self.key_part_index.map_or(key, |number| part(key, number as usize))
+        self.key_part_index.map_or(key, |number| key_part(key, number as usize))
     }
 }
 
@@ -122,8 +122,9 @@ impl Layered {
         let common_prefix = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));
         let common_prefix = common_prefix.take_while(|(from, to)| from == to).count();
         let fixed_partition = |level: &PartitionLevel| {
-            let part = level.key_part_index.filter(|part| (*part as usize) < common_prefix)?;
-            Some(level.partition_of(super::list::part(from, part as usize)) as usize)
+            let part_index =
+                level.key_part_index.filter(|part_index| (*part_index as usize) < common_prefix)?;
+            Some(level.partition_of(super::list::key_part(from, part_index as usize)) as usize)
         };
         let fixed_partitions: Vec<Option<usize>> =
             self.levels.iter().map(fixed_partition).collect();

@@ -16,7 +16,7 @@ pub fn first_part(key: &[u8]) -> &[u8] {
 
 /// The zero-based colon-separated part; empty if missing.
 #[must_use]
-pub fn part(key: &[u8], index: usize) -> &[u8] {
+pub fn key_part(key: &[u8], index: usize) -> &[u8] {
     key.split(|byte| *byte == b':').nth(index).unwrap_or(&[])
 }
 

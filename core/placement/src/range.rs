@@ -165,7 +165,7 @@ impl Range {
     }
 
     /// How many keys of the sample lie in each range.
-    fn sizes(&self) -> Vec<usize> {
+    fn sample_counts_per_range(&self) -> Vec<usize> {
         let ends = self
             .partitions
             .iter()
@@ -195,7 +195,7 @@ impl Range {
         let mut unsplittable: Vec<Rc<[u8]>> = Vec::new();
         // The iteration limit only guarantees termination.
         for _ in 0..4 * self.nodes.len() + self.partitions.len() {
-            let sizes = self.sizes();
+            let sizes = self.sample_counts_per_range();
             let load = |node: NodeId| -> usize {
                 self.partitions
                     .iter()

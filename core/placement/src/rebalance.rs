@@ -21,7 +21,7 @@ pub struct Member<G> {
 
 /// A group's proportional share of the shards, before deciding which way to round it.
 #[derive(Clone, Copy, Debug)]
-struct Quota<G> {
+struct FractionalShare<G> {
     group: G,
     owned_shards: u64,
     /// The group's proportional share, rounded down.
@@ -33,15 +33,15 @@ struct Quota<G> {
 /// How many shards each group should have, by group.
 fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMap<G, usize> {
     let total_capacity: u64 = members.iter().map(|member| u64::from(member.capacity)).sum();
-    let count = owners.len() as u64;
-    let mut entries: Vec<Quota<G>> = members
+    let shard_count = owners.len() as u64;
+    let mut entries: Vec<FractionalShare<G>> = members
         .iter()
         .filter(|member| member.capacity > 0)
         .map(|member| {
-            let share_numerator = count * u64::from(member.capacity);
+            let share_numerator = shard_count * u64::from(member.capacity);
             let owned_shards =
                 owners.iter().filter(|owner| **owner == Some(member.group)).count() as u64;
-            Quota {
+            FractionalShare {
                 group: member.group,
                 owned_shards,
                 floor: share_numerator / total_capacity,
@@ -53,7 +53,8 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
     entries.sort_by_key(|quota| {
         (quota.owned_shards <= quota.floor, u64::MAX - quota.remainder, quota.group)
     });
-    let mut leftover = count - entries.iter().map(|quota| quota.floor).sum::<u64>().min(count);
+    let mut leftover =
+        shard_count - entries.iter().map(|quota| quota.floor).sum::<u64>().min(shard_count);
     let mut quotas = BTreeMap::new();
     for quota in &entries {
         let round_up = quota.remainder > 0 && leftover > 0;
@@ -78,11 +79,11 @@ pub fn rebalance<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> 
             *owner
         })
         .collect();
-    let mut free = unfilled_quotas
+    let mut vacancies = unfilled_quotas
         .iter()
         .flat_map(|(group, remaining)| core::iter::repeat_n(*group, *remaining));
     for owner in after.iter_mut().filter(|owner| owner.is_none()) {
-        *owner = free.next();
+        *owner = vacancies.next();
     }
     after
 }
@@ -111,8 +112,9 @@ mod tests {
         let total_capacity: usize = members.iter().map(|member| member.capacity as usize).sum();
         members.iter().all(|member| {
             let current = owners.iter().filter(|owner| **owner == Some(member.group)).count();
-            let share = owners.len() * member.capacity as usize;
-            (share / total_capacity..=share.div_ceil(total_capacity)).contains(&current)
+            let share_numerator = owners.len() * member.capacity as usize;
+            (share_numerator / total_capacity..=share_numerator.div_ceil(total_capacity))
+                .contains(&current)
         }) && owners.iter().all(|owner| members.iter().any(|member| Some(member.group) == *owner))
     }
 

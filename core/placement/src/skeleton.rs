@@ -41,7 +41,7 @@ impl Skeleton {
         }
     }
 
-    fn descend(&self, key: u64) -> Option<NodeId> {
+    fn descend(&self, key_hash: u64) -> Option<NodeId> {
         let (nodes, prefix_weights) = (self.nodes.as_slice(), self.prefix_weights.as_slice());
         let len = nodes.len();
         if len == 0 {
@@ -69,7 +69,7 @@ impl Skeleton {
                     1 => nodes[from].1,
                     _ => mix((from as u64) << 32 | subtree_leaves as u64),
                 };
-                let hash = mix(key ^ seed);
+                let hash = mix(key_hash ^ seed);
                 // `score` grows with both hash and weight, so its costly logarithm is needed only
                 // if each child leads in one of them.
                 let wins = best.is_none_or(|(best_hash, best_weight, _)| {
@@ -95,16 +95,16 @@ impl Placement for Skeleton {
     fn owners(&self, hashed: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         let wanted = count.min(self.nodes.len());
-        let mut key = hashed.position;
+        let mut key_hash = hashed.position;
         for _ in 0..crate::REHASH_ATTEMPTS_PER_REPLICA * count {
             if owners.len() >= wanted {
                 return owners;
             }
-            if let Some(node) = self.descend(key) {
+            if let Some(node) = self.descend(key_hash) {
                 owners.add(node);
             }
             // Rehash for the next replica. The salt is arbitrary ("skel" in ASCII).
-            key = mix(key ^ 0x736b_656c);
+            key_hash = mix(key_hash ^ 0x736b_656c);
         }
         // Rehashing kept hitting the same nodes, so take any missing owners in leaf order.
         let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, ..)| *node).collect();

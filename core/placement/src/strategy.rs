@@ -114,7 +114,7 @@ pub struct PlacementCost {
 impl PlacementCost {
     /// The work to build the placement and place `keys` keys.
     #[must_use]
-    pub fn initial(&self, keys: u64) -> u64 {
+    pub fn initial_placement_work(&self, keys: u64) -> u64 {
         self.build.saturating_add(keys.saturating_mul(self.lookup))
     }
 

@@ -74,7 +74,7 @@ impl<T> HintStore<T> {
         Some(id)
     }
 
-    /// The oldest hints for `target`. They remain stored until `remove_delivered`.
+    /// The oldest hints for `target`. They remain stored until `remove`.
     pub fn pending_for(
         &mut self,
         target: NodeId,
@@ -94,7 +94,7 @@ impl<T> HintStore<T> {
     }
 
     /// Removes a delivered hint. Returns whether it was still stored.
-    pub fn remove_delivered(&mut self, id: u64) -> bool {
+    pub fn remove(&mut self, id: u64) -> bool {
         let position = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
         position.is_ok_and(|index| self.entries.remove(index).is_some())
     }
@@ -127,7 +127,7 @@ mod tests {
         let ids: Vec<u64> = (0..4)
             .filter_map(|i| hints.store(NodeId(1), i, (Time(10 * i), Time(10 * i))))
             .collect();
-        assert!(hints.remove_delivered(ids[1]));
+        assert!(hints.remove(ids[1]));
         let entries: Vec<Hint<u64>> = hints.iter().cloned().collect();
         let mut restored = HintStore::restored(8, Duration(100), entries.into_iter().rev());
         assert_eq!(restored.store(NodeId(2), 9, (Time(105), Time(105))), Some(ids[3] + 1));
@@ -173,7 +173,7 @@ mod tests {
                         // `payload` is also the iteration number, so no higher ID has been issued.
                         let id = rng.below(payload + 1);
                         model.retain(|(hint_id, ..)| *hint_id != id);
-                        let acknowledged = hints.remove_delivered(id);
+                        let acknowledged = hints.remove(id);
                         assert_eq!(acknowledged, model.len() < previous_len);
                         total_delivered += u64::from(acknowledged);
                     }

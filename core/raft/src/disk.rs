@@ -262,9 +262,10 @@ impl<P: Payload> Write<P> {
             Self::Batch(writes) => {
                 let surviving = rng.below(writes.len().max(1) as u64) as usize;
                 let mut prefix: Vec<Self> = writes;
-                let next = (surviving < prefix.len()).then(|| prefix.remove(surviving));
+                let interrupted_write =
+                    (surviving < prefix.len()).then(|| prefix.remove(surviving));
                 prefix.truncate(surviving);
-                prefix.extend(next.and_then(|write| write.tear(rng)));
+                prefix.extend(interrupted_write.and_then(|write| write.tear(rng)));
                 (!prefix.is_empty()).then_some(Self::Batch(prefix))
             }
             Self::HardState(_)

@@ -81,11 +81,15 @@ impl<P: Payload> Node<P> {
     fn start_election(&mut self, pre_vote: bool, forced: bool, ctx: &mut NodeContext<'_, P>) {
         self.set_leader(None);
         self.votes.clear();
-        let last = self.log.last();
+        let last_entry = self.log.last();
         if pre_vote {
             self.role = Role::PreCandidate;
             self.votes.push((self.id, true));
-            ctx.trace(RaftEvent::RoleChanged { role: self.role, term: self.term, last });
+            ctx.trace(RaftEvent::RoleChanged {
+                role: self.role,
+                term: self.term,
+                last: last_entry,
+            });
         } else {
             self.role = Role::Candidate;
             self.term = Term(self.term.0.saturating_add(1));
@@ -94,7 +98,11 @@ impl<P: Payload> Node<P> {
             // clock, so it does not carry over into the new term.
             self.safe_time = None;
             self.mark_hard_state_dirty();
-            ctx.trace(RaftEvent::RoleChanged { role: self.role, term: self.term, last });
+            ctx.trace(RaftEvent::RoleChanged {
+                role: self.role,
+                term: self.term,
+                last: last_entry,
+            });
             // The node's own vote counts only once the next write has made it durable. `replica`
             // identifies the node's persistent state, and changes after data loss.
             let (to, term, replica) = (self.id, self.term, self.replica);
@@ -105,7 +113,7 @@ impl<P: Payload> Node<P> {
         let term = if pre_vote { Term(self.term.0.saturating_add(1)) } else { self.term };
         let members = self.members().clone();
         for peer in members.all_nodes().filter(|node| *node != self.id && members.is_voter(*node)) {
-            let body = Body::RequestVote { pre_vote, last, forced };
+            let body = Body::RequestVote { pre_vote, last: last_entry, forced };
             let message = Message { term, ..self.message(peer, body) };
             match pre_vote {
                 true => ctx.send(peer, message),
@@ -128,7 +136,7 @@ impl<P: Payload> Node<P> {
         from: NodeId,
         term: Term,
         pre_vote: bool,
-        last: EntryId,
+        candidate_last_entry: EntryId,
         forced: bool,
         ctx: &mut NodeContext<'_, P>,
     ) {
@@ -136,7 +144,8 @@ impl<P: Payload> Node<P> {
         let no_active_leader = forced || !self.has_active_leader(ctx.now);
         // Entry IDs compare by term, then index. The planted bug, which exists to test the
         // checkers, lets a candidate with a stale log win.
-        let up_to_date = last >= self.log.last() || self.has_bug(Bug::SkipUpToDateCheck);
+        let up_to_date =
+            candidate_last_entry >= self.log.last() || self.has_bug(Bug::SkipUpToDateCheck);
         let can_vote = match pre_vote {
             true => term > self.term,
             false => self.vote == Some(from) || (self.vote.is_none() && self.leader.is_none()),
@@ -183,8 +192,10 @@ impl<P: Payload> Node<P> {
 
     fn count_votes(&mut self, ctx: &mut NodeContext<'_, P>) {
         let votes = &self.votes;
-        let vote = |node: NodeId| votes.iter().find(|(voter, _)| *voter == node).map(|(_, granted)| *granted);
-        match (self.tally(vote), self.role) {
+        let vote_of = |node: NodeId| {
+            votes.iter().find(|(voter, _)| *voter == node).map(|(_, granted)| *granted)
+        };
+        match (self.tally(vote_of), self.role) {
             (VoteResult::Won, Role::PreCandidate) => {
                 let (pre_vote, forced) = (false, false);
                 self.start_election(pre_vote, forced, ctx);

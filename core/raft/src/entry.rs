@@ -71,8 +71,8 @@ impl<'de, P: SerializablePayload> Deserialize<'de> for Entry<P> {
         Ok(Self { digest, ..Self::new(term, data) })
     }
 }
-/// Simulated fixed overhead of an entry or a snapshot.
 
+/// Simulated fixed overhead of an entry or a snapshot.
 const HEADER_BYTES: u64 = 16;
 pub(crate) const NODE_ID_BYTES: u64 = 4;
 

@@ -244,7 +244,12 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    pub(super) fn on_appended(&mut self, from: NodeId, upto: Index, ctx: &mut NodeContext<'_, P>) {
+    pub(super) fn on_append_ack(
+        &mut self,
+        from: NodeId,
+        upto: Index,
+        ctx: &mut NodeContext<'_, P>,
+    ) {
         let last = self.log.last().index;
         if self.role != Role::Leader || upto > last {
             return;

@@ -365,8 +365,9 @@ mod tests {
             for change in &changes {
                 simple = simple.and_then(|members| members.simple_change(&[*change]));
             }
-            let joint =
-                start.enter_joint(&changes, /* auto_leave */ false).and_then(|members| members.leave_joint());
+            let joint = start
+                .enter_joint(&changes, /* auto_leave */ false)
+                .and_then(|members| members.leave_joint());
             // Simple steps may pass through a membership without voters, which is refused.
             if let (Ok(simple), Ok(joint)) = (simple, joint) {
                 assert_eq!(simple.voters, joint.voters, "{start:?} {changes:?}");
@@ -388,7 +389,9 @@ mod tests {
                 let changes = random_changes(&mut rng);
                 let next = match rng.below(3) {
                     0 => members.simple_change(&changes),
-                    1 => members.enter_joint(&changes, /* auto_leave */ rng.bernoulli(HALF_PPM)),
+                    1 => {
+                        members.enter_joint(&changes, /* auto_leave */ rng.bernoulli(HALF_PPM))
+                    }
                     _ => members.leave_joint(),
                 };
                 let Ok(next) = next else { continue };
@@ -421,7 +424,9 @@ mod tests {
                 continue;
             }
             let changes = start.changes_to(&voters, &learners);
-            let joint = start.enter_joint(&changes, /* auto_leave */ true).and_then(|joint| joint.leave_joint());
+            let joint = start
+                .enter_joint(&changes, /* auto_leave */ true)
+                .and_then(|joint| joint.leave_joint());
             let joint = joint.expect("both memberships should have voters");
             assert_eq!((joint.voters, joint.learners), (voters, learners));
         }

@@ -183,7 +183,7 @@ impl<P: Payload> Node<P> {
             safe_time: None,
         };
         let changes: Vec<_> =
-            node.log.iter_from(snapshot_index.next()).filter_map(membership_at).collect();
+            node.log.iter_from(snapshot_index.next()).filter_map(as_membership_change).collect();
         node.memberships.extend(changes);
         // A leader's lease may rest on a heartbeat that this node acknowledged before the crash.
         // Pretending to have just heard from it withholds votes until that lease has expired.
@@ -316,7 +316,7 @@ impl<P: Payload> Node<P> {
                 self.on_leader_contact(from, ctx);
                 self.on_snapshot_chunk(from, entry_id, offset, bytes, snapshot.clone(), ctx);
             }
-            Body::Appended { upto } => self.on_appended(from, upto, ctx),
+            Body::Appended { upto } => self.on_append_ack(from, upto, ctx),
             Body::Rejected { prev, hint, prev_acked } => {
                 self.on_rejected(from, prev, hint, prev_acked, ctx);
             }
@@ -421,7 +421,7 @@ impl<P: Payload> Node<P> {
         self.log.append(entries);
         if entries.iter().any(|entry| matches!(entry.data, super::entry::EntryData::Members(_))) {
             let changes: Vec<_> =
-                self.log.iter_from(previous_last.next()).filter_map(membership_at).collect();
+                self.log.iter_from(previous_last.next()).filter_map(as_membership_change).collect();
             self.memberships.extend(changes);
         }
     }
@@ -442,7 +442,6 @@ impl<P: Payload> Node<P> {
     }
 
     /// Counts votes. During joint consensus, the old (`outgoing`) voters also need a majority.
-
     pub(super) fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> quorum::VoteResult {
         let members = self.members();
         quorum::joint_tally(&members.voters, &members.outgoing, vote)
@@ -453,7 +452,7 @@ impl<P: Payload> Node<P> {
     }
 }
 
-fn membership_at<P: Payload>(
+fn as_membership_change<P: Payload>(
     (index, entry): (Index, &Entry<P>),
 ) -> Option<(Index, Rc<Membership>)> {
     match &entry.data {

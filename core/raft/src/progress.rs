@@ -85,9 +85,9 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    pub fn reset_for_replica(&mut self, replica: ReplicaId, next: Index, round: u64) {
+    pub fn reset_for_replica(&mut self, replica: ReplicaId, next: Index, heartbeat_round: u64) {
         *self = Self {
-            first_seen_heartbeat_round: round,
+            first_seen_heartbeat_round: heartbeat_round,
             recently_active: true,
             ..Self::new(replica, next)
         };
@@ -100,19 +100,25 @@ impl<P: Payload> Progress<P> {
 
     /// Tracks catch-up rounds (dissertation §4.2.1). A round ends when the follower has everything
     /// that the log held at its start.
-    pub fn update_catch_up(&mut self, leader_last_index: Index, now: Time, timeout: Duration) {
+    pub fn update_catch_up(
+        &mut self,
+        leader_last_index: Index,
+        now: Time,
+        election_timeout: Duration,
+    ) {
         if self.catch_up_round.is_none_or(|(end, _)| self.matched >= end) {
             self.last_catch_up_was_timely =
-                self.catch_up_round.is_some_and(|(_, since)| now.since(since) <= timeout);
+                self.catch_up_round.is_some_and(|(_, since)| now.since(since) <= election_timeout);
             self.catch_up_round = Some((leader_last_index, now));
         }
     }
 
     /// Whether making this a voter would not stall commits: it is responsive, and either lags by
-    /// few entries or finishes catch-up rounds within `timeout`.
+    /// few entries or finishes catch-up rounds within `election_timeout`.
     #[must_use]
-    pub fn is_caught_up(&self, commit: Index, now: Time, timeout: Duration) -> bool {
-        let is_recent = |time: Option<Time>| time.is_some_and(|it| now.since(it) <= timeout);
+    pub fn is_caught_up(&self, commit: Index, now: Time, election_timeout: Duration) -> bool {
+        let is_recent =
+            |time: Option<Time>| time.is_some_and(|it| now.since(it) <= election_timeout);
         let keeping_pace =
             self.last_catch_up_was_timely && is_recent(self.catch_up_round.map(|(_, since)| since));
         let within_max_lag =
@@ -228,13 +234,13 @@ impl<P: Payload> Progress<P> {
         max_bytes: u64,
         leader_last_index: Index,
     ) {
-        let full = self.is_paused(max_appends, max_bytes);
+        let is_window_full = self.is_paused(max_appends, max_bytes);
         match &mut self.state {
             ProgressState::Probe { .. } if self.matched == leader_last_index => {
                 self.on_ack(leader_last_index);
             }
             ProgressState::Probe { paused } => *paused = false,
-            ProgressState::Replicate if full => {
+            ProgressState::Replicate if is_window_full => {
                 if let Some((_, bytes)) = self.inflight.pop_front() {
                     self.inflight_bytes -= bytes;
                 }

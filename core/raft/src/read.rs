@@ -91,12 +91,12 @@ impl<P: Payload> Node<P> {
         &mut self,
         read_id: u64,
         client_token: u64,
-        lease: bool,
+        allow_lease_read: bool,
         ctx: &mut NodeContext<'_, P>,
     ) {
         if self.role == Role::Leader {
             let lease_valid = self.lease_until().is_some_and(|until| ctx.now < until);
-            if lease && lease_valid && self.has_committed_in_term() {
+            if allow_lease_read && lease_valid && self.has_committed_in_term() {
                 self.reads.completed.push_back((read_id, Ok(self.commit)));
             } else {
                 self.enqueue_read(ReadOrigin::Local { read_id }, client_token, ctx);
@@ -206,10 +206,10 @@ impl<P: Payload> Node<P> {
         };
         // The highest round acknowledged by a quorum, computed like a commit index. During joint
         // consensus, that includes a majority of the old (`outgoing`) voters.
-        let confirmed =
+        let confirmed_round =
             quorum::joint_majority_index(&members.voters, &members.outgoing, acked_round).0;
         while let Some((_, sent_at)) =
-            self.leader_state.pending_rounds.front().filter(|(round, _)| *round <= confirmed)
+            self.leader_state.pending_rounds.front().filter(|(round, _)| *round <= confirmed_round)
         {
             let until = self.config.lease.map(|lease| *sent_at + lease);
             self.leader_state.lease_until = self.leader_state.lease_until.max(until);
@@ -218,7 +218,7 @@ impl<P: Payload> Node<P> {
             self.leader_state.pending_rounds.pop_front();
         }
         let is_confirmed =
-            |pending: &PendingRead| pending.round.is_some_and(|round| round <= confirmed);
+            |pending: &PendingRead| pending.round.is_some_and(|round| round <= confirmed_round);
         if self.reads.pending.iter().any(is_confirmed) {
             let mut remaining = VecDeque::new();
             for pending in core::mem::take(&mut self.reads.pending) {

@@ -67,12 +67,13 @@ impl<P: Payload> Node<P> {
         let new_voters = target.voters.iter().filter(|node| members.is_pending_voter(**node));
         // Require an acknowledgement of the entry that recorded the target. Older acknowledgements
         // do not prove that the node still has its log: its replica may have been deleted since.
-        let has_entries = |node: NodeId| {
+        let has_target_entry = |node: NodeId| {
             let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
             peer.is_some_and(|(_, progress)| progress.matched >= self.membership_index())
         };
-        let ready =
-            new_voters.copied().all(|node| has_entries(node) && self.is_caught_up(node, ctx.now));
+        let ready = new_voters
+            .copied()
+            .all(|node| has_target_entry(node) && self.is_caught_up(node, ctx.now));
         if ready && self.ensure_can_reconfigure().is_ok() {
             let target = target.clone();
             // The target was validated when it was requested.
@@ -118,7 +119,9 @@ impl<P: Payload> Node<P> {
         self.ensure_can_reconfigure()?;
         let next = match current.simple_change(changes) {
             Err(MembershipError::RequiresJoint) if self.has_bug(Bug::SkipJointConsensus) => {
-                current.enter_joint(changes, /* auto_leave */ false).and_then(|joint| joint.leave_joint())
+                current
+                    .enter_joint(changes, /* auto_leave */ false)
+                    .and_then(|joint| joint.leave_joint())
             }
             Err(MembershipError::RequiresJoint) => current.enter_joint(changes, auto_leave),
             other => other,
@@ -219,9 +222,9 @@ impl<P: Payload> Node<P> {
         let Some(Transfer { to, timeout_now_sent: false }) = self.leader_state.transfer else {
             return;
         };
-        let has_entries =
+        let has_whole_log =
             |progress: &mut Progress<P>| !progress.data_lost && progress.matched >= last;
-        if to != node || !self.progress_mut(to).is_some_and(has_entries) {
+        if to != node || !self.progress_mut(to).is_some_and(has_whole_log) {
             return;
         }
         self.leader_state.transfer = Some(Transfer { to, timeout_now_sent: true });

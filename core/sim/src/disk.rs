@@ -188,7 +188,8 @@ mod tests {
 
     #[test]
     fn slowdown_scales_writes_and_syncs() {
-        let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(SEED, RNG_STREAM));
+        let (mut disk, mut rng) =
+            (Disk::new(DiskProfile::default()), Rng::derive(SEED, RNG_STREAM));
         assert_eq!(
             disk.write(Time(0), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng).durable_at,
             Time(1_050)
@@ -211,7 +212,8 @@ mod tests {
 
     #[test]
     fn writes_queue_until_acked() {
-        let (mut disk, mut rng) = (Disk::new(DiskProfile::default()), Rng::derive(SEED, RNG_STREAM));
+        let (mut disk, mut rng) =
+            (Disk::new(DiskProfile::default()), Rng::derive(SEED, RNG_STREAM));
         for (at, peak) in [(0, 1), (10, 2), (20, 3), (1_060, 3), (10_000, 3), (10_001, 3)] {
             disk.write(Time(at), ONE_BYTE_ONE_SEEK, NO_SLOWDOWN, &mut rng);
             assert_eq!(disk.peak_queue_len(), peak, "at {at}");

@@ -221,7 +221,7 @@ impl<M: Machine> World<M> {
     }
 
     pub fn in_flight(&self) -> impl Iterator<Item = (InFlightMessage, &M::Message)> {
-        self.queue.iter().filter_map(|(due, pending)| as_in_flight_message(due, pending))
+        self.queue.iter().filter_map(|(due, scheduled)| as_in_flight_message(due, scheduled))
     }
 
     #[must_use]
@@ -240,14 +240,14 @@ impl<M: Machine> World<M> {
 
     /// Processes the next scheduled event; returns false if there is none.
     pub fn step(&mut self, out: &mut Vec<Event<M>>) -> bool {
-        let Some((due, pending)) = self.queue.pop() else { return false };
+        let Some((due, scheduled)) = self.queue.pop() else { return false };
         self.now = self.now.max(due);
-        let slot = &mut self.nodes.as_mut_slice()[pending.node().index()];
+        let slot = &mut self.nodes.as_mut_slice()[scheduled.node().index()];
         if slot.power == PowerState::Paused {
-            slot.pause_backlog.push(pending);
+            slot.pause_backlog.push(scheduled);
             return true;
         }
-        match pending {
+        match scheduled {
             ScheduledEvent::Arrival { from, to, send_seq, message, .. } => {
                 let reason = if self.network.blocks(from, to) {
                     Some(LossReason::Partitioned)
@@ -349,15 +349,15 @@ impl<M: Machine> World<M> {
         let cause = self.trace.write(out, self.now, node, NO_CAUSE, kind);
         match self.power(node) {
             PowerState::Up | PowerState::Paused if self.has_queued_request(node) => {
-                let pending =
+                let scheduled =
                     ScheduledEvent::Request { node, id, request: Box::new(request), cause };
-                self.queue.push(self.now, pending);
+                self.queue.push(self.now, scheduled);
             }
             PowerState::Up => self.dispatch(node, cause, Input::Request { id, request }, out),
             PowerState::Paused => {
-                let pending =
+                let scheduled =
                     ScheduledEvent::Request { node, id, request: Box::new(request), cause };
-                self.nodes[node.index()].pause_backlog.push(pending);
+                self.nodes[node.index()].pause_backlog.push(scheduled);
             }
             PowerState::Down => {}
         }
@@ -370,7 +370,7 @@ impl<M: Machine> World<M> {
             matches!(it, ScheduledEvent::Request { .. }) && it.node() == node
         };
         self.next_due() == Some(self.now)
-            && self.queue.iter().any(|(_, pending)| is_request(pending))
+            && self.queue.iter().any(|(_, scheduled)| is_request(scheduled))
     }
 
     /// Records a trace event that no machine emitted.
@@ -614,9 +614,9 @@ fn sync<M: Machine>(slot: &mut NodeSlot<M>, max_write_seq: u32) {
 
 fn as_in_flight_message<M: Machine>(
     due: Time,
-    pending: &ScheduledEvent<M>,
+    scheduled: &ScheduledEvent<M>,
 ) -> Option<(InFlightMessage, &M::Message)> {
-    match pending {
+    match scheduled {
         ScheduledEvent::Arrival { from, to, send_seq, sent_at, bytes, message } => {
             let in_flight = InFlightMessage {
                 send_seq: *send_seq,

@@ -26,11 +26,11 @@ impl OrdersBenchmark {
     #[must_use]
     pub fn new(shards: usize) -> Self {
         let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
-        let key = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
+        let key_constraint = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
         // `uniform(seed, low, high)` is a pseudo-random integer seeded by all three arguments.
         let sql = format!(
             "create table users (id int primary key, country text, email text); \
-             create table orders (id int, user_id int, product_id int, amount int, status text, created_at int, {key}) \
+             create table orders (id int, user_id int, product_id int, amount int, status text, created_at int, {key_constraint}) \
              shard by hash (user_id); create index on orders (user_id); \
              insert into users select i, 'c' || uniform(i, 1, 20), 'user' || i || '@example.com' from generate_series(1, 100000) i; \
              insert into orders select i, uniform(i, 1, 100000), uniform(i, 1, 1000), uniform(i, 0, 99999), \

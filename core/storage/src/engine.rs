@@ -105,9 +105,9 @@ mod tests {
                 let bounds: Bounds<'_, E::Key> =
                     (random_bound(&mut rng, low), random_bound(&mut rng, high));
                 // `BTreeMap::range` panics on equal excluded bounds.
-                let is_empty =
+                let excludes_same_key_twice =
                     low == high && matches!(bounds, (Bound::Excluded(_), Bound::Excluded(_)));
-                let expected: Vec<u32> = match is_empty {
+                let expected: Vec<u32> = match excludes_same_key_twice {
                     true => Vec::new(),
                     false => model.range(bounds).map(|(_, write_id)| *write_id).collect(),
                 };

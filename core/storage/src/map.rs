@@ -69,7 +69,7 @@ impl<T> Default for CowMap<T> {
 }
 
 impl<T: Keyed> CowMap<T> {
-    fn bucket(&self, position: u64) -> usize {
+    fn bucket_index_of(&self, position: u64) -> usize {
         bucket_index(position, self.bucket_bits)
     }
 
@@ -79,7 +79,7 @@ impl<T: Keyed> CowMap<T> {
         let mut entries = old.iter().flat_map(|bucket| bucket.iter()).peekable();
         let mut buckets = Vec::new();
         for index in 0..1 << self.bucket_bits {
-            let in_bucket = |entry: &&T| self.bucket(entry.key().position()) == index;
+            let in_bucket = |entry: &&T| self.bucket_index_of(entry.key().position()) == index;
             let bucket: Vec<T> =
                 core::iter::from_fn(|| entries.next_if(in_bucket).cloned()).collect();
             buckets.push(bucket.into());
@@ -88,7 +88,6 @@ impl<T: Keyed> CowMap<T> {
     }
 
     /// The key's offset in `bucket`, or `Err` with the offset at which to insert it.
-
     fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
         // Linear search beats binary search on short, cache-cold buckets.
         for (offset, entry) in bucket.iter().enumerate() {
@@ -103,12 +102,12 @@ impl<T: Keyed> CowMap<T> {
 
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&T> {
-        let bucket = self.buckets.get(self.bucket(key.position()))?;
+        let bucket = self.buckets.get(self.bucket_index_of(key.position()))?;
         Self::find(bucket, key).ok().map(|offset| &bucket[offset])
     }
 
     pub fn get_mut(&mut self, key: &Key) -> Option<&mut T> {
-        let index = self.bucket(key.position());
+        let index = self.bucket_index_of(key.position());
         let bucket = Rc::make_mut(&mut self.buckets).get_mut(index)?;
         let offset = Self::find(bucket, key).ok()?;
         Rc::make_mut(bucket).get_mut(offset)
@@ -116,7 +115,7 @@ impl<T: Keyed> CowMap<T> {
 
     pub fn get_or_insert_with(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
         self.reserve_one();
-        let index = self.bucket(key.position());
+        let index = self.bucket_index_of(key.position());
         let bucket = &mut Rc::make_mut(&mut self.buckets)[index];
         let offset = Self::find(bucket, key).unwrap_or_else(|offset| {
             if let Some(text_index) = &mut self.text_index {
@@ -142,7 +141,7 @@ impl<T: Keyed> CowMap<T> {
     /// Inserts an entry and returns the one it replaces.
     pub fn put(&mut self, entry: T) -> Option<T> {
         self.reserve_one();
-        let index = self.bucket(entry.key().position());
+        let index = self.bucket_index_of(entry.key().position());
         let bucket = &mut Rc::make_mut(&mut self.buckets)[index];
         match Self::find(bucket, entry.key()) {
             Ok(offset) => Some(core::mem::replace(&mut Rc::make_mut(bucket)[offset], entry)),
@@ -195,7 +194,7 @@ impl<T: Keyed> CowMap<T> {
     }
 
     pub fn remove(&mut self, key: &Key) -> Option<T> {
-        let index = self.bucket(key.position());
+        let index = self.bucket_index_of(key.position());
         let bucket = Rc::make_mut(&mut self.buckets).get_mut(index)?;
         let offset = Self::find(bucket, key).ok()?;
         let entry = bucket[offset].clone();
@@ -256,7 +255,7 @@ impl<T: Keyed> CowMap<T> {
     /// The key's bucket index, and the number of entries in that bucket that are less than the key.
     /// If `count_equal`, an equal entry counts too.
     fn locate(&self, key: &Key, count_equal: bool) -> (usize, usize) {
-        let index = self.bucket(key.position());
+        let index = self.bucket_index_of(key.position());
         let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
         let offset = match Self::find(bucket, key) {
             Ok(offset) => offset + usize::from(count_equal),

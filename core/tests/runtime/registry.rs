@@ -43,7 +43,7 @@ fn bug_and_invariant_keywords_are_unique_across_labs() {
 }
 
 #[test]
-fn only_invariant_keywords_resolve_to_invariants() {
+fn only_invariant_keywords_resolve_and_known_ones_are_checked_at_end() {
     let mut non_invariants =
         LABS.keywords(|lab| lab.events).chain(LABS.keywords(|lab| lab.metrics));
     assert!(non_invariants.all(|(word, _)| LABS.invariant(word).is_none()));

@@ -51,7 +51,7 @@ enum BaselineScope {
 }
 
 #[derive(Default)]
-struct Cost {
+struct CaseMeasurements {
     total_seconds: f64,
     slowest_seconds: f64,
     peer_seconds: f64,
@@ -104,7 +104,7 @@ impl Case {
 
     /// Measures both checkers. Returns whether the target was met and all verdicts are correct.
     fn run(&self, mut peer: Option<&mut Porcupine>) -> bool {
-        let mut cost = Cost::default();
+        let mut cost = CaseMeasurements::default();
         for (history, expected) in &self.histories {
             let (seconds, verdict) = time_checker(history, self.model);
             cost.total_seconds += seconds;
@@ -127,7 +127,7 @@ impl Case {
         self.report(&cost, peer.is_some())
     }
 
-    fn report(&self, cost: &Cost, has_peer: bool) -> bool {
+    fn report(&self, cost: &CaseMeasurements, has_peer: bool) -> bool {
         let name = format!("  {}", self.name);
         if cost.wrong_verdicts > 0 {
             return report_target(

@@ -31,7 +31,6 @@ impl Workload {
 }
 
 /// In the labels, "all" mixes every operation type, and "cas of 5" uses five distinct values.
-
 pub(crate) const WORKLOADS: [(&str, Workload); 8] = [
     (
         "ten keys, append",
@@ -153,23 +152,23 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
     type PendingOp = (usize, u64, String, String, u32, Option<Result<String, ()>>);
     let mut pending: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
     let mut client_names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
-    let (mut invoked, mut step, mut injected) = (0, 0, false);
+    let (mut invoked_count, mut step, mut injected) = (0, 0, false);
     // Operands of operations whose response was lost. A checker lets these take effect at any later
     // time, so reading such a value would not be provably stale.
     let mut possibly_written_values = Vec::new();
-    while invoked < OPERATIONS || pending.iter().any(Option::is_some) {
+    while invoked_count < OPERATIONS || pending.iter().any(Option::is_some) {
         step += 1;
         let client = rng.below(CLIENTS) as usize;
         let Some((key, op_roll, operand, cas_new_value, started, result)) = pending[client].clone()
         else {
-            if invoked == OPERATIONS {
+            if invoked_count == OPERATIONS {
                 continue;
             }
             let key = rng.below(workload.keys) as usize;
             let op_roll = rng.below(100);
             let mut value = || match workload.distinct_values {
                 Some(values) => rng.below(values).to_string(),
-                None => format!("{invoked}."),
+                None => format!("{invoked_count}."),
             };
             let (operand, cas_value) = (value(), value());
             // With unique values, a compare-and-set must expect the current one to ever succeed.
@@ -183,28 +182,28 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
                 "" => shardlab::check::ABSENT,
                 text => recorder.intern(text),
             };
-            let (first, second) =
+            let (operand_symbol, cas_value_symbol) =
                 (intern(&mut recorder, &operand), intern(&mut recorder, &cas_value));
             let input = match op_roll {
-                op_roll if op_roll < workload.append_percent => Input::Append(first),
+                op_roll if op_roll < workload.append_percent => Input::Append(operand_symbol),
                 op_roll if op_roll < workload.append_percent + workload.put_percent => {
-                    Input::Put(first)
+                    Input::Put(operand_symbol)
                 }
                 op_roll
                     if op_roll
                         < workload.append_percent + workload.put_percent + workload.cas_percent =>
                 {
-                    Input::Cas { expected: first, new: second }
+                    Input::Cas { expected: operand_symbol, new: cas_value_symbol }
                 }
                 _ => Input::Get,
             };
             let key_symbol = recorder.intern(&keys[key]);
             // The last argument of `call` and `complete` is a source position, not a time.
             recorder
-                .call(&client_names[client], key_symbol, input, invoked)
+                .call(&client_names[client], key_symbol, input, invoked_count)
                 .expect("the client has no pending operation");
             pending[client] = Some((key, op_roll, operand, cas_value, step, None));
-            invoked += 1;
+            invoked_count += 1;
             continue;
         };
         let versions = &mut store[key];
@@ -238,7 +237,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             op_roll >= workload.append_percent + workload.put_percent + workload.cas_percent;
         if rng.below(100) < workload.lost_percent {
             recorder
-                .complete(&client_names[client], Output::Unknown, invoked)
+                .complete(&client_names[client], Output::Unknown, invoked_count)
                 .expect("the client has a pending operation");
             // The outcome stays unknown forever, so the client continues under a new name.
             client_names[client].push('\'');
@@ -261,7 +260,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
                         && versions[cutoff..].iter().all(|(other, _)| other != text)
                 });
                 if stale_read_after
-                    .is_some_and(|stale_read_after| !injected && invoked >= stale_read_after)
+                    .is_some_and(|stale_read_after| !injected && invoked_count >= stale_read_after)
                     && let Some((text, _)) = stale
                 {
                     injected = true;
@@ -274,7 +273,7 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             }
         };
         recorder
-            .complete(&client_names[client], output, invoked)
+            .complete(&client_names[client], output, invoked_count)
             .expect("the client has a pending operation");
     }
     (recorder.into_history(), injected)

@@ -118,8 +118,8 @@ struct LoadStats {
 
 fn leader(world: &HostWorld, group: u32) -> Option<NodeId> {
     (0..HOSTS).map(NodeId).find(|host| {
-        let member = world.machine(*host).and_then(|it| it.replica(GroupId(group)));
-        member.is_some_and(|member| member.node().role() == Role::Leader)
+        let replica = world.machine(*host).and_then(|it| it.replica(GroupId(group)));
+        replica.is_some_and(|member| member.node().role() == Role::Leader)
     })
 }
 
@@ -174,7 +174,8 @@ fn measure_load(groups: u32) -> LoadStats {
 /// Runs the benchmark and returns whether it met all targets.
 pub(crate) fn run_benchmark() -> bool {
     let quiesce_after = Config::default().quiesce_after;
-    let (one_group, unquiesced_100) = (idle_event_rate(1, NEVER_QUIESCE), idle_event_rate(100, NEVER_QUIESCE));
+    let (one_group, unquiesced_100) =
+        (idle_event_rate(1, NEVER_QUIESCE), idle_event_rate(100, NEVER_QUIESCE));
     let (quiesced_100, quiesced_1000) =
         (idle_event_rate(100, quiesce_after), idle_event_rate(1_000, quiesce_after));
     let mut passed = true;

@@ -42,14 +42,14 @@ pub(crate) fn kernel() -> bool {
         rates.push(ours);
     }
     let slowest = rates.iter().copied().fold(f64::INFINITY, f64::min);
-    let factor = rates[0] / slowest;
-    let measured = format!("{factor:.2} times");
+    let slowdown = rates[0] / slowest;
+    let measured = format!("{slowdown:.2} times");
     passed
         & report_target(
             "  cost of an event, 1000 nodes against 5",
             &measured,
             "at most 2",
-            factor <= 2.0,
+            slowdown <= 2.0,
         )
 }
 

@@ -249,7 +249,11 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
                 let names: Vec<String> = (0..nodes).map(|number| format!("n{number}")).collect();
                 let all: Vec<NodeSpec<'_>> = (0..nodes)
                     .zip(&names)
-                    .map(|(number, name)| NodeSpec { node: NodeId(number), name, weight: NODE_WEIGHT })
+                    .map(|(number, name)| NodeSpec {
+                        node: NodeId(number),
+                        name,
+                        weight: NODE_WEIGHT,
+                    })
                     .collect();
                 table.join_all(&all);
                 table

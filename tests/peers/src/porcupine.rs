@@ -48,10 +48,12 @@ impl Porcupine {
     pub(crate) fn check(
         &mut self,
         history: &History,
-        limit: f64,
+        timeout_seconds: f64,
     ) -> Result<(f64, Verdict), String> {
         let io_error = |error: std::io::Error| format!("Porcupine: {error}");
-        self.stdin.write_all(serialize_history(history, limit)?.as_bytes()).map_err(io_error)?;
+        self.stdin
+            .write_all(serialize_history(history, timeout_seconds)?.as_bytes())
+            .map_err(io_error)?;
         let mut line = String::new();
         self.stdout.read_line(&mut line).map_err(io_error)?;
         let response: Response =
@@ -109,12 +111,12 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
 /// Omits failed operations and unanswered reads, which neither change nor reveal any state. Pending
 /// operations, whose return time is `OPEN`, return at the end, because Porcupine needs a return for
 /// every call. `ABSENT`, the symbol for "no value", fills unused operands.
-fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
+fn serialize_history(history: &History, timeout_seconds: f64) -> Result<String, String> {
     let mut events: Vec<(u32, String)> = Vec::new();
     // Without appends, the driver can model a key's state as a symbol number instead of a string.
     let mut has_appends = false;
     for (id, operation) in history.operations.iter().enumerate() {
-        let (opcode, operand, cas_value) = match operation.input {
+        let (opcode, operand, cas_new_value) = match operation.input {
             Input::Get if operation.output == Output::Unknown => continue,
             _ if operation.output == Output::Failed => continue,
             Input::Get => ('g', ABSENT, ABSENT),
@@ -128,24 +130,24 @@ fn serialize_history(history: &History, limit: f64) -> Result<String, String> {
         };
         has_appends |= opcode == 'a';
         // The driver's codes: done, found, compare-and-set did not match, unknown.
-        let (kind, symbol) = match operation.output {
+        let (result_code, value_read) = match operation.output {
             Output::Done => ('d', ABSENT),
             Output::Found(symbol) | Output::FoundVersioned { value: symbol, .. } => ('f', symbol),
             Output::Mismatch => ('n', ABSENT),
             Output::Unknown | Output::Failed => ('u', ABSENT),
         };
         let Symbol(key) = operation.key;
-        let call = format!("call {id} {key} {opcode} {} {}\n", operand.0, cas_value.0);
+        let call = format!("call {id} {key} {opcode} {} {}\n", operand.0, cas_new_value.0);
         events.push((operation.call_time, call));
-        events.push((operation.return_time, format!("back {id} {kind} {}\n", symbol.0)));
+        events.push((operation.return_time, format!("back {id} {result_code} {}\n", value_read.0)));
     }
     // Pending returns sort last. All other timestamps are unique, so no tie can affect the verdict.
     events.sort_by_key(|(time, _)| (*time == OPEN, *time));
     let (symbol_count, initial_value) = (history.symbols.len() as u32, history.initial_value.0);
-    let (count, has_appends) = (events.len(), u8::from(has_appends));
-    let limit_ms = (limit * 1e3) as u64;
+    let (event_count, has_appends) = (events.len(), u8::from(has_appends));
+    let limit_ms = (timeout_seconds * 1e3) as u64;
     let mut text =
-        format!("history {limit_ms} {symbol_count} {count} {initial_value} {has_appends}\n");
+        format!("history {limit_ms} {symbol_count} {event_count} {initial_value} {has_appends}\n");
     for symbol in (0..symbol_count).map(Symbol) {
         for byte in history.symbols.text(symbol).bytes() {
             let _ = write!(text, "{byte:02x}");

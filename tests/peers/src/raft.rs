@@ -67,7 +67,8 @@ impl RaftRsCluster {
                     batch_append,
                     ..raft::Config::default()
                 };
-                let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], /* learners */ vec![]));
+                let storage =
+                    MemStorage::new_with_conf_state((vec![1, 2, 3], /* learners */ vec![]));
                 RawNode::new(&config, storage, &logger)
             })
             .collect::<Result<_, _>>()?;
@@ -102,11 +103,11 @@ impl RaftRsCluster {
                     store.wl().set_hardstate(hard.clone());
                 }
                 self.queue.extend(ready.take_persisted_messages());
-                let mut light = node.advance(ready);
-                self.queue.extend(light.take_messages());
+                let mut light_ready = node.advance(ready);
+                self.queue.extend(light_ready.take_messages());
                 Self::add_committed(
                     &mut self.committed_per_node[index],
-                    &light.take_committed_entries(),
+                    &light_ready.take_committed_entries(),
                 );
                 node.advance_apply();
             }
@@ -131,7 +132,8 @@ impl RaftRsCluster {
         while done < PROPOSALS {
             let batch_len = batch_size.min(PROPOSALS - done);
             for number in 0..batch_len {
-                cluster.nodes[0].propose(/* context */ vec![], entry_payload(done + number))?;
+                cluster.nodes[0]
+                    .propose(/* context */ vec![], entry_payload(done + number))?;
             }
             done += batch_len;
             cluster.run_until_idle()?;

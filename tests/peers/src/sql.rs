@@ -36,7 +36,7 @@ pub(crate) fn time_ms<T>(work: impl FnOnce() -> T) -> (f64, T) {
 }
 
 /// The median of all rounds but the first, which warms up.
-pub(crate) fn median(times: &[f64]) -> f64 {
+pub(crate) fn median_after_warmup(times: &[f64]) -> f64 {
     let mut times = times[1..].to_vec();
     times.sort_by(f64::total_cmp);
     times[times.len() / 2]
@@ -44,7 +44,7 @@ pub(crate) fn median(times: &[f64]) -> f64 {
 
 /// Median of the per-round ratios.
 fn median_ratio(numerator: &[f64], denominator: &[f64]) -> f64 {
-    median(
+    median_after_warmup(
         &numerator
             .iter()
             .zip(denominator)
@@ -136,14 +136,14 @@ pub(crate) fn sql() -> bool {
     println!("SQL vs SQLite {}, single-thread CPU time", rusqlite::version());
     let mut passed = true;
     let mut compare = |label: &str, ours: &[f64], baseline: &[f64], max_ratio: f64| {
-        let (ratio, expected) = (
+        let (ratio, target) = (
             median_ratio(ours, baseline),
-            format!("{max_ratio:.2}x at most; {:.1} ms", median(baseline)),
+            format!("{max_ratio:.2}x at most; {:.1} ms", median_after_warmup(baseline)),
         );
         passed &= report_target(
             &format!("  {label}"),
             &format!("{ratio:.2}x"),
-            &expected,
+            &target,
             ratio <= max_ratio,
         );
     };
@@ -163,7 +163,7 @@ pub(crate) fn sql() -> bool {
             }
             duckdb_ms.extend(duck.as_mut().map(|duck| duck.query(query)).map(|(ms, _rows)| ms));
         }
-        println!("{label}: {:.1} ms", median(&single_ms));
+        println!("{label}: {:.1} ms", median_after_warmup(&single_ms));
         compare("one shard vs SQLite", &single_ms, &sqlite_ms, 0.10);
         if duck.is_some() {
             compare("one shard vs DuckDB", &single_ms, &duckdb_ms, 1.0);
@@ -239,7 +239,7 @@ pub(crate) fn sql() -> bool {
         let unprepared_ratio = median_ratio(&unprepared_ms, &sqlite_unprepared_ms);
         println!(
             "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {unprepared_ratio:.2}x of SQLite's",
-            median(&prepared_ms)
+            median_after_warmup(&prepared_ms)
         );
         compare("prepared, vs SQLite", &prepared_ms, &sqlite_prepared_ms, max_ratio);
     }

@@ -46,7 +46,7 @@ fn parenthesize(text: &str) -> Option<String> {
     let mut statements = parser.try_with_sql(text).ok()?.parse_statements().ok()?;
     let _ = visit_expressions_mut(&mut statements, |expr| {
         let outer_precedence = precedence(expr);
-        let parts = match expr {
+        let operands_to_wrap = match expr {
             // Our parser reads `a + b - c` as one flat chain, which parentheses around `a + b`
             // would turn into a different AST.
             Expr::BinaryOp { left, right, .. }
@@ -65,7 +65,7 @@ fn parenthesize(text: &str) -> Option<String> {
             | Expr::InSubquery { expr, .. } => vec![expr],
             _ => Vec::new(),
         };
-        for part in parts {
+        for part in operands_to_wrap {
             let inner = std::mem::replace(&mut **part, Expr::value(sqlparser::ast::Value::Null));
             **part = Expr::Nested(inner.into());
         }
@@ -98,7 +98,8 @@ pub(crate) fn sqllogictest() -> bool {
         println!("skipped: sqllogictest corpus not found");
         return true;
     }
-    let (mut our_ms, mut sqlite_ms, mut count, mut rejected, mut mismatches) = (0.0, 0.0, 0, 0, 0);
+    let (mut our_ms, mut sqlite_ms, mut count, mut rejected_by_sqlparser, mut mismatches) =
+        (0.0, 0.0, 0, 0, 0);
     for path in paths {
         let text = std::fs::read(&path).expect("failed to read the file");
         let records = slt::parse(&path, &String::from_utf8_lossy(&text), "sqlite")
@@ -120,7 +121,7 @@ pub(crate) fn sqllogictest() -> bool {
         for record in &records {
             count += 1;
             let Some(parenthesized) = parenthesize(&record.sql) else {
-                rejected += 1;
+                rejected_by_sqlparser += 1;
                 continue;
             };
             if normalized_ast(&record.sql)
@@ -134,7 +135,7 @@ pub(crate) fn sqllogictest() -> bool {
         }
     }
     let (ratio, target) = (our_ms / sqlite_ms, format!("5x at most; {:.1} s", sqlite_ms / 1e3));
-    let parse_target = format!("0 of {count}; sqlparser rejects {rejected}");
+    let parse_target = format!("0 of {count}; sqlparser rejects {rejected_by_sqlparser}");
     report_target(
         "sqllogictest on one shard vs SQLite",
         &format!("{ratio:.2}x"),

@@ -8,11 +8,11 @@ use tpchgen::{csv, generators};
 
 use crate::duckdb::DuckDb;
 use crate::measure::report_target;
-use crate::sql::{median, time_ms};
+use crate::sql::{median_after_warmup, time_ms};
 
 const SCHEMA: &str = include_str!("../../../cli/src/sql/tpch/schema.sql");
 const QUERIES: &str = include_str!("../../../cli/src/sql/tpch/queries.sql");
-/// Timed runs per query. One more run comes first as a warm-up, which `median` ignores.
+/// Timed runs per query. One more run comes first as a warm-up, which `median_after_warmup` ignores.
 const ROUNDS: usize = 5;
 
 /// Returns whether the performance target is met, or true if DuckDB is not installed.
@@ -55,7 +55,7 @@ pub(crate) fn tpch() -> bool {
             ours.push(time);
             theirs.push(duckdb_ms);
         }
-        let (ours, theirs) = (median(&ours), median(&theirs));
+        let (ours, theirs) = (median_after_warmup(&ours), median_after_warmup(&theirs));
         log_ratios.push((ours / theirs).ln());
         println!(
             "  Q{:<2} {ours:>7.1} ms   DuckDB {theirs:>7.1} ms   {:>5.2}x",

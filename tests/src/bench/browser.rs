@@ -52,14 +52,16 @@ pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
 
 /// Compares the geometric mean time of four SQL queries in wasm with a fresh native measurement.
 pub(super) fn sql(dist: &Path) -> Result<bool, String> {
-    let native = measure_native("sql-time")?;
+    let native_mean_ms = measure_native("sql-time")?;
     let (_server, window) = open_release_page(dist)?;
     // Each query's best time of 15 rounds, in milliseconds.
     let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
     let times: Vec<f64> =
         times.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
-    let ratio = times.iter().product::<f64>().powf(0.25) / native;
-    let target = format!("1.6x at most; the geometric mean of {times:.1?} ms against {native:.1} ms natively");
+    let ratio = times.iter().product::<f64>().powf(0.25) / native_mean_ms;
+    let target = format!(
+        "1.6x at most; the geometric mean of {times:.1?} ms against {native_mean_ms:.1} ms natively"
+    );
     Ok(report_target(
         "four queries, wasm in Chromium vs native",
         &format!("{ratio:.2}x"),

@@ -21,7 +21,7 @@ const LINEARIZABLE_ETCD_LOGS: [&str; 10] =
 impl KnownHistory {
     /// Checked-in histories. A file name starts with `<format>.yes.` if it is linearizable.
     #[must_use]
-    pub fn golden() -> Vec<Self> {
+    pub fn bundled() -> Vec<Self> {
         let files = paths::files(&paths::root().join("tests/golden/histories"));
         let known = |file: PathBuf| {
             let name = name(&file);
@@ -55,13 +55,16 @@ impl KnownHistory {
         dir.is_dir().then(|| found.concat())
     }
 
-    /// Describes the mismatch if our checker differs from the known verdict. `oracle` calls the
+    /// Describes the mismatch if our checker differs from the known verdict. `checker_client` calls the
     /// checker under test, natively or as wasm in a browser.
-    pub fn check(&self, oracle: &mut OracleClient) -> Result<Option<String>, String> {
+    pub fn check(&self, checker_client: &mut OracleClient) -> Result<Option<String>, String> {
         let file = self.file.display().to_string();
         let bytes = std::fs::read(&self.file).map_err(|error| format!("{file}: {error}"))?;
-        let response =
-            oracle.check_history(&self.format, &bytes, shardlab::check::Budget::default().work)?;
+        let response = checker_client.check_history(
+            &self.format,
+            &bytes,
+            shardlab::check::Budget::default().work,
+        )?;
         let report =
             LinearizabilityReport::parse(&file, &response).map_err(|error| error.to_string())?;
         let matches = report.linearizable == Some(self.linearizable);

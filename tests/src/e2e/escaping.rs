@@ -13,7 +13,7 @@ const SCRIPT: &str = "</p></text></title><script>globalThis.injected=1</script>"
 const HEBREW_KEY: &str = "שלום";
 const ARABIC_TEXT: &str = "مرحبا 12 and 34";
 
-fn text() -> String {
+fn hostile_scenario() -> String {
     format!(
         "title    {IMAGE} {ARABIC_TEXT}\n\
          summary  {SCRIPT} {ARABIC_TEXT}\n\
@@ -70,7 +70,7 @@ const FIND_MISORDERED_WORDS: &str = "const lines = new Map();
     return [checkedPairs, misordered];";
 
 pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let text = text();
+    let text = hostile_scenario();
     let lab = lab::open(ctx, &text)?;
     lab.expand_section("log")?;
     // The End key jumps to the end of the run.

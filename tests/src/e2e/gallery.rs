@@ -49,7 +49,8 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
 pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     // Returns the focused heading, whether it was scrolled into view, and its first scenario.
-    let jump_to_topic = "const topicButton = [...document.querySelectorAll('[data-role=topics] button')]
+    let jump_to_topic =
+        "const topicButton = [...document.querySelectorAll('[data-role=topics] button')]
             .find(it => it.textContent.startsWith(arguments[0]));
         topicButton.click();
         const head = document.activeElement;

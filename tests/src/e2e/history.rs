@@ -78,8 +78,8 @@ const TRANSACTIONS: &str = r#"[{"process": 0, "type": "invoke", "value": [["appe
 {"process": 1, "type": "invoke", "value": [["r", 1, null]]},
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
-/// A script that uploads its argument as the contents of a history file.
 
+/// A script that uploads its argument as the contents of a history file.
 const UPLOAD_FILE: &str = "const field = document.querySelector('[data-role=history-input]');
     const files = new DataTransfer();
     files.items.add(new File([arguments[0]], 'imported.log'));

@@ -30,8 +30,8 @@ fn leader(lab: &LabPage<'_, '_>) -> Result<String, String> {
 }
 
 fn select_replica(lab: &LabPage<'_, '_>, node: &str) -> Result<(), String> {
-    let mark = format!(".lab [data-role='replica'][data-node='{node}'] .node-disk");
-    lab.0.window.click_center(&mark)?;
+    let node_circle = format!(".lab [data-role='replica'][data-node='{node}'] .node-disk");
+    lab.0.window.click_center(&node_circle)?;
     lab.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
 }
 
@@ -83,9 +83,9 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.wait_for("the first step", |lab| Ok(lab.time_micros()? == 1_000_000))?;
     lab.0.window.key(">")?;
     lab.wait_for("the second step", |lab| Ok(lab.time_micros()? == 2_000_000))?;
-    let output = lab.0.window.find("[data-role='caption']")?;
+    let caption = lab.0.window.find("[data-role='caption']")?;
     ensure(
-        lab.0.window.text(&output)?.contains("two may crash"),
+        lab.0.window.text(&caption)?.contains("two may crash"),
         "wrong caption at the second step",
     )?;
     lab.0.window.key("<")?;
@@ -107,8 +107,8 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         start[0] != end[0] && index(&end).map(|index| index + 1) == index(&start),
         format!("the arrows lead from {start} to {end}"),
     )?;
-    let output = lab.0.window.find("[data-role='cell-detail']")?;
-    ensure(lab.0.window.text(&output)?.contains("term"), "the cell description has no term")?;
+    let cell_detail = lab.0.window.find("[data-role='cell-detail']")?;
+    ensure(lab.0.window.text(&cell_detail)?.contains("term"), "the cell description has no term")?;
     lab.0.window.key("Enter")?;
     lab.0.window.find("[data-role='entry-panel']")?;
     lab.wait_for("the entry's commit history", |lab| {
@@ -138,17 +138,17 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // The form's defaults: client `c1` sets key `x` to 1 if it is absent.
     lab.wait_for_scenario_text("c1: cas x null 1")?;
     // The request stays pending while playback is paused.
-    let output = |lab: &LabPage<'_, '_>| {
+    let responses_text = |lab: &LabPage<'_, '_>| {
         let script =
             "return document.querySelector('[data-role=request-responses]')?.innerText ?? ''";
         let output = lab.0.window.run(script, &[])?;
         Ok::<_, String>(output.as_str().unwrap_or_default().to_owned())
     };
     lab.0.window.find("[data-role='request-pending']")?;
-    lab.wait_for("the request", |lab| Ok(output(lab)?.contains("cas x null 1")))?;
-    let before = output(&lab)?;
+    lab.wait_for("the request", |lab| Ok(responses_text(lab)?.contains("cas x null 1")))?;
+    let before = responses_text(&lab)?;
     lab.0.window.click("[data-role='play']")?;
-    lab.wait_for("the response", |lab| Ok(output(lab)? != before))?;
+    lab.wait_for("the response", |lab| Ok(responses_text(lab)? != before))?;
     lab.pause()?;
     // Add a node to the Raft group.
     lab.0.window.click("[data-role='group-add']")?;

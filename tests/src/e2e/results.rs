@@ -35,7 +35,7 @@ vary     clients 1 2 4
 ";
 
 /// One expectation holds and one invariant is violated on purpose.
-const CAPTIONED_SCENARIO: &str = "\
+const VERDICTS_SCENARIO: &str = "\
 end      4s
 node     message 100us
 ring     3 nodes
@@ -155,7 +155,7 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
 }
 
 pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, CAPTIONED_SCENARIO)?;
+    let lab = lab::open(ctx, VERDICTS_SCENARIO)?;
     // Wait for the "Show verdicts now" button and a node's load gauge.
     lab.0.window.find("[data-role='reveal']")?;
     lab.0.window.find("[data-role='gauge']")?;

@@ -72,19 +72,20 @@ struct Runner<'a> {
 
 impl Runner<'_> {
     fn run_flows(&self, engine: Engine, flows: &[Flow]) {
-        let mut session = None;
+        let mut reusable_window_and_server = None;
         for &(name, flow) in flows {
             let name = format!("{}: {name}", engine.name());
             self.report.test(&name, || {
                 let mut retried = false;
                 loop {
                     // A failed flow may leave any state behind, so its window is not reused.
-                    let (window, server) = session.take().map_or_else(|| self.open(engine), Ok)?;
+                    let (window, server) =
+                        reusable_window_and_server.take().map_or_else(|| self.open(engine), Ok)?;
                     let mut ctx = TestContext::new(&window, server.address());
                     let result = flow(&mut ctx);
                     ctx.notes.iter().for_each(|remark| println!("note: {name}: {remark}"));
                     let Err(error) = result else {
-                        session = Some((window, server));
+                        reusable_window_and_server = Some((window, server));
                         return Ok(());
                     };
                     let hung = !ctx.page_started || !window.is_rendering(FRAME_TIMEOUT);

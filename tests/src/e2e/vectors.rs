@@ -31,7 +31,7 @@ pub fn run(options: &Options) -> Result<bool, String> {
     let files =
         shardlab_cli::vectors::expand_vector_paths(&paths).map_err(|error| error.to_string())?;
     let report = Report::default();
-    let mut histories = KnownHistory::golden();
+    let mut histories = KnownHistory::bundled();
     match KnownHistory::external() {
         Some(external) => histories.extend(external),
         None => report.skip("external histories", "the corpus is not available"),

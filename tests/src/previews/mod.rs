@@ -133,7 +133,7 @@ pub fn outdated() -> Result<BTreeSet<String>, String> {
 }
 
 /// Records the outdated previews, or all of them, using the page built in `dist`.
-pub fn update(dist: &Path, all: bool) -> Result<(), String> {
+pub fn update(dist: &Path, rerecord_all: bool) -> Result<(), String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
@@ -142,13 +142,13 @@ pub fn update(dist: &Path, all: bool) -> Result<(), String> {
     window.wait_until("window.wasmBindings")?;
 
     let hero = hero()?;
-    if all || !still_is_current(&hero) {
+    if rerecord_all || !still_is_current(&hero) {
         let record = hero.capture(&window, "captureHero")?;
         let markup = record["picture"].as_str().ok_or("the hero has no picture")?;
         paths::write(&paths::root().join(HERO_STILL), hero.stamp() + markup)?;
     }
     for (file, scenarios) in gallery()? {
-        let existing = if all { Vec::new() } else { records(&file) };
+        let existing = if rerecord_all { Vec::new() } else { records(&file) };
         let line = |scenario: &Scenario| match existing
             .iter()
             .find(|record| scenario.matches(record))

@@ -31,7 +31,7 @@ fn events(session: &Session, kind: &str) -> Vec<EventView> {
 }
 
 #[test]
-fn keywords_are_completed() {
+fn keywords_are_autocompleted() {
     for (prefix, keyword) in [
         ("to", "toy"),
         ("toy a: 3 nodes, ev", "every"),

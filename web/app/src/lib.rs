@@ -16,6 +16,6 @@ fn capitalize(text: &str) -> String {
 }
 
 /// Formats a diagnostic, which is lowercase and has no full stop, as a sentence.
-fn sentence(message: &str) -> String {
+fn format_as_sentence(message: &str) -> String {
     format!("{}.", capitalize(message.trim_end_matches('.')))
 }

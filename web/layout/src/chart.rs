@@ -246,7 +246,8 @@ impl Plot {
         let Some(line) = self.lines.get(index) else { return 0 };
         let covers = |other: &&PlotSeries| {
             let pairs = line.points.iter().zip(&other.points);
-            let same: Vec<bool> = pairs.map(|(point @ (_, y), other)| y.is_some() && point == other).collect();
+            let same: Vec<bool> =
+                pairs.map(|(point @ (_, y), other)| y.is_some() && point == other).collect();
             same.windows(2).any(|pair| pair == [true, true])
         };
         self.lines[index + 1..].iter().filter(covers).count()
@@ -565,7 +566,7 @@ mod tests {
     }
 
     #[test]
-    fn table_has_one_row_per_x_or_per_scatter_point() {
+    fn csv_has_one_row_per_x_or_per_scatter_point() {
         let line = |name: &str, points| PlotSeries { name: name.into(), palette_index: 0, points };
         let plot = Plot {
             title: String::new(),

@@ -46,8 +46,8 @@ impl Chord {
     pub fn angle_degrees(self) -> f64 {
         f64::atan2(self.end.y - self.start.y, self.end.x - self.start.x).to_degrees()
     }
-    /// SVG path data for the straight segment.
 
+    /// SVG path data for the straight segment.
     #[must_use]
     pub fn path(self) -> String {
         format!(

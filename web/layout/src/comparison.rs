@@ -54,7 +54,7 @@ pub fn compare_clusters<'m>(
     spec: &ComparisonSpec,
     asserted_metrics: &[String],
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
-    let is_expected = |name: &str| asserted_metrics.iter().any(|metric| metric == name);
+    let is_asserted = |name: &str| asserted_metrics.iter().any(|metric| metric == name);
     let header = |name: &str| {
         spec.primary_metrics
             .iter()
@@ -63,7 +63,7 @@ pub fn compare_clusters<'m>(
     };
     let mut primary_names: Vec<&str> = asserted_metrics.iter().map(String::as_str).collect();
     primary_names.extend(
-        spec.primary_metrics.iter().map(|(name, _)| *name).filter(|name| !is_expected(name)),
+        spec.primary_metrics.iter().map(|(name, _)| *name).filter(|name| !is_asserted(name)),
     );
     let mut compared: Vec<ComparedMetric> = Vec::new();
     for Measurement { name, cluster, formatted, millionths, description } in metrics {

@@ -192,9 +192,9 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
         // Use the earliest linearization point that the order allows; it is never after the return.
         time = bars[index].from.max(time).min(bars[index].returned_at.unwrap_or(u64::MAX));
         let position = &mut positions[index];
-        let edge = (position.width / 2.0).min(POINT_RADIUS);
+        let inset = (position.width / 2.0).min(POINT_RADIUS);
         position.linearization_x =
-            Some(scale.x(time).clamp(position.x + edge, position.x + position.width - edge));
+            Some(scale.x(time).clamp(position.x + inset, position.x + position.width - inset));
     }
     // Shift overlapping points left, and hide those that no longer touch their bar.
     let mut next_point_x = vec![f64::INFINITY; lane_count];

@@ -39,11 +39,17 @@ impl RingZoom {
         // On screen, the focus moves toward `center` as the zoom grows. The enlarged ring is then
         // positioned so that it passes through the focus.
         let focus = center.polar(self.angle, radius / self.zoom.max(1.0));
-        let point_on_ring = Point::default().polar(self.angle, zoomed_radius);
+        let focus_offset_from_ring_center = Point::default().polar(self.angle, zoomed_radius);
         if self.zoom <= 1.0 {
             return (center, radius);
         }
-        (Point::new(focus.x - point_on_ring.x, focus.y - point_on_ring.y), zoomed_radius)
+        (
+            Point::new(
+                focus.x - focus_offset_from_ring_center.x,
+                focus.y - focus_offset_from_ring_center.y,
+            ),
+            zoomed_radius,
+        )
     }
 }
 
@@ -172,7 +178,10 @@ mod tests {
     fn partition_grid_fills_frame_and_merges_runs() {
         assert_eq!(grid_column_count(8, FRAME), 4);
         let owners = [0, 0, 1, 0, 1, 1, 1, 1];
-        assert_eq!(cells_path(&owners, /* owner */ 1, /* columns */ 4, FRAME), "M60 20h24v24h-24zM10 45h99v24h-99z");
+        assert_eq!(
+            cells_path(&owners, /* owner */ 1, /* columns */ 4, FRAME),
+            "M60 20h24v24h-24zM10 45h99v24h-99z"
+        );
         assert_eq!(cell_at(Point::new(12.0, 46.0), 8, 4, FRAME), Some(4));
         assert_eq!(cell_at(Point::new(9.0, 46.0), 8, 4, FRAME), None);
         // With seven cells, the bottom right corner of the grid is empty.

@@ -103,15 +103,17 @@ pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plo
     let find = |metric_name: &str| primary.iter().find(|metric| metric.name == metric_name);
     let (moved, balance) = (find("moved")?, find("balance")?);
     let cells = names.iter().zip(&moved.cells).zip(&balance.cells).enumerate();
-    let line = |(palette_index, ((name, moved), balance)): (usize, ((&String, _), _))| {
-        let point = (MetricCell::in_base_units(moved), Some(MetricCell::in_base_units(balance)));
-        PlotSeries { name: name.clone(), palette_index, points: vec![point] }
-    };
+    let single_point_series =
+        |(palette_index, ((name, moved), balance)): (usize, ((&String, _), _))| {
+            let point =
+                (MetricCell::in_base_units(moved), Some(MetricCell::in_base_units(balance)));
+            PlotSeries { name: name.clone(), palette_index, points: vec![point] }
+        };
     Some(Plot {
         title: "Keys moved vs. load imbalance (lower left is best)".to_owned(),
         x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
         y_axis: AxisSpec { title: "max/mean load", unit: "", log: false },
-        lines: cells.map(line).collect(),
+        lines: cells.map(single_point_series).collect(),
         shaded_ranges: Vec::new(),
         bands: Vec::new(),
     })
@@ -136,7 +138,12 @@ mod tests {
                 },
             )
         });
-        let (primary, _) = compare_clusters(metrics, /* cluster_count */ 3, &PLACEMENT_COMPARISON, /* asserted_metrics */ &[]);
+        let (primary, _) = compare_clusters(
+            metrics,
+            /* cluster_count */ 3,
+            &PLACEMENT_COMPARISON,
+            /* asserted_metrics */ &[],
+        );
         find_cells(&primary, "moved").iter().map(|it| it.rank).collect()
     }
 

@@ -228,7 +228,8 @@ mod tests {
         let short_frame = Rect { width: 180.0, height: 150.0, ..FRAME };
         let (ring, logs) = split_frame(short_frame, 3);
         assert_eq!((ring, logs.height), (short_frame, 0.0));
-        let geometry = fit(above, 46.0, 5, /* with_labels */ true, /* has_clients */ true);
+        let geometry =
+            fit(above, 46.0, 5, /* with_labels */ true, /* has_clients */ true);
         for node in &geometry.nodes {
             assert!(node.center.y - geometry.node_radius > above.y + 46.0, "{node:?}");
             assert!(node.center.y + geometry.node_radius < below.y, "{node:?}");
@@ -242,7 +243,8 @@ mod tests {
 
     #[test]
     fn twenty_five_nodes_do_not_touch() {
-        let geometry = fit(FRAME, 46.0, 25, /* with_labels */ true, /* has_clients */ true);
+        let geometry =
+            fit(FRAME, 46.0, 25, /* with_labels */ true, /* has_clients */ true);
         let gap = geometry.nodes[0].center.distance(geometry.nodes[1].center);
         assert!(gap > geometry.node_radius * 2.0, "{gap} {}", geometry.node_radius);
     }
@@ -250,7 +252,8 @@ mod tests {
     #[test]
     fn three_nodes_do_not_touch_on_a_phone() {
         let small = Rect { x: 0.0, y: 0.0, width: 128.0, height: 112.0 };
-        let geometry = fit(small, 40.0, 3, /* with_labels */ true, /* has_clients */ true);
+        let geometry =
+            fit(small, 40.0, 3, /* with_labels */ true, /* has_clients */ true);
         for (one, other) in [(0, 1), (1, 2), (2, 0)] {
             let gap = geometry.nodes[one].center.distance(geometry.nodes[other].center);
             assert!(gap > geometry.node_radius * 2.6, "{gap} {}", geometry.node_radius);

@@ -119,7 +119,7 @@ pub fn push_sector(
     }
     // Draw the outer arc clockwise and the inner arc back. The syntax of an SVG arc is
     // `A rx ry rotation large-arc sweep x y`, and the rotation is always 0.
-    let large_arc_flags = if end - start > TAU / 2.0 { " 0 1 " } else { " 0 0 " };
+    let rotation_and_large_arc = if end - start > TAU / 2.0 { " 0 1 " } else { " 0 0 " };
     for (command, radius, from, sweep, to) in
         [("M", outer_radius, start, "1 ", end), ("L", inner_radius, end, "0 ", start)]
     {
@@ -130,7 +130,7 @@ pub fn push_sector(
             path.push_str(prefix);
             push_fixed(path, value, decimals);
         }
-        path.push_str(large_arc_flags);
+        path.push_str(rotation_and_large_arc);
         for (prefix, value) in [(sweep, to.x), (" ", to.y)] {
             path.push_str(prefix);
             push_fixed(path, value, 2);
@@ -289,7 +289,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn partitions_keep_order_and_contain_their_keys() {
+    fn slices_keep_order_and_contain_their_owners_angles() {
         // (owner, width): owner 0 has two separate slices, and owner 2 an empty one.
         let slices = partition_slices(&[(0, 1), (1, 2), (0, 1), (2, 0)]);
         let owners: Vec<usize> = slices.iter().map(|slice| slice.owner).collect();

@@ -124,27 +124,27 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], stacked: Option<bool>
         None => node_radius + 8.0,
     };
     let margin_y = if show_labels { node_radius + 44.0 } else { node_radius + 8.0 };
-    let node_circle_radius = (height / 2.0 - margin_y).min(width / 2.0 - margin_x);
+    let orbit_radius = (height / 2.0 - margin_y).min(width / 2.0 - margin_x);
     let band_width = (side * 0.036).clamp(7.0, 20.0);
     let radius =
-        (node_circle_radius - node_radius - band_width * 0.5 - (side * 0.016).max(4.0)).max(16.0);
-    let node_circle_radius = node_circle_radius.max(radius + band_width);
+        (orbit_radius - node_radius - band_width * 0.5 - (side * 0.016).max(4.0)).max(16.0);
+    let orbit_radius = orbit_radius.max(radius + band_width);
     let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
     // Only stacked labels need space between neighbors.
     let label_gap = if stacked == Some(true) { 44.0 } else { 8.0 };
-    let min_angle_gap = (node_radius * 2.0 + label_gap) / node_circle_radius;
-    let extent = node_circle_radius + node_radius + if show_labels { 36.0 } else { 8.0 };
+    let min_angle_gap = (node_radius * 2.0 + label_gap) / orbit_radius;
+    let extent = orbit_radius + node_radius + if show_labels { 36.0 } else { 8.0 };
     let top = (center.y - extent).max(frame.y + title_height);
     let nodes = ring::spread_angles(angles, min_angle_gap)
         .into_iter()
         .map(|angle| {
-            let node_center = center.polar(angle, node_circle_radius);
+            let node_center = center.polar(angle, orbit_radius);
             let (label, anchor) =
                 label_position(node_center, angle, node_radius, stacked == Some(true));
             NodePosition { center: node_center, angle, label, anchor }
         })
         .collect();
-    let spacing = min_angle_gap.min(TAU / count) * node_circle_radius;
+    let spacing = min_angle_gap.min(TAU / count) * orbit_radius;
     RingGeometry { center, radius, band_width, node_radius, spacing, nodes, show_labels, top }
 }
 
@@ -173,11 +173,11 @@ pub fn inner_positions(center: Point, radius: f64, count: usize) -> Vec<Point> {
         0 => Vec::new(),
         1 => vec![center],
         _ => {
-            let node_circle_radius = (radius * 0.34).clamp(11.0, 90.0);
+            let inner_orbit_radius = (radius * 0.34).clamp(11.0, 90.0);
             // The angles start half a step from the top, so two nodes end up side by side.
             ring::even_angles(count)
                 .into_iter()
-                .map(|angle| center.polar(angle, node_circle_radius))
+                .map(|angle| center.polar(angle, inner_orbit_radius))
                 .collect()
         }
     }

@@ -186,7 +186,7 @@ pub fn summarize_violation(expectation: &str, reason: &str) -> String {
 pub fn summarize_metrics_in_expectations(
     primary: &[ComparedMetric],
     cluster_names: &[String],
-    expected_metrics: &[String],
+    asserted_metrics: &[String],
 ) -> String {
     const MAX_LISTED_CLUSTERS: usize = 3;
     // If the first such metric is latency or throughput, `summarize_requests` says enough.
@@ -194,12 +194,12 @@ pub fn summarize_metrics_in_expectations(
         |name: &str| matches!(name, "p50" | "p99" | "p999" | "latency" | "throughput");
     if primary
         .iter()
-        .find(|metric| expected_metrics.contains(&metric.name))
+        .find(|metric| asserted_metrics.contains(&metric.name))
         .is_some_and(|it| is_performance(&it.name))
     {
         return String::new();
     }
-    let relevant = primary.iter().filter(|metric| expected_metrics.contains(&metric.name));
+    let relevant = primary.iter().filter(|metric| asserted_metrics.contains(&metric.name));
     let sentence = |metric: &ComparedMetric| {
         let cells: Vec<(&MetricCell, &String)> =
             metric.cells.iter().zip(cluster_names).filter(|(cell, _)| cell.is_present).collect();

@@ -21,7 +21,7 @@ const EVENTS_PER_STEP: u32 = 50;
 
 // `ExecutionBudget` takes a function pointer, which cannot capture this state.
 thread_local! {
-    static ROWS: Cell<u64> = const { Cell::new(0) };
+    static ROWS_PROCESSED: Cell<u64> = const { Cell::new(0) };
     static STARTED_MS: Cell<f64> = const { Cell::new(0.0) };
     static NEXT_REPORT_MS: Cell<f64> = const { Cell::new(0.0) };
 }
@@ -31,7 +31,7 @@ thread_local! {
 /// The SQL engine calls the closure with the number of newly processed rows, and takes its return
 /// value as the current time. A clock that stays at zero never reaches a deadline.
 static UNLIMITED: ExecutionBudget = ExecutionBudget::new(|rows| {
-    ROWS.set(ROWS.get() + u64::from(rows));
+    ROWS_PROCESSED.set(ROWS_PROCESSED.get() + u64::from(rows));
     if now_ms() >= NEXT_REPORT_MS.get() {
         report(None);
     }
@@ -62,8 +62,8 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
         None => Outcome::NotRun,
     }
 }
-/// Runs the whole scenario, which already contains the slow statement at time `at`.
 
+/// Runs the whole scenario, which already contains the slow statement at time `at`.
 fn run_scenario(scenario: &str, at: Time) -> Outcome {
     start_progress();
     let mut session = Session::open_with_budget(LABS, scenario, &UNLIMITED);
@@ -80,15 +80,15 @@ fn run_scenario(scenario: &str, at: Time) -> Outcome {
 }
 
 fn start_progress() {
-    ROWS.set(0);
+    ROWS_PROCESSED.set(0);
     STARTED_MS.set(now_ms());
     report(None);
 }
-/// Sends progress to the page. Only the last report has an `outcome`.
 
+/// Sends progress to the page. Only the last report has an `outcome`.
 fn report(outcome: Option<Outcome>) {
     let now = now_ms();
     NEXT_REPORT_MS.set(now + REPORT_INTERVAL_MS);
     let elapsed_ms = now - STARTED_MS.get();
-    respond::<DryRunJob>(DryRunResponse { rows: ROWS.get(), elapsed_ms, outcome });
+    respond::<DryRunJob>(DryRunResponse { rows: ROWS_PROCESSED.get(), elapsed_ms, outcome });
 }

@@ -100,17 +100,17 @@ pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Opti
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
     let chart = source.closest(".chart").ok()?;
     let heading = chart.as_ref().and_then(|it| it.query_selector("h3").ok()??.text_content());
-    let (footer, link) = (document().title(), window().location().href().ok()?);
+    let (page_title, link) = (document().title(), window().location().href().ok()?);
     let title = heading.or_else(|| {
         let clock = document().query_selector(".lab [data-role=clock]").ok()??;
         let micros = clock.get_attribute("data-at")?.parse().ok()?;
-        Some(format!("{footer}, at {}", shardlab_layout::unit::timestamp(micros)))
+        Some(format!("{page_title}, at {}", shardlab_layout::unit::timestamp(micros)))
     })?;
     let legend = document().query_selector(".lab .legend").ok()?.filter(|_| chart.is_none());
     let legend_height = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
     let mut image = SvgImage::capture(
         &source,
-        Captions { title: &title, footer: &footer, link: &link },
+        Captions { title: &title, footer: &page_title, link: &link },
         (legend_height, /* note */ ""),
     )?;
     // Overlays and the legend are HTML outside the SVG element.

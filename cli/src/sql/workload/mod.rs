@@ -114,7 +114,7 @@ type WorkloadResult = Result<(), WorkloadError>;
 
 impl Client<'_> {
     /// Attributes subsequent statements to a new transaction of type `kind`.
-    fn start_txn(&mut self, kind: &'static str) {
+    fn start_txn_accounting(&mut self, kind: &'static str) {
         self.kind = Some(kind);
         self.costs.entry(kind).or_default().count += 1;
     }

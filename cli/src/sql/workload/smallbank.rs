@@ -80,7 +80,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
             ["amalgamate", "balance", "deposit-checking", "transact-savings", "write-check"];
         let kind =
             kinds.get(client.rng.below(100) as usize / 15).copied().unwrap_or("send-payment");
-        client.start_txn(kind);
+        client.start_txn_accounting(kind);
         client.run("begin isolation level serializable")?;
         let delta = transact(client, kind, customers)?;
         expected_total += delta.unwrap_or(0);

@@ -65,8 +65,8 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
                 92..96 => ("delivery", delivery),
                 _ => ("stock-level", stock_level),
             };
-        // `start_txn` only attributes the following costs to this transaction type.
-        client.start_txn(kind);
+        // `start_txn_accounting` only attributes the following costs to this transaction type.
+        client.start_txn_accounting(kind);
         client.run("begin")?;
         body(client, &terminal)?;
     }

@@ -37,18 +37,18 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
         let rank = cumulative_weights.partition_point(|it| *it < sample) as u64;
         // Workload D favors the most recently inserted records.
         let key = if args.name == WorkloadKind::YcsbD { records - rank } else { rank + 1 };
-        let (field, length) = (client.rng.below(10), client.rng.between(1, 100));
+        let (field, scan_length) = (client.rng.below(10), client.rng.between(1, 100));
         let read = format!("select * from usertable where ycsb_key = {key}");
         let update = format!(
             "update usertable set field{field} = '{txn_number:0100}' where ycsb_key = {key}"
         );
         let kind = if client.percent_chance(primary_percent) { primary_op } else { secondary_op };
-        client.start_txn(kind);
+        client.start_txn_accounting(kind);
         match kind {
             "read" => drop(client.query_scalar(&read)?),
             "update" => client.run(&update)?,
             "scan" => client.run(&format!(
-                "select * from usertable where ycsb_key >= {key} order by 1 limit {length}"
+                "select * from usertable where ycsb_key >= {key} order by 1 limit {scan_length}"
             ))?,
             "insert" => {
                 records += 1;

@@ -30,7 +30,7 @@ impl SweepSummary {
     /// The summary as JSON. The `missing` list is capped; `missing_count` is the full count.
     #[must_use]
     pub fn json(&self) -> Value {
-        let expectations = self.expectations();
+        let expectations = self.counts_by_expectation();
         let expectation = |(text, count): (&String, &ExpectationCounts)| {
             let ExpectationCounts { passed, undecided, untested, total } = *count;
             let failed = total - passed - undecided - untested;
@@ -50,7 +50,7 @@ impl SweepSummary {
                 json!({ "min": at_percentile(0), "median": at_percentile(50), "max": at_percentile(100) }),
             )
         };
-        let warning = |((line, message), seeds): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seeds });
+        let warning = |((line, message), seed_count): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seed_count });
         json!({
             "title": self.title,
             // Despite its name, this field holds only a hash of the scenario's text.
@@ -91,7 +91,7 @@ impl SweepSummary {
             let _ = writeln!(text, "  {count} truncated: {list}");
         }
         for (expectation, ExpectationCounts { passed, undecided, untested, total }) in
-            self.expectations()
+            self.counts_by_expectation()
         {
             let _ = write!(text, "  {passed:>8} of {total}  {expectation}");
             for (count, label) in [(undecided, "undecided"), (untested, "untested")] {
@@ -102,10 +102,10 @@ impl SweepSummary {
             text.push('\n');
         }
         let warnings = self.warnings();
-        for ((line, message), seeds) in warnings.iter().take(MAX_LISTED_WARNINGS) {
+        for ((line, message), seed_count) in warnings.iter().take(MAX_LISTED_WARNINGS) {
             let _ = writeln!(
                 text,
-                "  warning on line {line} ({seeds} of {}): {message}",
+                "  warning on line {line} ({seed_count} of {}): {message}",
                 self.records_by_seed.len()
             );
         }

@@ -56,18 +56,22 @@ impl HyperLogLog {
     /// Estimated number of distinct keys.
     #[must_use]
     pub fn count(&self) -> u64 {
-        let mut counts = [0_u32; 65];
+        let mut registers_per_rank = [0_u32; 65];
         for register in &self.registers {
-            counts[usize::from(*register)] += 1;
+            registers_per_rank[usize::from(*register)] += 1;
         }
-        let registers = self.registers.len() as f64;
-        if counts[0] as usize == self.registers.len() {
+        let register_count = self.registers.len() as f64;
+        if registers_per_rank[0] as usize == self.registers.len() {
             return 0;
         }
         // Omits the correction for saturated registers, which matters only near 2^60 keys.
-        let tail = counts[1..].iter().rev().fold(0.0, |sum, count| (sum + f64::from(*count)) * 0.5);
-        let sum = registers * sigma(f64::from(counts[0]) / registers) + tail;
-        (ALPHA * registers * registers / sum + 0.5) as u64
+        let nonempty_register_sum = registers_per_rank[1..]
+            .iter()
+            .rev()
+            .fold(0.0, |sum, count| (sum + f64::from(*count)) * 0.5);
+        let sum = register_count * sigma(f64::from(registers_per_rank[0]) / register_count)
+            + nonempty_register_sum;
+        (ALPHA * register_count * register_count / sum + 0.5) as u64
     }
 }
 

@@ -134,9 +134,9 @@ impl RowReader {
 pub struct ColumnReader {
     cells: CellReader,
     /// Zero-based index of the selected column; `usize::MAX` until `name` is found.
-    target: usize,
+    selected_column: usize,
     /// Header to look for; cleared after the first row.
-    name: Option<String>,
+    header_to_find: Option<String>,
     /// Zero-based column index of the next cell.
     current_column: usize,
     completed_rows: usize,
@@ -149,12 +149,12 @@ impl ColumnReader {
     #[must_use]
     pub fn new(prefix: &[u8], column: &str) -> Self {
         let number = column.parse::<usize>().ok();
-        let target = number.map_or(usize::MAX, |number| number.saturating_sub(1));
-        let name = number.is_none().then(|| String::from(column));
+        let selected_column = number.map_or(usize::MAX, |number| number.saturating_sub(1));
+        let header_to_find = number.is_none().then(|| String::from(column));
         Self {
             cells: CellReader::new(prefix),
-            target,
-            name,
+            selected_column,
+            header_to_find,
             current_column: 0,
             completed_rows: 0,
             first_multiline_row: None,
@@ -171,14 +171,14 @@ impl ColumnReader {
             }
             self.completed_rows += usize::from(ends_row);
             self.current_column = if ends_row { 0 } else { current_column + 1 };
-            if let Some(name) = &self.name {
-                if self.target == usize::MAX && self.cells.cell() == name.as_bytes() {
-                    self.target = current_column;
+            if let Some(name) = &self.header_to_find {
+                if self.selected_column == usize::MAX && self.cells.cell() == name.as_bytes() {
+                    self.selected_column = current_column;
                 }
                 if ends_row {
-                    self.name = None;
+                    self.header_to_find = None;
                 }
-            } else if current_column == self.target && !self.cells.cell().is_empty() {
+            } else if current_column == self.selected_column && !self.cells.cell().is_empty() {
                 break;
             }
         }
@@ -206,7 +206,9 @@ impl ColumnReader {
 /// The non-empty cells of one column of a complete CSV file.
 pub fn column_of<'b>(table: &'b [u8], column: &str) -> impl Iterator<Item = Vec<u8>> + use<'b> {
     let (mut column, mut rest) = (ColumnReader::new(table, column), table);
-    core::iter::from_fn(move || column.next(&mut rest, /* is_last_chunk */ true).map(<[u8]>::to_vec))
+    core::iter::from_fn(move || {
+        column.next(&mut rest, /* is_last_chunk */ true).map(<[u8]>::to_vec)
+    })
 }
 
 /// The first row, given a prefix of the input.

@@ -50,9 +50,9 @@ pub struct Line<'t> {
     pub start: u32,
     /// Empty for blank and comment-only lines.
     pub tokens: Vec<Token<'t>>,
-    /// Verbatim text after one of `RAW_KEYWORDS`.
+    /// Verbatim text after one of `VERBATIM_KEYWORDS`.
     pub verbatim_text: String,
-    /// Source offset at which `verbatim_text` ends; 0 without one of `RAW_KEYWORDS`.
+    /// Source offset at which `verbatim_text` ends; 0 without one of `VERBATIM_KEYWORDS`.
     pub verbatim_end: u32,
     /// The trailing comment, without `#`.
     pub comment: Option<String>,
@@ -69,7 +69,7 @@ fn leading_punct(text: &str) -> Option<&'static str> {
 }
 
 /// Keywords that take the rest of the line verbatim, including `#`.
-pub const RAW_KEYWORDS: [&str; 2] = ["title", "summary"];
+pub const VERBATIM_KEYWORDS: [&str; 2] = ["title", "summary"];
 
 /// Tokenizes a scenario into logical lines.
 #[must_use]
@@ -85,7 +85,7 @@ pub fn tokenize(text: &str) -> Vec<Line<'_>> {
         scanned.number = number as u32 + 1;
         match lines.last_mut() {
             Some(previous) if is_continuation && !previous.tokens.is_empty() => {
-                if RAW_KEYWORDS.contains(&previous.tokens[0].raw) {
+                if VERBATIM_KEYWORDS.contains(&previous.tokens[0].raw) {
                     if !previous.verbatim_text.is_empty() {
                         previous.verbatim_text.push(' ');
                     }
@@ -134,7 +134,7 @@ fn scan_physical_line(source_line: &str, line_start: u32) -> Line<'_> {
         } else {
             (TokenKind::Word, &remaining[..word_len(remaining)])
         };
-        if line.tokens.is_empty() && RAW_KEYWORDS.contains(&raw) && kind == TokenKind::Word {
+        if line.tokens.is_empty() && VERBATIM_KEYWORDS.contains(&raw) && kind == TokenKind::Word {
             line.verbatim_text = String::from(remaining[raw.len()..].trim());
             line.verbatim_end = line_start + source_line.trim_end().len() as u32;
             line.tokens.push(Token { kind, raw, start });

@@ -55,13 +55,13 @@ pub(super) fn find(
     // Search with data edges only, then with session order, then with real-time order (which
     // subsumes it). `class.names` has one anomaly name for each; an empty name skips the search.
     let orders = [EdgeKinds::NONE, EdgeKinds::PROCESS, EdgeKinds::REALTIME];
-    for (order, order_edges) in orders.into_iter().enumerate() {
+    for (order_index, order_edges) in orders.into_iter().enumerate() {
         for class in &CLASSES {
             let needs_predicate = class.first_edge == EdgeKind::PredicateRw
                 || class.shape == CycleShape::AdjacentPredicate;
             let already_reported =
-                anomalies.iter().any(|anomaly| anomaly.name == class.names[order]);
-            if class.names[order].is_empty()
+                anomalies.iter().any(|anomaly| anomaly.name == class.names[order_index]);
+            if class.names[order_index].is_empty()
                 || already_reported
                 || needs_predicate && !has_predicate_edges
             {
@@ -74,9 +74,9 @@ pub(super) fn find(
             }
             // A session or real-time cycle adds nothing if the level that forbids it is already
             // violated. The search with data edges only (index 0) is never skipped for this.
-            let levels = order.checked_sub(1).map(|order| WEAKEST_FORBIDDING_LEVELS[order]);
-            let adjacent = usize::from(class.shape == CycleShape::Adjacent);
-            if levels.is_some_and(|levels| is_violated(anomalies, levels[adjacent])) {
+            let levels = order_index.checked_sub(1).map(|order| WEAKEST_FORBIDDING_LEVELS[order]);
+            let level_column = usize::from(class.shape == CycleShape::Adjacent);
+            if levels.is_some_and(|levels| is_violated(anomalies, levels[level_column])) {
                 continue;
             }
             let kinds = class.other_edges.union(order_edges);
@@ -90,7 +90,7 @@ pub(super) fn find(
                 if let Some(cycle) =
                     search.find_in_component(&component, class.first_edge, &mut work)
                 {
-                    anomalies.push(describe_cycle(history, class.names[order], &cycle));
+                    anomalies.push(describe_cycle(history, class.names[order_index], &cycle));
                     break;
                 }
                 if work > MAX_WORK {

@@ -127,7 +127,12 @@ impl DependencyGraph {
         self.add_edge_with_evidence(
             endpoints,
             kind,
-            Evidence { key, value, statement_index: usize::from(UNKNOWN_STATEMENT), premise_txn: None },
+            Evidence {
+                key,
+                value,
+                statement_index: usize::from(UNKNOWN_STATEMENT),
+                premise_txn: None,
+            },
         );
     }
 

@@ -244,11 +244,10 @@ fn matches_brute_force_given_full_version_order() {
     for round in 0..20_000 {
         let history = random_history(&mut rng);
         let report = check(&history);
-        let (strict, serializable) =
-            (
-                is_serializable(&history, /* strict */ true),
-                is_serializable(&history, /* strict */ false),
-            );
+        let (strict, serializable) = (
+            is_serializable(&history, /* strict */ true),
+            is_serializable(&history, /* strict */ false),
+        );
         assert_eq!(
             report.allows("strict-serializable"),
             strict,

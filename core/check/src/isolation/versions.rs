@@ -347,7 +347,7 @@ impl<'h> Analyzer<'h> {
                 }
             }
         }
-        let mut updates = Vec::new();
+        let mut read_modify_writes = Vec::new();
         for (key, reads) in reads {
             // The longest read of a list gives its version order.
             let longest = reads.iter().copied().max_by_key(|(.., values)| values.len());
@@ -374,8 +374,8 @@ impl<'h> Analyzer<'h> {
                 }
             }
             // Unobserved appends follow all observed ones.
-            let key_writes = appends.get(&key).map(Vec::as_slice).unwrap_or_default();
-            let mut unobserved_appenders: Vec<u32> = key_writes
+            let key_appends = appends.get(&key).map(Vec::as_slice).unwrap_or_default();
+            let mut unobserved_appenders: Vec<u32> = key_appends
                 .iter()
                 .filter(|(_, value)| !observed.contains(value))
                 .map(|(txn, _)| *txn)
@@ -395,19 +395,19 @@ impl<'h> Analyzer<'h> {
                 }
                 // Ignore the reader's own trailing appends.
                 let is_own_write = |index: &usize| writers[*index] == Some(txn_index);
-                let length = (0..values.len())
+                let version_len = (0..values.len())
                     .rev()
                     .find(|index| !is_own_write(index))
                     .map_or(0, |it| it + 1);
-                let (value, premise_txn) = length
+                let (value, premise_txn) = version_len
                     .checked_sub(1)
                     .map_or((ABSENT, None), |index| (values[index], writers[index]));
                 let read = Evidence { key, value, statement_index, premise_txn };
                 if let Some(writer) = premise_txn {
                     self.graph.add_edge_with_evidence((writer, txn_index), EdgeKind::Wr, read);
                 }
-                if key_writes.binary_search_by_key(&txn_index, |(txn, _)| *txn).is_ok() {
-                    updates.push(((key, length as u32), txn_index));
+                if key_appends.binary_search_by_key(&txn_index, |(txn, _)| *txn).is_ok() {
+                    read_modify_writes.push(((key, version_len as u32), txn_index));
                 }
                 match writers.get(values.len()) {
                     Some(Some(next)) => {
@@ -429,7 +429,7 @@ impl<'h> Analyzer<'h> {
                 &unobserved_appenders,
             );
         }
-        self.check_lost_updates(updates);
+        self.check_lost_updates(read_modify_writes);
     }
 
     /// Orders unobserved appenders after the last observed writer and the readers of the longest
@@ -498,12 +498,13 @@ impl<'h> Analyzer<'h> {
                 }
             }
         }
-        let mut updates = Vec::new();
+        let mut read_modify_writes = Vec::new();
         let mut predecessors = BTreeMap::new();
         for ((key, value), readers) in readers {
             let writer = self.writer(key, value).filter(|_| value != ABSENT).map(|write| write.txn);
             let mut next_writers = overwriters.remove(&(key, value)).unwrap_or_default();
-            updates.extend(next_writers.iter().map(|txn_index| ((key, value.0), *txn_index)));
+            read_modify_writes
+                .extend(next_writers.iter().map(|txn_index| ((key, value.0), *txn_index)));
             let read =
                 |statement_index| Evidence { key, value, statement_index, premise_txn: writer };
             for (txn_index, statement_index) in &readers {
@@ -549,6 +550,6 @@ impl<'h> Analyzer<'h> {
             }
         }
         self.check_cyclic_versions(&predecessors);
-        self.check_lost_updates(updates);
+        self.check_lost_updates(read_modify_writes);
     }
 }

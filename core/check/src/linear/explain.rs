@@ -116,8 +116,8 @@ impl Explainer {
         self.work
     }
 
-    pub(super) fn advance(&mut self, history: &History, work: u64) {
-        let work_limit = self.work.saturating_add(work);
+    pub(super) fn advance(&mut self, history: &History, work_budget: u64) {
+        let work_limit = self.work.saturating_add(work_budget);
         while self.work < work_limit && !self.is_done() {
             if self.search.is_none() && !self.start_probe(history) {
                 continue;

@@ -112,8 +112,8 @@ impl KeyHistory {
     ) -> Self {
         let (mut key_history, mut open_ops) =
             Self::compile_completed(history, key, operations, cutoff_time);
-        let useful = key_history.enabling_states(&open_ops);
-        open_ops.retain(|(_, _, effect)| !key_history.can_omit(*effect, &useful));
+        let is_enabling = key_history.enabling_states(&open_ops);
+        open_ops.retain(|(_, _, effect)| !key_history.can_omit(*effect, &is_enabling));
         key_history.finish(&open_ops, history);
         key_history
     }
@@ -339,21 +339,21 @@ impl KeyHistory {
     /// Per state, whether it may *enable* some operation, that is, make it legal. A negative read
     /// is legal in almost any state, so all states are marked if there is one.
     pub(super) fn enabling_states(&self, open_ops: &[OpenOp]) -> Vec<bool> {
-        let mut useful = alloc::vec![self.has_negative_reads(); self.space.len()];
+        let mut is_enabling = alloc::vec![self.has_negative_reads(); self.space.len()];
         for effect in self.effects.iter().chain(open_ops.iter().map(|(_, _, effect)| effect)) {
             if let Some(state) = effect.required_state() {
-                useful[state as usize] = true;
+                is_enabling[state as usize] = true;
             }
         }
-        useful
+        is_enabling
     }
 
     /// Whether an open operation can be assumed never to take effect: it is read-only, or its
     /// result enables no operation, not even after appends extend it.
-    pub(super) fn can_omit(&self, effect: Effect, useful: &[bool]) -> bool {
+    pub(super) fn can_omit(&self, effect: Effect, is_enabling: &[bool]) -> bool {
         match effect {
             Effect::Set(to) | Effect::CompareAndSwap { to, .. } => {
-                !useful[to as usize] && (!self.has_appends || to == UNOBSERVED)
+                !is_enabling[to as usize] && (!self.has_appends || to == UNOBSERVED)
             }
             effect => effect.is_read_only(),
         }

@@ -160,7 +160,13 @@ mod tests {
         let mut insert = |state, holes: &[u32], use_counts: &[u32]| {
             let holes_hash = holes.iter().fold(0, |holes_hash, hole| holes_hash ^ hole_hash(*hole));
             matches!(
-                memo.insert((frontier, state, holes), holes_hash, use_counts, external_words, &mut work),
+                memo.insert(
+                    (frontier, state, holes),
+                    holes_hash,
+                    use_counts,
+                    external_words,
+                    &mut work
+                ),
                 MemoInsert::New(_)
             )
         };

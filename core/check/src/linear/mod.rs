@@ -298,14 +298,14 @@ impl LinearizabilityChecker {
             PartitionSearch::new(history, keys, operations, OPEN, max_memory_words)
         });
         let work_before = search.work();
-        let remaining = if self.untried > 0 {
+        let attempt_work_left = if self.untried > 0 {
             FIRST_ATTEMPT_WORK.saturating_sub(work_before)
         } else {
             u64::MAX
         };
         let outcome = search.advance(
             history,
-            remaining.min(work_limit.min(self.budget.work).saturating_sub(self.work)),
+            attempt_work_left.min(work_limit.min(self.budget.work).saturating_sub(self.work)),
         );
         // The extra unit ensures that `advance` terminates even if the search reports no work.
         self.work += search.work() - work_before + 1;

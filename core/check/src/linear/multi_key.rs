@@ -79,11 +79,13 @@ impl MultiKeyModel {
         let mut key_models = Vec::new();
         for (key, (mut key_history, open)) in (0..).zip(key_histories) {
             // `finish` adds the remaining open operations and returns the class of each.
-            let classes = key_history.finish(&open, history);
+            let open_classes = key_history.finish(&open, history);
             let completed = key_history.rows.operations.iter().zip(&key_history.rows.classes);
             entries.extend(completed.map(|(op_index, class)| (*op_index, key, *class)));
             entries.extend(
-                open.iter().zip(classes).map(|((op_index, ..), class)| (*op_index, key, class)),
+                open.iter()
+                    .zip(open_classes)
+                    .map(|((op_index, ..), class)| (*op_index, key, class)),
             );
             key_models.push(SingleKeyModel::new(key_history));
         }
@@ -175,8 +177,9 @@ impl MultiKeyModel {
 fn drop_omittable_open_ops(key_histories: &mut [(KeyHistory, Vec<OpenOp>)]) {
     let mut useful_ops: Vec<u32> = Vec::new();
     for (key_history, open) in key_histories.iter() {
-        let useful = key_history.enabling_states(open);
-        let needed = open.iter().filter(|(_, _, effect)| !key_history.can_omit(*effect, &useful));
+        let is_state_needed = key_history.enabling_states(open);
+        let needed =
+            open.iter().filter(|(_, _, effect)| !key_history.can_omit(*effect, &is_state_needed));
         useful_ops.extend(needed.map(|(op_index, ..)| *op_index));
     }
     useful_ops.sort();

@@ -215,7 +215,7 @@ fn may_affect(write: &Access, other: &Access, history: &History) -> bool {
     // The value that `other` read or compared with.
     let observed = match (other.input, other.output) {
         (Input::Get | Input::Cas { .. }, Output::Found(found)) => Some(found),
-        (Input::Cas { expected: from, .. }, Output::Done | Output::Unknown) => Some(from),
+        (Input::Cas { expected, .. }, Output::Done | Output::Unknown) => Some(expected),
         // Negative and versioned reads may depend on any write.
         (_, Output::Mismatch)
         | (Input::PutIfVersion { .. }, _)

@@ -28,7 +28,7 @@ pub(super) struct SingleKeyModel {
     producers: Vec<u32>,
     total_consumers: u32,
     /// Remaining operations that may move the key out of the `UNOBSERVED` state.
-    resets: u32,
+    remaining_unobserved_exits: u32,
     /// Number of states that have consumers but no producer left.
     unproducible_count: u32,
     zones: Zones,
@@ -44,7 +44,7 @@ impl SingleKeyModel {
             consumers: key_history.consumers.clone(),
             producers: key_history.producers.clone(),
             total_consumers: key_history.consumers.iter().sum(),
-            resets: key_history.unobserved_exit_count,
+            remaining_unobserved_exits: key_history.unobserved_exit_count,
             unproducible_count: 0,
             zones: Zones::new(&key_history),
             target: None,
@@ -167,7 +167,7 @@ impl SearchModel for SingleKeyModel {
             return;
         }
         if effect.may_exit_unobserved_state() {
-            adjust_count(&mut self.resets, is_linearized);
+            adjust_count(&mut self.remaining_unobserved_exits, is_linearized);
         }
         for index in 0..self.key_history.producible_states(class).len() {
             let state = self.key_history.producible_states(class)[index];
@@ -185,7 +185,9 @@ impl SearchModel for SingleKeyModel {
         let exempt_count =
             u32::from(self.key_history.producers_known && self.is_unproducible(state));
         self.key_history.producers_known && self.unproducible_count > exempt_count
-            || state == UNOBSERVED && self.total_consumers > 0 && self.resets == 0
+            || state == UNOBSERVED
+                && self.total_consumers > 0
+                && self.remaining_unobserved_exits == 0
     }
 
     /// Only the multi-key model allocates states that count against the search's memory limit.

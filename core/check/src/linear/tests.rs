@@ -201,19 +201,19 @@ impl HistoryGenerator {
 
 /// Compares the checker with brute force. Returns the numbers of linearizable and non-linearizable
 /// histories.
-fn compare<M: Model>(model: &M, model_kind: ModelKind, rounds: u64) -> (u32, u32) {
-    compare_with(model, model_kind, rounds, |rng| 1 + rng.below(5))
+fn compare<M: Model>(model: &M, model_kind: ModelKind, history_count: u64) -> (u32, u32) {
+    compare_with(model, model_kind, history_count, |rng| 1 + rng.below(5))
 }
 
 /// `value_count` picks `HistoryGenerator::value_count` for each history.
 fn compare_with<M: Model>(
     model: &M,
     model_kind: ModelKind,
-    rounds: u64,
+    history_count: u64,
     value_count: fn(&mut Rng) -> u64,
 ) -> (u32, u32) {
     let (mut linearizable, mut violations) = (0, 0);
-    for seed in 0..rounds {
+    for seed in 0..history_count {
         let mut rng = Rng::derive(seed, /* stream */ 77);
         let (value_count, corrupt_percent, loss_percent) =
             (value_count(&mut rng), rng.below(50), rng.below(40));

@@ -161,7 +161,7 @@ mod tests {
     /// Builds zones from `(verb, value)` puts (`p`) and gets (`g`).
     fn zones(ops: &[(char, &str)], concurrent: bool) -> Zones {
         let mut recorder = HistoryRecorder::new(/* initial_value */ None);
-        let names = ["c0", "c1", "c2", "c3", "c4"];
+        let client_names = ["c0", "c1", "c2", "c3", "c4"];
         let key = recorder.intern("x");
         let source_line = 0;
         let complete = |recorder: &mut HistoryRecorder, name: &str, (verb, text): (char, &str)| {
@@ -169,7 +169,7 @@ mod tests {
             let output = if verb == 'g' { found } else { Output::Done };
             recorder.complete(name, output, source_line).expect("call should be pending");
         };
-        for (name, (verb, text)) in names.iter().zip(ops) {
+        for (name, (verb, text)) in client_names.iter().zip(ops) {
             let value = recorder.intern(text);
             let input = if *verb == 'g' { Input::Get } else { Input::Put(value) };
             recorder.call(name, key, input, source_line).expect("client should be idle");
@@ -178,7 +178,7 @@ mod tests {
             }
         }
         if concurrent {
-            names.iter().zip(ops).for_each(|(name, it)| complete(&mut recorder, name, *it));
+            client_names.iter().zip(ops).for_each(|(name, it)| complete(&mut recorder, name, *it));
         }
         let operations: Vec<u32> = (0..ops.len() as u32).collect();
         let cutoff_time = OPEN;

@@ -138,7 +138,11 @@ impl<'t> FormParser<'t> {
     /// The next form, treating a list as one value.
     pub(super) fn next_value(&mut self) -> Result<Option<Form<'t>>, HistoryParseError> {
         self.skip_trivia();
-        if self.peek().is_none() { Ok(None) } else { self.parse_form(/* depth */ 0).map(Some) }
+        if self.peek().is_none() {
+            Ok(None)
+        } else {
+            self.parse_form(/* depth */ 0).map(Some)
+        }
     }
 
     fn parse_form(&mut self, depth: usize) -> Result<Form<'t>, HistoryParseError> {
@@ -360,7 +364,11 @@ mod tests {
             ("{:a \"unterminated\n\n", 1),
             ("[(]", 1),
         ] {
-            assert_eq!(parse_all(text, /* is_json */ false).map_err(|error| error.line), Err(line), "{text}");
+            assert_eq!(
+                parse_all(text, /* is_json */ false).map_err(|error| error.line),
+                Err(line),
+                "{text}"
+            );
         }
         let deep = "[".repeat(100_000);
         assert!(parse_all(&deep, /* is_json */ true).is_err());

@@ -183,8 +183,9 @@ impl HistoryGenerator {
                 Some((_, Progress::Called)) if self.rng.below(400) < self.loss_percent => None,
                 Some((op_index, Progress::Called)) => self.execute(op_index),
                 Some((op_index, Progress::PartlyApplied { applied_count })) => {
-                    let accesses = self.accesses(op_index);
-                    (applied_count..accesses.len()).for_each(|index| self.apply(accesses[index]));
+                    let accesses = self.access_indexes(op_index);
+                    (applied_count..accesses.len())
+                        .for_each(|index| self.apply_batch_access(accesses[index]));
                     Some((op_index, Progress::Applied))
                 }
                 Some((op_index, Progress::Applied)) => {
@@ -253,7 +254,7 @@ impl HistoryGenerator {
     }
 
     /// Indexes into `History::accesses` for a batch; a single `None` otherwise.
-    fn accesses(&self, op_index: usize) -> Vec<Option<usize>> {
+    fn access_indexes(&self, op_index: usize) -> Vec<Option<usize>> {
         match self.history.operations[op_index].input {
             Input::Batch { offset: first, len: count } => {
                 (first..first + count).map(|it| Some(it as usize)).collect()
@@ -261,9 +262,9 @@ impl HistoryGenerator {
             _ => vec![None],
         }
     }
+
     /// Applies a called operation to the store. Returns the client's new in-flight state, which is
     /// `None` if the operation was rejected and so has already returned.
-
     fn execute(&mut self, op_index: usize) -> Option<(usize, Progress)> {
         let operation = self.history.operations[op_index];
         let value_of = |key: Symbol| self.state.get(&key).copied().unwrap_or(ABSENT);
@@ -279,7 +280,7 @@ impl HistoryGenerator {
                 self.complete(op_index, Output::Failed);
                 return None;
             }
-            let accesses = self.accesses(op_index);
+            let accesses = self.access_indexes(op_index);
             // Comparisons see the state before the batch.
             for index in accesses.iter().flatten() {
                 let access = self.history.accesses[*index];
@@ -292,7 +293,7 @@ impl HistoryGenerator {
             }
             let torn = self.rng.below(100) < self.torn_percent;
             let applied_count = if torn { 1 } else { accesses.len() };
-            accesses[..applied_count].iter().for_each(|index| self.apply(*index));
+            accesses[..applied_count].iter().for_each(|index| self.apply_batch_access(*index));
             return Some((
                 op_index,
                 if torn { Progress::PartlyApplied { applied_count } } else { Progress::Applied },
@@ -314,7 +315,7 @@ impl HistoryGenerator {
         Some((op_index, Progress::Applied))
     }
 
-    fn apply(&mut self, index: Option<usize>) {
+    fn apply_batch_access(&mut self, index: Option<usize>) {
         let Some(index) = index else { return };
         let Access { key, input, output } = self.history.accesses[index];
         self.history.accesses[index].output = match (input, output) {
@@ -350,7 +351,7 @@ impl HistoryGenerator {
 
     /// Completes an operation, possibly corrupting its output.
     fn respond(&mut self, op_index: usize) {
-        for index in self.accesses(op_index) {
+        for index in self.access_indexes(op_index) {
             let response = match index {
                 Some(index) => self.history.accesses[index].output,
                 None => self.history.operations[op_index].output,
@@ -491,7 +492,7 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
             .accesses_of(&truncated(*removed))
             .filter(|access| is_write(access))
             .collect::<Vec<_>>();
-        let observes = |other: &u32| {
+        let reads_removed_writes_key = |other: &u32| {
             history.accesses_of(&truncated(*other)).any(|access| {
                 !matches!(access.input, Input::Put(_) | Input::Delete | Input::Append(_))
                     && keys.contains(&access.key)
@@ -500,7 +501,7 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
         };
         // The minimizer may keep a write to show where an observed value came from. Removing any
         // other operation must make the counterexample linearizable.
-        if !remaining.iter().any(observes) {
+        if !remaining.iter().any(reads_removed_writes_key) {
             let is_linearizable = brute_force(history, &remaining, keys, return_time);
             assert!(
                 is_linearizable,

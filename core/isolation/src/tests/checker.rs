@@ -321,7 +321,8 @@ fn assert_guarantees(levels: &[Guarantee]) {
             let mut run = random_run(level, &mut rng);
             let report = check_run(&run);
             let is_reported_serializable = report.allows("serializable");
-            let has_order = has_serial_order(&mut run.histories, /* prefix */ &mut Vec::new(), &run.rows);
+            let has_order =
+                has_serial_order(&mut run.histories, /* prefix */ &mut Vec::new(), &run.rows);
             assert!(
                 has_order || !is_reported_serializable,
                 "{level:?} {round}: {:?} {:?}\n{:?}",
@@ -334,8 +335,7 @@ fn assert_guarantees(levels: &[Guarantee]) {
             // that aborts the transaction on a failed statement counts as PostgreSQL-like.
             let is_postgres_like = !level.survives_statement_error();
             assert!(
-                report.allows(guarantee)
-                    || is_postgres_like && reinserts_deleted_key(&run),
+                report.allows(guarantee) || is_postgres_like && reinserts_deleted_key(&run),
                 "{level:?} {round}: {report:?}\n{:?}",
                 run.accesses
             );

@@ -62,7 +62,7 @@ fn an_optimistic_read_for_update_prevents_write_skew() {
 }
 
 #[test]
-fn serializable_commit_preserves_weaker_snapshots() {
+fn serializable_commit_is_invisible_to_open_repeatable_read_snapshot() {
     let levels = [
         IsolationLevel::CockroachRepeatableRead,
         IsolationLevel::CockroachSerializable,

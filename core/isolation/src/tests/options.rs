@@ -97,7 +97,7 @@ struct TestClient {
     /// The successful statements with their results.
     history: TxnHistory,
     is_blocked: bool,
-    ended: bool,
+    has_requested_commit: bool,
 }
 
 /// Runs and checks four random transactions. Returns the number of conflict reports.
@@ -111,13 +111,13 @@ fn run_random_transactions(
     engine.enable_conflict_reports();
     let mut clients: [TestClient; 4] = Default::default();
     let (mut committed, mut report_count, mut timestamps) = (Vec::new(), 0, Vec::new());
-    while clients.iter().any(|it| !it.ended) {
+    while clients.iter().any(|it| !it.has_requested_commit) {
         assert!(
-            clients.iter().any(|it| !it.ended && !it.is_blocked),
+            clients.iter().any(|it| !it.has_requested_commit && !it.is_blocked),
             "{level:?} {deadlock_policy:?} {seed}: all clients are blocked"
         );
         let client = &mut clients[rng.below(4) as usize];
-        if client.ended || client.is_blocked {
+        if client.has_requested_commit || client.is_blocked {
             continue;
         }
         // Odd seeds feed the engine wall-clock readings, which makes its clock a hybrid logical
@@ -144,8 +144,9 @@ fn run_random_transactions(
                 None => engine.begin(level),
             }
         });
-        client.ended = !client.statements.is_empty() && rng.bernoulli(COMMIT_PROBABILITY_PPM);
-        let status = if client.ended {
+        client.has_requested_commit =
+            !client.statements.is_empty() && rng.bernoulli(COMMIT_PROBABILITY_PPM);
+        let status = if client.has_requested_commit {
             engine.commit(id)
         } else {
             let candidate = random_statement(&mut rng);
@@ -216,7 +217,11 @@ fn run_random_transactions(
         }
     }
     assert!(
-        has_serial_order(&mut committed, /* order so far */ &mut Vec::new(), &engine.committed_rows()),
+        has_serial_order(
+            &mut committed,
+            /* order so far */ &mut Vec::new(),
+            &engine.committed_rows()
+        ),
         "{level:?} {deadlock_policy:?} {seed}: {committed:?}"
     );
     report_count

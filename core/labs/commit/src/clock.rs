@@ -34,12 +34,12 @@ pub enum TimestampSource {
 }
 
 /// Timestamps per microsecond: the last three decimal digits are the logical counter.
-const LOGICAL_TICKS: u64 = 1_000;
+const TIMESTAMPS_PER_MICROSECOND: u64 = 1_000;
 
 /// The first timestamp of a microsecond, clamped so that increments cannot overflow. The logical
 /// counter starts at 1, because 0 means "no timestamp".
 pub(super) fn timestamp_at(wall: Time) -> u64 {
-    wall.0.min(u64::MAX / LOGICAL_TICKS / 2) * LOGICAL_TICKS + 1
+    wall.0.min(u64::MAX / TIMESTAMPS_PER_MICROSECOND / 2) * TIMESTAMPS_PER_MICROSECOND + 1
 }
 
 impl BankNode {
@@ -116,7 +116,7 @@ impl BankNode {
     pub(super) fn commit_after_wait(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
         let remaining = match self.settings.clock {
             TimestampSource::CommitWait(max_offset) if !self.has_bug(Bug::NoCommitWait) => {
-                (Time(timestamp / LOGICAL_TICKS + 1) + max_offset).since(ctx.wall)
+                (Time(timestamp / TIMESTAMPS_PER_MICROSECOND + 1) + max_offset).since(ctx.wall)
             }
             _ => Duration::ZERO,
         };

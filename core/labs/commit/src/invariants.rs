@@ -81,7 +81,7 @@ pub struct BankMonitor {
     /// Acquisition time of the oldest lock on a running shard.
     oldest_lock_since: Option<Time>,
     /// The latest event at which `oldest_lock_since` was recomputed.
-    oldest_lock_event: u32,
+    last_lock_check_event: u32,
     prepare_count: u64,
     shard_commit_count: u64,
     response_count: u64,
@@ -340,7 +340,7 @@ impl Monitor<Process> for BankMonitor {
             ))
         };
         self.oldest_lock_since = ledger.nodes.iter().filter_map(oldest_lock).min();
-        self.oldest_lock_event = meta.seq;
+        self.last_lock_check_event = meta.seq;
         MonitorResult { violated, metrics_changed: false }
     }
 }
@@ -410,7 +410,7 @@ impl BankInvariant {
             Self::LocksReleased => {
                 let lock_age = input.now.since(monitor.oldest_lock_since?);
                 (lock_age > MAX_LOCK_AGE).then(|| {
-                    (monitor.oldest_lock_event, format!("a lock has been held for {lock_age}"))
+                    (monitor.last_lock_check_event, format!("a lock has been held for {lock_age}"))
                 })
             }
         }

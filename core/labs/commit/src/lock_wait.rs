@@ -42,7 +42,7 @@ impl BankNode {
         if self.settings.locking == LockPolicy::NoWait || self.state.has_seen(branch.txn) {
             return false;
         }
-        let holder = branch.legs.iter().find_map(|leg| self.conflicting_holder(leg));
+        let holder = branch.legs.iter().find_map(|leg| self.conflicting_lock_holder(leg));
         let Some(holder) = holder else { return false };
         if self.waiters.iter().all(|it| it.branch.txn != branch.txn) {
             self.waiters.push(LockWaiter { from, branch: branch.clone(), holder });
@@ -60,11 +60,11 @@ impl BankNode {
         let Some(index) = self.waiters.iter().position(is_unblocked) else { return };
         let LockWaiter { from, branch, .. } = self.waiters.remove(index);
         // The remaining waiters are retried one per timer event.
-        self.schedule_wakeup(ctx);
+        self.schedule_lock_waiter_wakeup(ctx);
         self.prepare(from, &branch, ctx);
     }
 
-    pub(super) fn schedule_wakeup(&self, ctx: Ctx<'_, '_>) {
+    pub(super) fn schedule_lock_waiter_wakeup(&self, ctx: Ctx<'_, '_>) {
         if !self.waiters.is_empty() {
             ctx.set_timer(Timer::WakeWaiters, Duration::ZERO);
         }

@@ -215,9 +215,9 @@ impl BankMetrics {
         let at = cluster.now();
         if !self.imbalance.partials.is_empty() {
             // Forget transfers that have finished, or whose protocol never exposes a partial state.
-            let is_visible = may_be_partly_visible(cluster);
+            let may_be_visible = may_be_partly_visible(cluster);
             let find_hidden = |imbalance: &ImbalanceTracker| {
-                imbalance.partials.keys().copied().find(|txn| !is_visible(*txn))
+                imbalance.partials.keys().copied().find(|txn| !may_be_visible(*txn))
             };
             while let Some(txn) = find_hidden(&self.imbalance) {
                 self.imbalance.update(txn, at, |partial| *partial = PartialTransfer::default());
@@ -367,13 +367,13 @@ impl BankMetrics {
 
     /// The longest of `max_finished` and the open intervals, whose start `select` reads from a
     /// lock.
-    fn max_duration(
+    fn longest_interval(
         &self,
         now: Time,
-        select: impl Fn(&HeldLock) -> Option<Time>,
+        interval_start: impl Fn(&HeldLock) -> Option<Time>,
         max_finished: Duration,
     ) -> Duration {
-        let active = self.locks.values().filter_map(select).map(|since| now.since(since));
+        let active = self.locks.values().filter_map(interval_start).map(|since| now.since(since));
         active.max().unwrap_or_default().max(max_finished)
     }
 }
@@ -449,9 +449,11 @@ impl MetricsCollector for BankMetrics {
             BankEventKind::ShareChanged(summary) => {
                 // A grant is missing from the total between being sent and being received. All share
                 // changes carry the same placeholder `txn`, so the two sides cancel out.
-                let before = self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
-                self.imbalance
-                    .update(txn, at, |partial| partial.net_delta += before - summary.net_granted);
+                let previous_net_granted =
+                    self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
+                self.imbalance.update(txn, at, |partial| {
+                    partial.net_delta += previous_net_granted - summary.net_granted
+                });
             }
             BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),
             BankEventKind::AuditFailed
@@ -508,11 +510,11 @@ impl MetricsCollector for BankMetrics {
             "p50" => if_committed(max_of(&|it| it.latency.quantile(500))),
             "p99" => if_committed(max_of(&|it| it.latency.quantile(990))),
             "lock-time" => Some(max_of(&|it| it.lock_time.mean())),
-            "longest-lock" => {
-                Some(max_of(&|it| it.max_duration(now, |lock| Some(lock.since), it.max_lock_time)))
-            }
+            "longest-lock" => Some(max_of(&|it| {
+                it.longest_interval(now, |lock| Some(lock.since), it.max_lock_time)
+            })),
             "in-doubt-time" => Some(max_of(&|it| {
-                it.max_duration(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
+                it.longest_interval(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
             })),
             "inconsistent-time" => Some(max_of(&|it| it.imbalance.imbalanced_time(now))),
             "transfer-messages" => {

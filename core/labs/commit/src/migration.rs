@@ -156,7 +156,7 @@ impl DurableState {
 
 impl BankNode {
     /// Tells the client where each of the branch's accounts has gone, if it has left this shard.
-    pub(super) fn redirect(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
+    pub(super) fn send_forwarding_addresses(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
         for leg in &*branch.legs {
             if let Some(to) = self.state.forwarding_shards.get(&leg.account).copied() {
                 self.send(

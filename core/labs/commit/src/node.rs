@@ -360,7 +360,7 @@ impl BankNode {
             Protocol::TwoPhase => self.begin_two_phase(from, transfer, ctx),
             // `Queued` is a saga that responds to the client after its last debit.
             Protocol::Saga | Protocol::Queued => self.begin_saga(from, transfer, ctx),
-            Protocol::Calvin => self.sequence(from, transfer, ctx),
+            Protocol::Calvin => self.sequence_transfer(from, transfer, ctx),
             Protocol::Escrow | Protocol::Counters => self.withdraw(from, &transfer, ctx),
         }
     }

@@ -66,13 +66,13 @@ impl BankNode {
 
     pub(super) fn on_parallel_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active_transfers.get(&txn) else { return };
-        let missing: Vec<NodeId> = active
+        let shards_without_vote: Vec<NodeId> = active
             .participants
             .iter()
             .filter(|participant| !participant.has_confirmed)
             .map(|participant| participant.shard)
             .collect();
-        for shard in missing {
+        for shard in shards_without_vote {
             self.send(shard, Message::QueryVote(txn), ctx);
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
@@ -136,10 +136,10 @@ impl BankNode {
         }
         // One no vote aborts the branch at once; a commit needs every other participant's yes.
         let timestamp = votes.values().copied().fold(self.state.logged_timestamp(txn), u64::max);
-        if let Some(kind) =
+        if let Some(event_kind) =
             self.finish_branch(txn, (outcome == TransferOutcome::Committed, timestamp), ctx)
         {
-            self.emit(txn, kind, ctx);
+            self.emit(txn, event_kind, ctx);
         }
     }
 }

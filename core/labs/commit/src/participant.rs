@@ -27,7 +27,7 @@ use shardlab_base::NodeId;
 const IN_DOUBT_TIMEOUT_PERCENT: u32 = 200;
 
 impl BankNode {
-    pub(super) fn conflicting_holder(&self, leg: &Leg) -> Option<AttemptId> {
+    pub(super) fn conflicting_lock_holder(&self, leg: &Leg) -> Option<AttemptId> {
         // A leg has a destination only if it migrates its account to another shard.
         let ignores_locks = self.has_bug(Bug::MigrateLockedAccount) && leg.destination().is_some();
         self.state.lock_holder(leg.account).filter(|_| !ignores_locks)
@@ -36,7 +36,7 @@ impl BankNode {
     pub(super) fn rejection_reason(&self, branch: &TxnBranch) -> Option<TransferOutcome> {
         let checks_locks = !self.has_bug(Bug::UnlockAtPrepare);
         for leg in &*branch.legs {
-            if checks_locks && self.conflicting_holder(leg).is_some() {
+            if checks_locks && self.conflicting_lock_holder(leg).is_some() {
                 return Some(TransferOutcome::Conflict);
             }
             let Some(account) = self.state.accounts.get(&leg.account) else {
@@ -82,7 +82,7 @@ impl BankNode {
             }
             self.state.mark_seen(txn);
             if reason == TransferOutcome::AccountMoved {
-                self.redirect(branch, ctx);
+                self.send_forwarding_addresses(branch, ctx);
             }
             self.send_vote(from, txn, reason, ctx);
             return self.emit(txn, BankEventKind::Rejected(reason), ctx);
@@ -161,7 +161,7 @@ impl BankNode {
         ctx.cancel_timer(Timer::InDoubt(txn));
         // Under parallel commits, an in-doubt shard collects the other shards' votes here.
         self.recovery_votes.remove(&txn);
-        self.schedule_wakeup(ctx);
+        self.schedule_lock_waiter_wakeup(ctx);
         let keeps_outcome = self.keeps_outcome(&branch, ctx);
         if !commit {
             self.append_to_wal(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);

@@ -43,8 +43,11 @@ impl BankNode {
         // A new transfer is divided among its shards later, once it has a start timestamp. An
         // outcome query only needs to find the primary, so its timestamp is a placeholder. Without
         // an explicit decider (the node that knows the outcome), the first shard takes that role.
-        let participants =
-            if is_new { Vec::new() } else { self.split_by_shard(&transfer, /* decider */ None, /* start_ts */ 0) };
+        let participants = if is_new {
+            Vec::new()
+        } else {
+            self.split_by_shard(&transfer, /* decider */ None, /* start_ts */ 0)
+        };
         self.active_transfers.insert(
             txn,
             ActiveTransfer {
@@ -94,7 +97,11 @@ impl BankNode {
         let Some(active) = self.active_transfers.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::AwaitingStartTs => {
-                let participants = self.split_by_shard(&active.transfer.clone(), /* decider */ None, timestamp);
+                let participants = self.split_by_shard(
+                    &active.transfer.clone(),
+                    /* decider */ None,
+                    timestamp,
+                );
                 if let Some(active) = self.active_transfers.get_mut(&txn) {
                     active.participants = participants;
                 }

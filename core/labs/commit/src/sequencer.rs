@@ -34,7 +34,12 @@ impl BankNode {
         self.state.last_sequence.get(&shard).copied().unwrap_or(0)
     }
 
-    pub(super) fn sequence(&mut self, from: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
+    pub(super) fn sequence_transfer(
+        &mut self,
+        from: NodeId,
+        transfer: Rc<Transfer>,
+        ctx: Ctx<'_, '_>,
+    ) {
         let txn = transfer.txn;
         if self.active_transfers.len() >= MAX_IN_FLIGHT {
             // Overload is reported to the client like a timeout.

@@ -256,7 +256,7 @@ mod tests {
                 let accounts = (first..first + rng.between(1, 3)).map(|it| (it % ACCOUNTS) as u32);
                 remaining.push(accounts.map(|it| (it, false)).collect());
             }
-            let sizes: Vec<usize> = remaining.iter().map(Vec::len).collect();
+            let leg_counts: Vec<usize> = remaining.iter().map(Vec::len).collect();
             let (mut checker, mut history) =
                 (SerializabilityChecker::default(), TxnHistory::default());
             for index in 0..remaining.len() as u32 {
@@ -299,7 +299,12 @@ mod tests {
                         AttemptId { client: txn_index as u32, attempt: 1 },
                         kind,
                     );
-                    checker.observe(/* seq */ 0, &event, Vec::from([Leg::new(account, 1)]), sizes[txn_index]);
+                    checker.observe(
+                        /* seq */ 0,
+                        &event,
+                        Vec::from([Leg::new(account, 1)]),
+                        leg_counts[txn_index],
+                    );
                     if was_read {
                         break;
                     }
@@ -371,7 +376,12 @@ mod tests {
                     AttemptId { client: txn_index as u32, attempt: 1 },
                     kind,
                 );
-                checker.observe(/* seq */ 0, &event, Vec::from([Leg::new(account, 1)]), sagas[txn_index].0);
+                checker.observe(
+                    /* seq */ 0,
+                    &event,
+                    Vec::from([Leg::new(account, 1)]),
+                    sagas[txn_index].0,
+                );
             }
             let is_serializable = isolation::check(&history).allows("serializable");
             assert_eq!(checker.anomaly.is_none(), is_serializable, "{seed}: {:?}", checker.anomaly);

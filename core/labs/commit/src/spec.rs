@@ -235,7 +235,10 @@ impl Spec {
 
     /// Parses the next option if it sets timestamps, locking or the initial balance of account 1
     /// (`stock`). Returns whether it did.
-    fn parse_concurrency_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
+    fn parse_concurrency_or_stock_option(
+        &mut self,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<bool> {
         const EXPECTED_CLOCK_ERROR: &str = "a maximum clock error";
         if reader.accept("snapshot-reads") {
             self.snapshot_reads = true;
@@ -282,7 +285,7 @@ impl Spec {
             self.protocol = *protocol;
             return Ok(());
         }
-        if self.parse_concurrency_option(reader)? {
+        if self.parse_concurrency_or_stock_option(reader)? {
             return Ok(());
         }
         // The second spelling is a legacy alias.

@@ -52,19 +52,19 @@ fn lane(
     nodes: &NodeTable,
 ) -> ParticipantLane {
     let node_steps = || timeline.steps.iter().filter(|step| step.node == node);
-    let time_of = |predicate: fn(&BankEventKind) -> bool| {
+    let last_time_of = |predicate: fn(&BankEventKind) -> bool| {
         node_steps().rfind(|step| predicate(&step.kind)).map(|step| step.at.since(start))
     };
-    let prepared_at = time_of(|kind| matches!(kind, BankEventKind::Prepared));
-    let applied_at = time_of(|kind| matches!(kind, BankEventKind::Applied { .. }));
-    let aborted_at = time_of(|kind| matches!(kind, BankEventKind::Aborted));
-    let compensated_at = time_of(|kind| matches!(kind, BankEventKind::Compensated { .. }));
-    let was_in_doubt = time_of(|kind| matches!(kind, BankEventKind::InDoubt)).is_some();
+    let prepared_at = last_time_of(|kind| matches!(kind, BankEventKind::Prepared));
+    let applied_at = last_time_of(|kind| matches!(kind, BankEventKind::Applied { .. }));
+    let aborted_at = last_time_of(|kind| matches!(kind, BankEventKind::Aborted));
+    let compensated_at = last_time_of(|kind| matches!(kind, BankEventKind::Compensated { .. }));
+    let was_in_doubt = last_time_of(|kind| matches!(kind, BankEventKind::InDoubt)).is_some();
     let rejection = node_steps().find_map(|step| match step.kind {
         BankEventKind::Rejected(reason) => Some(reason),
         _ => None,
     });
-    let failover_at = time_of(|kind| matches!(kind, BankEventKind::BecameLeader(_)));
+    let failover_at = last_time_of(|kind| matches!(kind, BankEventKind::BecameLeader(_)));
     let lock_holder = node_steps().rev().find_map(|step| match step.kind {
         BankEventKind::LockWait(holder) => Some(holder),
         _ => None,

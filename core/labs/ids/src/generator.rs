@@ -101,7 +101,7 @@ impl GeneratorNode {
 
     /// Returns the issued count, the deferred count and the last ID.
     #[must_use]
-    pub fn progress(&self) -> (u32, u32, Option<u128>) {
+    pub fn counts_and_last_id(&self) -> (u32, u32, Option<u128>) {
         (self.issued, self.deferred, self.last_id)
     }
 

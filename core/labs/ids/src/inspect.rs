@@ -14,7 +14,7 @@ use shardlab_runtime::lab::LabView;
 #[must_use]
 pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let field = |label: &str, value: String| (String::from(label), value);
-    let (issued, deferred, last_id) = process.progress();
+    let (issued, deferred, last_id) = process.counts_and_last_id();
     let mut fields = alloc::vec![
         field("Scheme", String::from(process.scheme().name())),
         field("Issued", pluralize(issued, "id")),
@@ -70,7 +70,7 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
     let spec = view.spec.lab_spec.get::<Process>()?;
     let last_ids = cluster.nodes().filter_map(|node| {
         let generator = cluster.machine(node)?;
-        let (_, _, id) = generator.progress();
+        let (_, _, id) = generator.counts_and_last_id();
         Some((cluster.node_table().name(node), generator.scheme().format(id?)))
     });
     let leaf_count = metrics.leaves.leaf_count();

@@ -70,7 +70,8 @@ impl Spec {
             "pages" | "page" => {
                 reader.next_token();
                 reader.accept("of");
-                self.page_capacity = reader.count("a page capacity", /* min */ 2, MAX_PAGE_CAPACITY)? as u32;
+                self.page_capacity =
+                    reader.count("a page capacity", /* min */ 2, MAX_PAGE_CAPACITY)? as u32;
             }
             // This option sets what a generator does when its clock moves backwards: `refuse`
             // requests, `wait` for the clock to catch up, or `trust` it and carry on.

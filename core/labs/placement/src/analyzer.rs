@@ -128,7 +128,12 @@ impl PlacementAnalyzer {
             precomputed: None,
         };
         let before = analyzer.owners.clone();
-        analyzer.publish_report(PlacementChange::Initial, &before, /* expected_moved_ppm */ 0, ctx);
+        analyzer.publish_report(
+            PlacementChange::Initial,
+            &before,
+            /* expected_moved_ppm */ 0,
+            ctx,
+        );
         analyzer
     }
 
@@ -297,7 +302,11 @@ impl PlacementAnalyzer {
             .zip(shares)
             .map(|((node, weight), key_space_ppm)| NodeKeyLoad {
                 name: self.names[node.index()].clone(),
-                weight: if self.config.strategy.supports_weights() { *weight } else { DEFAULT_WEIGHT },
+                weight: if self.config.strategy.supports_weights() {
+                    *weight
+                } else {
+                    DEFAULT_WEIGHT
+                },
                 keys: counts[node.index()],
                 key_space_ppm,
             })
@@ -508,13 +517,17 @@ type MoveCount = ((NodeId, NodeId), u32);
 const MAX_DENSE_PAIRS: usize = 1 << 20;
 
 /// Returns the key count of each node and the moves, sorted by node pair.
-fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>, Vec<MoveCount>) {
-    let width = nodes + 1;
+fn count_moves(
+    before: &[NodeId],
+    owners: &[NodeId],
+    node_count: usize,
+) -> (Vec<u32>, Vec<MoveCount>) {
+    let width = node_count + 1;
     let mut counts = alloc::vec![0_u32; width];
     if width * width > MAX_DENSE_PAIRS {
         let mut moves: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
         for (previous, current) in before.iter().zip(owners) {
-            counts[current.index().min(nodes)] += 1;
+            counts[current.index().min(node_count)] += 1;
             if previous != current {
                 *moves.entry((*previous, *current)).or_default() += 1;
             }
@@ -523,11 +536,11 @@ fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>,
     }
     let mut table = alloc::vec![0_u32; width * width];
     for (previous, current) in before.iter().zip(owners) {
-        table[previous.index().min(nodes) * width + current.index().min(nodes)] += 1;
+        table[previous.index().min(node_count) * width + current.index().min(node_count)] += 1;
     }
     let mut moves = Vec::new();
     // The extra index stands for unowned keys; `NO_OWNER` also sorts last.
-    let node = |index: usize| if index == nodes { NO_OWNER } else { NodeId(index as u32) };
+    let node = |index: usize| if index == node_count { NO_OWNER } else { NodeId(index as u32) };
     for (index, count) in table.into_iter().enumerate().filter(|(_, count)| *count > 0) {
         let (previous, current) = (index / width, index % width);
         counts[current] += count;
@@ -554,11 +567,11 @@ fn has_formula(strategy: &Strategy, old_node_count: usize, new_node_count: usize
 
 /// Monte Carlo estimate of the fraction of keys moved, in millionths.
 fn sampled_movement(before: &PlacementMap, after: &PlacementMap) -> u32 {
-    let moves = |number: &u64| {
+    let key_moves = |number: &u64| {
         let key = mix(*number).to_le_bytes();
         before.owner(HashedKey::new(&key)) != after.owner(HashedKey::new(&key))
     };
-    ((0..SAMPLE_SIZE).filter(moves).count() as u64 * 1_000_000 / SAMPLE_SIZE) as u32
+    ((0..SAMPLE_SIZE).filter(key_moves).count() as u64 * 1_000_000 / SAMPLE_SIZE) as u32
 }
 
 /// Gives a standard error of about 0.3 percentage points.

@@ -63,8 +63,8 @@ fn change_label(report: &PlacementReport) -> String {
             // Weights are stored in hundredths.
             format!("{name} is reweighted to {}.{:02}", weight / 100, weight % 100)
         }
-        PlacementChange::Split(at) => format!("split at {at}"),
-        PlacementChange::Merge(at) => format!("merge at {at}"),
+        PlacementChange::Split(boundary_key) => format!("split at {boundary_key}"),
+        PlacementChange::Merge(boundary_key) => format!("merge at {boundary_key}"),
         PlacementChange::Assign { key, node: name } => format!("{key} is assigned to {name}"),
     }
 }

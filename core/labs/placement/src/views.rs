@@ -279,7 +279,7 @@ pub fn benchmark_lookups(
     cluster: ClusterView<'_, PlacementAnalyzer>,
     count: usize,
 ) -> (usize, u64) {
-    const MAX_KEY_BYTES: usize = 16 << 20;
+    const MAX_TOTAL_KEY_BYTES: usize = 16 << 20;
     let Some(analyzer) = analyzer(cluster) else { return (0, 0) };
     let (keys, placement) = (analyzer.keys(), analyzer.placement());
     if keys.is_empty() {
@@ -289,7 +289,7 @@ pub fn benchmark_lookups(
     for done in 0..count {
         let hashed_key = keys.hashed_key(done % keys.len());
         bytes += hashed_key.key.len();
-        if bytes > MAX_KEY_BYTES {
+        if bytes > MAX_TOTAL_KEY_BYTES {
             return (done, checksum);
         }
         checksum += placement.owner(hashed_key).map_or(0, |node| u64::from(node.0));

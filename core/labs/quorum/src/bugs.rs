@@ -7,7 +7,7 @@ pub enum Bug {
     /// A node acknowledges a hint without storing it.
     DropHints,
     /// Read repair overwrites replicas with the first response, ignoring versions.
-    BlindRepair,
+    RepairIgnoresVersions,
     /// A hint on a fallback node is reported as a replica acknowledgement.
     HintsCountAsReplicas,
 }
@@ -17,7 +17,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     (Bug::NoTombstones, "no-tombstones", "a delete removes the record without writing a tombstone"),
     (Bug::DropHints, "drop-hints", "a node acknowledges a hint without storing it"),
     (
-        Bug::BlindRepair,
+        Bug::RepairIgnoresVersions,
         "repair-ignores-versions",
         "read repair propagates the first response, ignoring versions",
     ),

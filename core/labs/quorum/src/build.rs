@@ -75,13 +75,11 @@ impl Capabilities for Spec {
     }
 
     /// Copies stored of each key that is loaded before the run starts.
-
     fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
         common.replicas
     }
 
     /// CPU work of placing keys, which the runtime uses to reject oversized scenarios.
-
     fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
         Some(common.strategy.estimate_cost(common.nodes.into()))
     }
@@ -288,7 +286,6 @@ impl InspectionHooks for Spec {
 
     /// The ring as the page draws it: its tokens (`points`), and the fraction of it for which each
     /// node is the first replica (`share`, in parts per million).
-
     fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
         let mut members = BTreeMap::new();
         for (node, share) in state.layout.primary_shares_ppm().iter() {

@@ -299,7 +299,8 @@ pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffV
         for record in records(cluster, node).into_iter().flat_map(CowMap::iter) {
             let replicas = layout.preference_list(&record.key).replicas;
             // Skip expired tombstones, as anti-entropy does.
-            let is_expired = record.is_expired_tombstone(tombstone_grace_period, cluster.wall_clock(node));
+            let is_expired =
+                record.is_expired_tombstone(tombstone_grace_period, cluster.wall_clock(node));
             if replicas.contains(&node) && replicas.contains(&peer) && !is_expired {
                 tree.add(record.key.position(), digest(&record.cells));
             }

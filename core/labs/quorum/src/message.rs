@@ -10,7 +10,7 @@
 //! `tagged!` implements `Hash` with fixed variant tags, so that reordering variants does not change
 //! the hash of a run's trace, which tests pin.
 
-use super::record::{CELL_OVERHEAD_BYTES, Cell, Cells, DOT_BYTES, Record, cells_bytes};
+use super::record::{CELL_OVERHEAD_BYTES, CONTEXT_ENTRY_BYTES, Cell, Cells, Record, cells_bytes};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -250,7 +250,8 @@ impl Message {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let context_bytes = |vector: &VersionVector| DOT_BYTES * vector.dots().len() as u64;
+        let context_bytes =
+            |vector: &VersionVector| CONTEXT_ENTRY_BYTES * vector.dots().len() as u64;
         HEADER_BYTES
             + match self {
                 Self::Get { key, .. } | Self::Read { key, .. } => key.text().len() as u64,

@@ -90,8 +90,8 @@ impl MetricsCollector for QuorumMetrics {
             }
             // A crash may have lost writes, so replace what is tracked for the node with what it
             // recovered from disk.
-            QuorumEvent::Booted(disk) => {
-                let BootState { records, hints, .. } = &**disk;
+            QuorumEvent::Booted(boot_state) => {
+                let BootState { records, hints, .. } = &**boot_state;
                 let items: Vec<Item> = records.iter().filter_map(Record::newest_item).collect();
                 common.ledger.reset_from_disk(node, items.iter(), at);
                 let hint_ids: Vec<u64> = self

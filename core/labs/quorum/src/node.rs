@@ -342,15 +342,15 @@ impl Node {
             return None;
         }
         let mut cells = existing.map(|existing| (*existing.cells).clone()).unwrap_or_default();
-        if reason == ReplicationReason::Repair && self.has_bug(Bug::BlindRepair) {
+        if reason == ReplicationReason::Repair && self.has_bug(Bug::RepairIgnoresVersions) {
             // Planted bug: overwrite the local record without comparing versions.
             return (cells != *record.cells).then(|| record.clone());
         }
-        let is_new = cells.merge(&record.cells);
+        let has_changed = cells.merge(&record.cells);
         if self.config.spec.lww {
             resolve_lww(&mut cells);
         }
-        is_new.then(|| Record { key: record.key.clone(), cells: Rc::new(cells) })
+        has_changed.then(|| Record { key: record.key.clone(), cells: Rc::new(cells) })
     }
 
     /// Returns whether the merge changed the record, in which case a disk write was issued.

@@ -47,12 +47,12 @@ pub(crate) const VERSION_NODE_BITS: u32 = 8;
 /// Size of a version and a dot (the writer ID and counter that identify a write).
 pub(crate) const CELL_OVERHEAD_BYTES: u64 = 24;
 /// Size of one causal context entry.
-pub(crate) const DOT_BYTES: u64 = 16;
+pub(crate) const CONTEXT_ENTRY_BYTES: u64 = 16;
 
 #[must_use]
 pub fn cells_bytes(cells: &Cells) -> u64 {
     let values = cells.values().iter().map(|(_, cell)| CELL_OVERHEAD_BYTES + cell.value.bytes());
-    values.sum::<u64>() + DOT_BYTES * cells.context().dots().len() as u64
+    values.sum::<u64>() + CONTEXT_ENTRY_BYTES * cells.context().dots().len() as u64
 }
 
 /// The sibling with the greatest version; dots break ties.

@@ -183,7 +183,7 @@ impl Spec {
     /// Parses `N=3`, `R=2` or `W=2`.
     fn parse_nrw(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let letter = reader.word("`N`, `R` or `W`")?;
-        let quorum = match letter {
+        let quorum_to_set = match letter {
             "N" | "n" => None,
             "R" | "r" => Some(&mut self.read),
             "W" | "w" => Some(&mut self.write),
@@ -195,7 +195,7 @@ impl Spec {
             }
         };
         reader.next_token(); // Skips the `=`.
-        match quorum {
+        match quorum_to_set {
             None => {
                 let count = reader.count("a replication factor", 1, MAX_REPLICAS)?;
                 self.replicas = count as u32;
@@ -287,7 +287,8 @@ mod tests {
         );
         assert!(spec.hint_ttl < spec.gc_grace);
         assert_eq!(spec.quorum_timeout, Duration::millis(20));
-        let config = spec.node_config(Rc::new(Layout::new(&[], /* replicas */ 3)), &[Bug::DropHints]);
+        let config =
+            spec.node_config(Rc::new(Layout::new(&[], /* replicas */ 3)), &[Bug::DropHints]);
         assert_eq!((config.spec, &config.bugs[..]), (spec, &[Bug::DropHints][..]));
         assert_eq!(parse("5 nodes, no read-repair").map(|(spec, _)| spec.read_repair), Ok(false));
         let (defaults, _) = parse("4 copies, 5 nodes").expect("the options should parse");

@@ -176,7 +176,8 @@ impl Setup for Spec {
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         // Every replica holds every key, so the placement strategy is only a placeholder.
-        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(/* vnodes */ 128)));
+        let (mut spec, mut common) =
+            (Self::default(), CommonConfig::new(Strategy::ring(/* vnodes */ 128)));
         common
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
         spec.validate(reader)?;

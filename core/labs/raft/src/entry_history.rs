@@ -31,7 +31,7 @@ pub fn explain(
 ) -> Vec<ExplanationStep> {
     let mut tracker = EntryTracker { nodes, index, term, ..EntryTracker::new(nodes) };
     let mut steps = Vec::new();
-    let mut leader_terms: Vec<(NodeId, u32)> = Vec::new();
+    let mut last_term_led_by_node: Vec<(NodeId, u32)> = Vec::new();
     for event in trace.since(0) {
         if steps.len() >= MAX_STEPS {
             break;
@@ -45,10 +45,10 @@ pub fn explain(
             ..
         })) = lab_event(event)
         {
-            leader_terms.retain(|(node, _)| *node != event.node);
-            leader_terms.push((event.node, term.0));
+            last_term_led_by_node.retain(|(node, _)| *node != event.node);
+            last_term_led_by_node.push((event.node, term.0));
         }
-        let led_entry_term = leader_terms
+        let led_entry_term = last_term_led_by_node
             .iter()
             .any(|(node, leader_term)| *node == event.node && *leader_term == tracker.term);
         if let Some(text) = tracker.describe_step(event, trace, led_entry_term) {

@@ -34,19 +34,21 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
         let most_advanced = running().max_by_key(|member| member.raft().commit_index());
         most_advanced.is_some_and(|member| member.raft().members().contains(node))
     };
-    let reason = || match has_leader {
+    let waiting_for_leader_reason = || match has_leader {
         true => String::from("the leader has not executed it yet"),
         false => String::from("there is no leader"),
     };
     // A joining or leaving node asks the leader itself, so its own state shows what is pending.
     let command = match goal {
         CommandGoal::Join(node) => match replica(*node) {
-            Some(member) => return member.has_membership_request(*node).then(reason),
+            Some(member) => {
+                return member.has_membership_request(*node).then(waiting_for_leader_reason);
+            }
             None => return (!is_member(*node)).then(|| String::from("the node is down")),
         },
         CommandGoal::Leave(node) => match replica(*node) {
             _ if !is_member(*node) => return None,
-            Some(member) if member.is_leaving() => return Some(reason()),
+            Some(member) if member.is_leaving() => return Some(waiting_for_leader_reason()),
             Some(_) => return Some(String::from("the node is no longer requesting to leave")),
             None => return Some(String::from("the node is down")),
         },
@@ -65,7 +67,7 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
     // finished. Ignore removed replicas: the leader no longer contacts them, so they never learn
     // that it was executed.
     let mut members = cluster.nodes().filter(|node| is_member(*node)).filter_map(replica);
-    members.any(|member| member.pending_command() == Some(&command)).then(reason)
+    members.any(|member| member.pending_command() == Some(&command)).then(waiting_for_leader_reason)
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -222,11 +222,11 @@ impl Invariant<Process> for RaftKvInvariant {
 
     fn vacuous_reason(self, input: RaftCheckInput<'_>) -> Option<&'static str> {
         let coverage = input.monitor.checker.coverage();
-        let (message, exercised) = match self {
+        let (reason_if_unexercised, exercised) = match self {
             Self::Agreement => ("no entry was committed", coverage.commits > 0),
             Self::Single(invariant) => invariant.vacuity_check(&coverage),
         };
-        (!exercised && self.holds(input)).then_some(message)
+        (!exercised && self.holds(input)).then_some(reason_if_unexercised)
     }
 
     fn describe(self, inputs: &[RaftCheckInput<'_>], nodes: &NodeTable) -> String {

@@ -6,8 +6,8 @@ use shardlab_base::text::KeywordDoc;
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[("raft", "a key-value store replicated with Raft")];
-/// A sample declaration for each statement. `reads index` selects a mode from `READ_MODES`.
 
+/// A sample declaration for each statement. `reads index` selects a mode from `READ_MODES`.
 pub const EXAMPLES: &[KeywordDoc] = &[("raft", "raft     5 nodes, reads index")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
@@ -80,8 +80,8 @@ pub const METRICS: &[KeywordDoc] = &[
     ("log", "peak log length on any node, in entries"),
     ("deduplicated", "duplicate commands skipped by deduplication, summed over all nodes"),
 ];
-/// Metrics whose values are durations rather than counts.
 
+/// Metrics whose values are durations rather than counts.
 pub const DURATION_METRICS: &[&str] = &["idle"];
 
 /// Metrics that are meaningless in a run without client operations.

@@ -314,8 +314,7 @@ mod tests {
         ]);
         let (session, seq, deduplicate) = (1, 1, true);
         let command = Command::new(session, seq, ops);
-        let ApplyResult::Executed(result) = store.apply(Index(1), &command, deduplicate)
-        else {
+        let ApplyResult::Executed(result) = store.apply(Index(1), &command, deduplicate) else {
             panic!("the command should execute")
         };
         assert!(result.iter().all(|outcome| *outcome == Outcome::Refused));

@@ -37,7 +37,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
                 Body::Heartbeat { .. }
                 | Body::HeartbeatReply { .. }
                 | Body::Appended { .. }
-                | Body::Rejected { .. } => MessageRole::Propagate,
+                | Body::Rejected { .. } => MessageRole::InheritAndPropagate,
                 Body::RequestVote { .. }
                 | Body::Vote { .. }
                 | Body::InstallSnapshot { .. }

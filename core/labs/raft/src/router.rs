@@ -137,12 +137,12 @@ impl Router for LeaderRouter {
 
     fn generate_op(
         &mut self,
-        (verb, key): (OpKind, Key),
+        (kind, key): (OpKind, Key),
         workload: &Workload,
         write_count: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        self.value_cache.generate_op((verb, key), workload, write_count, rng)
+        self.value_cache.generate_op((kind, key), workload, write_count, rng)
     }
 
     fn begin(

@@ -21,25 +21,25 @@ fn try_explain(
     TraceView { trace, nodes }: TraceView<'_>,
     seq: u32,
 ) -> Option<Vec<ExplanationStep>> {
-    let response = trace.get(seq)?;
+    let read_completion = trace.get(seq)?;
     let SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed { op, outcome })) =
-        &response.kind
+        &read_completion.kind
     else {
         return None;
     };
-    let (invocation, key) = find_invocation(trace, response.node, *op, seq)?;
+    let (invocation, key) = find_invocation(trace, read_completion.node, *op, seq)?;
     let read_version = match outcome {
         Outcome::Found(item) => item.version,
         Outcome::Absent => Version(0),
         _ => return None,
     };
-    let cluster = nodes.get(response.node)?.cluster;
+    let cluster = nodes.get(read_completion.node)?.cluster;
     let in_cluster = |node: NodeId| nodes.get(node).is_some_and(|info| info.cluster == cluster);
     let (ack, item) = latest_acked_write(trace, &key, invocation.seq, &in_cluster)?;
     if item.version <= read_version {
         return None;
     }
-    let reply_send = find_reply_send(trace, response)?;
+    let reply_send = find_reply_send(trace, read_completion)?;
     let applies_write = |event: &&Event<Process>| match crate::entry_history::lab_event(event) {
         Some(ReplicaEvent::Applied { items, .. }) => {
             in_cluster(event.node)
@@ -48,7 +48,7 @@ fn try_explain(
         _ => false,
     };
     let first_apply = trace.since(0).find(applies_write);
-    let server_apply =
+    let serving_replica_apply =
         trace.since(0).filter(applies_write).find(|event| event.node == reply_send.node);
     let mut steps = Vec::new();
     let mut add_step = |event: &Event<Process>, text: String| {
@@ -65,7 +65,7 @@ fn try_explain(
         format!("receives the acknowledgement of {} = {}", key.text(), item.value.format()),
     );
     add_step(invocation, format!("starts reading {} after the write was acknowledged", key.text()));
-    let description = match server_apply {
+    let description = match serving_replica_apply {
         Some(server_apply) if server_apply.seq < reply_send.seq => {
             "serves a stale value despite having applied the write"
         }
@@ -76,9 +76,9 @@ fn try_explain(
         Outcome::Found(item) => item.value.format(),
         _ => String::from("null"),
     };
-    add_step(response, format!("receives the stale value {value}"));
+    add_step(read_completion, format!("receives the stale value {value}"));
     if let Some(server_apply) =
-        server_apply.filter(|server_apply| server_apply.seq > reply_send.seq)
+        serving_replica_apply.filter(|server_apply| server_apply.seq > reply_send.seq)
     {
         add_step(server_apply, String::from("applies the write after serving the read"));
     }
@@ -125,12 +125,12 @@ fn latest_acked_write<'t>(
 /// Follows the causal chain from a client's completion event back to the replica's send.
 fn find_reply_send<'t>(
     trace: &'t Trace<Process>,
-    response: &Event<Process>,
+    read_completion: &Event<Process>,
 ) -> Option<&'t Event<Process>> {
-    let mut next = response.cause;
+    let mut next = read_completion.cause;
     while next != NO_CAUSE {
         let event = trace.get(next)?;
-        if matches!(event.kind, SimEventKind::Sent { .. }) && event.node != response.node {
+        if matches!(event.kind, SimEventKind::Sent { .. }) && event.node != read_completion.node {
             return Some(event);
         }
         next = event.cause;

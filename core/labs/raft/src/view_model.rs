@@ -44,8 +44,8 @@ pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -
 /// Each group's name and default read mode.
 #[must_use]
 pub fn read_modes(session: &Session) -> Vec<(String, ReadMode)> {
-    let stores = session.scenario().key_holding_clusters();
-    stores
+    let cluster_specs = session.scenario().key_holding_clusters();
+    cluster_specs
         .filter_map(|spec| Some((spec.name.clone(), spec.lab_spec.get::<Process>()?.read_mode)))
         .collect()
 }

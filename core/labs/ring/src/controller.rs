@@ -359,9 +359,9 @@ impl Controller {
             .get(&node)
             .is_none_or(|liveness| now.since(liveness.last_seen) > self.config.suspect_after)
     }
+
     /// Marks `node` as alive. A member that was suspected, has restarted or has a new disk starts
     /// catching up. `first_boot` is set only while an initial member has never restarted.
-
     fn record_heartbeat(
         &mut self,
         node: NodeId,

@@ -120,18 +120,34 @@ mod tests {
     #[test]
     fn any_outage_blocks_change_with_one_replica() {
         let all_serving = map(1, &[(Serving, 0), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&all_serving, &all_serving.without_member(NodeId(3)), /* lost */ &[]), []);
+        assert_eq!(
+            blocking_nodes(
+                &all_serving,
+                &all_serving.without_member(NodeId(3)),
+                /* lost */ &[]
+            ),
+            []
+        );
         let down = map(1, &[(Suspected, 5), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(3)), /* lost */ &[]), nodes(&[1]));
+        assert_eq!(
+            blocking_nodes(&down, &down.without_member(NodeId(3)), /* lost */ &[]),
+            nodes(&[1])
+        );
         // A suspected node cannot leave, but it can be declared lost.
-        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(1)), /* lost */ &[]), nodes(&[1]));
+        assert_eq!(
+            blocking_nodes(&down, &down.without_member(NodeId(1)), /* lost */ &[]),
+            nodes(&[1])
+        );
         assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(1)), &nodes(&[1])), []);
     }
 
     #[test]
     fn two_replicas_tolerate_one_outage() {
         let one_down = map(2, &[(Suspected, 5), (Serving, 0), (Serving, 0), (Serving, 0)]);
-        assert_eq!(blocking_nodes(&one_down, &one_down.without_member(NodeId(4)), /* lost */ &[]), []);
+        assert_eq!(
+            blocking_nodes(&one_down, &one_down.without_member(NodeId(4)), /* lost */ &[]),
+            []
+        );
         let two_down = map(2, &[(Suspected, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
         assert_eq!(
             blocking_nodes(&two_down, &two_down.without_member(NodeId(4)), /* lost */ &[]),

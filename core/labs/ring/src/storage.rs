@@ -88,7 +88,7 @@ pub struct Storage {
     last_heartbeat: Time,
     /// Topology changes that this node resends to the controller until the map reflects them.
     requested_tasks: Vec<TopologyTask>,
-    pending: BTreeMap<u32, PendingWrite>,
+    pending_writes: BTreeMap<u32, PendingWrite>,
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
     /// match.
     last_request_id: u32,
@@ -132,7 +132,7 @@ impl Storage {
             has_map: first_boot,
             last_heartbeat: ctx.now,
             requested_tasks: Vec::new(),
-            pending: BTreeMap::new(),
+            pending_writes: BTreeMap::new(),
             last_request_id: ctx.rng.next_u64() as u32,
             streams: BTreeMap::new(),
             reported_epoch: 0,
@@ -169,14 +169,14 @@ impl Storage {
             to: *to,
             keys: stream.acked_keys,
             bytes: stream.acked_bytes,
-            unsent_keys: stream.remaining() as u64,
+            unsent_keys: stream.unsent_items() as u64,
             started_at: stream.started_at,
         })
     }
 
     #[must_use]
     pub fn pending_writes(&self) -> usize {
-        self.pending.len()
+        self.pending_writes.len()
     }
 
     pub fn step(&mut self, me: NodeId, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
@@ -214,7 +214,9 @@ impl Storage {
                 if self.awaits_map(me) {
                     return;
                 }
-                if self.cluster_map.ownership.owners(&key).contains(me) && self.serves(me) {
+                if self.cluster_map.ownership.owners(&key).contains(me)
+                    && self.is_serving_incarnation(me)
+                {
                     let found = self.items.get(&key);
                     let found = found.map(|item| Rc::new(item.clone()));
                     // Do not reveal a value that a crash could still lose.
@@ -228,7 +230,7 @@ impl Storage {
             }
             Message::Scan { .. } if self.awaits_map(me) => {}
             Message::Scan { op, epoch, .. }
-                if epoch != self.cluster_map.epoch || !self.serves(me) =>
+                if epoch != self.cluster_map.epoch || !self.is_serving_incarnation(me) =>
             {
                 ctx.send(from, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
             }
@@ -265,7 +267,7 @@ impl Storage {
                 ctx.send(from, Message::ReplicateAck { request_id });
             }
             Message::ReplicateAck { request_id } => {
-                if let Some(write) = self.pending.get_mut(&request_id) {
+                if let Some(write) = self.pending_writes.get_mut(&request_id) {
                     write.awaiting_acks.retain(|node| *node != from);
                     self.reply_if_replicated(request_id, ctx);
                 }
@@ -316,10 +318,10 @@ impl Storage {
                 let (incarnation, first_boot, disk_id) =
                     (self.incarnation, self.first_boot, self.disk_id);
                 // The controller resends its map if the acknowledged epoch is behind its own.
-                let local_epoch = self.cluster_map.epoch.min(epoch);
+                let acked_epoch = self.cluster_map.epoch.min(epoch);
                 ctx.send(
                     from,
-                    Message::HeartbeatAck { epoch: local_epoch, incarnation, first_boot, disk_id },
+                    Message::HeartbeatAck { epoch: acked_epoch, incarnation, first_boot, disk_id },
                 );
                 self.resend_phase_report(me, epoch, ctx);
             }
@@ -332,7 +334,7 @@ impl Storage {
     }
 
     /// Whether the map lists this incarnation as serving.
-    fn serves(&self, me: NodeId) -> bool {
+    fn is_serving_incarnation(&self, me: NodeId) -> bool {
         let member = self.cluster_map.ownership.member(me);
         self.is_this_incarnation(member)
             && member.is_some_and(|member| member.status == RingMemberStatus::Serving)
@@ -348,7 +350,7 @@ impl Storage {
     /// Whether the node has restarted and either has no map yet, or its map still lists the
     /// previous incarnation as serving. It ignores clients until a newer map arrives.
     fn awaits_map(&self, me: NodeId) -> bool {
-        !self.has_map || self.cluster_map.ownership.serves(me) && !self.serves(me)
+        !self.has_map || self.cluster_map.ownership.serves(me) && !self.is_serving_incarnation(me)
     }
 
     /// Cancels cleanup if a peer has a newer epoch, because ownership may have changed.
@@ -391,7 +393,9 @@ impl Storage {
         if self.awaits_map(me) {
             return;
         }
-        if !self.serves(me) || !self.cluster_map.ownership.serving_owners(&item.key).contains(me) {
+        if !self.is_serving_incarnation(me)
+            || !self.cluster_map.ownership.serving_owners(&item.key).contains(me)
+        {
             ctx.send(client, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
             return;
         }
@@ -423,7 +427,7 @@ impl Storage {
             replied: early_ack,
             sent_at,
         };
-        self.pending.insert(request_id, write);
+        self.pending_writes.insert(request_id, write);
         ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         self.persist(Write::Item(item.clone()), ctx);
         ctx.trace(RingEvent::Stored(item.clone()));
@@ -434,7 +438,7 @@ impl Storage {
             if !early_ack {
                 ctx.send(client, Message::Response { op, found: Some(item) });
             }
-            self.pending.remove(&request_id);
+            self.pending_writes.remove(&request_id);
         }
     }
 
@@ -479,8 +483,8 @@ impl Storage {
     }
 
     fn reply_if_replicated(&mut self, request_id: u32, ctx: &mut ProcessContext<'_>) {
-        if self.pending.get(&request_id).is_some_and(|write| write.awaiting_acks.is_empty())
-            && let Some(write) = self.pending.remove(&request_id)
+        if self.pending_writes.get(&request_id).is_some_and(|write| write.awaiting_acks.is_empty())
+            && let Some(write) = self.pending_writes.remove(&request_id)
             && !write.replied
         {
             ctx.send(write.client, Message::Response { op: write.op, found: Some(write.item) });
@@ -503,7 +507,9 @@ impl Storage {
         self.range_sizes.clear();
         self.cleanup.clear();
         // A member that is not serving is only known to have the writes before `synced_until`.
-        if let Some(member) = self.cluster_map.ownership.member(me).filter(|_| !self.serves(me)) {
+        if let Some(member) =
+            self.cluster_map.ownership.member(me).filter(|_| !self.is_serving_incarnation(me))
+        {
             self.reconcile_from = Some(
                 self.reconcile_from
                     .map_or(member.synced_until, |from| from.min(member.synced_until)),
@@ -569,7 +575,7 @@ impl Storage {
 
     fn retransmit(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
-        for (request_id, write) in self.pending.iter_mut() {
+        for (request_id, write) in self.pending_writes.iter_mut() {
             if ctx.now.since(write.sent_at) >= RETRANSMIT_INTERVAL {
                 write.sent_at = ctx.now;
                 for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
@@ -590,7 +596,10 @@ impl Storage {
         }
         self.retransmit_offers(ctx);
         let has_open_streams = self.streams.values().any(|stream| !stream.is_complete());
-        if !self.pending.is_empty() || has_open_streams || !self.cleanup.has_no_offers_in_flight() {
+        if !self.pending_writes.is_empty()
+            || has_open_streams
+            || !self.cleanup.has_no_offers_in_flight()
+        {
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }
     }

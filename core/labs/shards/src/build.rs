@@ -422,7 +422,7 @@ impl MetricHooks for Spec {
         _: &super::invariants::ShardCheckers,
         cluster: &ClusterView<'_, Process>,
     ) {
-        if core::mem::take(&mut metrics.has_new_leader) {
+        if core::mem::take(&mut metrics.needs_partition_check) {
             metrics.update_partitioned_leaders(cluster);
         }
     }
@@ -481,11 +481,14 @@ impl Spec {
         let mut groups: Vec<ReplicaGroup> = Vec::new();
         for number in 1..=self.groups {
             let slots = (number - 1) * self.replicas..number * self.replicas;
-            let load = |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
+            let replica_count =
+                |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
             let preferred_node = None;
             let machines = match failure_domains.0.is_empty() {
                 true => slots.map(|slot| machines[slot as usize % machines.len()]).collect(),
-                false => failure_domains.place_replicas(slots.len(), machines, preferred_node, &load).into(),
+                false => failure_domains
+                    .place_replicas(slots.len(), machines, preferred_node, &replica_count)
+                    .into(),
             };
             // Capacity is a relative weight in percent.
             groups.push(ReplicaGroup {
@@ -561,7 +564,7 @@ impl Spec {
                 ..host::Config::default()
             }),
             controllers: layout.controllers.clone(),
-            machines: layout.storage_nodes.clone(),
+            initial_storage_nodes: layout.storage_nodes.clone(),
             initial_config: initial_config.clone(),
             bootstraps: local_groups.map(bootstrap).collect(),
             preloaded: if node == preload_node { items.into() } else { Rc::default() },

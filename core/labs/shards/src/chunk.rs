@@ -124,7 +124,7 @@ impl MigrationChunk {
         let items: u64 = self.items.iter().map(Item::bytes).sum();
         HEADER_BYTES
             + items
-            + BackdatedVersion::BYTES * self.txn_commit_timestamps.len() as u64
+            + BackdatedVersion::SIMULATED_BYTES * self.txn_commit_timestamps.len() as u64
             + self.checksum.map_or(0, |_| CHECKSUM_BYTES)
             + self.clients.as_ref().map_or(0, |clients| clients.bytes())
             + self.handoff.as_ref().map_or(0, |handoff| handoff.bytes())

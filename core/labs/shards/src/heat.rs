@@ -274,7 +274,12 @@ mod tests {
     fn wait_is_spread_over_buckets() {
         let mut heat = HeatSeries::default();
         let is_answered = false;
-        heat.record_completion(Time(BUCKET.0 * 2 + 5), ShardId(0), Duration(BUCKET.0 + 12), is_answered);
+        heat.record_completion(
+            Time(BUCKET.0 * 2 + 5),
+            ShardId(0),
+            Duration(BUCKET.0 + 12),
+            is_answered,
+        );
         assert!(heat.within(&(0..9)).map(|(.., cell)| cell.wait_time).eq([
             Duration(7),
             BUCKET,
@@ -289,7 +294,12 @@ mod tests {
         heat.record_access(Time(20), ShardId(3), /* is_write */ true, /* bytes */ 12);
         heat.record_latency(Time(30), ShardId(3), Duration(700));
         let before = heat.clone();
-        heat.record_access(Time(BUCKET.0 * 2), ShardId(1), /* is_write */ true, /* bytes */ 5);
+        heat.record_access(
+            Time(BUCKET.0 * 2),
+            ShardId(1),
+            /* is_write */ true,
+            /* bytes */ 5,
+        );
         let all: Vec<(usize, &ShardId, HeatCell)> = heat.within(&(0..9)).collect();
         let first = HeatCell {
             reads: 1,

@@ -183,7 +183,7 @@ pub struct MigrationView {
     /// Number of keys that clients waited for, and the longest wait.
     pub waits: (usize, Duration),
     /// The target has started serving; fetching and cleanup may still be in progress.
-    pub is_done: bool,
+    pub target_started_serving: bool,
     /// Whether the checksum matched, and the number of earlier mismatches.
     pub verified: (bool, u64),
     pub state: MigrationStatus,
@@ -247,7 +247,7 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     let (now, nodes) = (view.cluster.now(), view.cluster.node_table());
     let regions = regions(&view, metrics, now);
     let (groups, leader_stores) =
-        (metrics.groups.keys(), leading_stores(&view).collect::<BTreeMap<_, _>>());
+        (metrics.groups.keys(), stores_of_leaders(&view).collect::<BTreeMap<_, _>>());
     let groups = groups
         .map(|id| group_view(*id, leader_stores.get(id).copied(), metrics, &regions, &machines))
         .collect();
@@ -267,7 +267,7 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
 }
 
 /// Each group's key-value state, as held by its Raft leader.
-fn leading_stores<'v>(
+fn stores_of_leaders<'v>(
     view: &'v LabView<'_, Process>,
 ) -> impl Iterator<Item = (GroupId, &'v GroupStore)> {
     let servers = view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
@@ -302,7 +302,7 @@ fn regions(
         return views;
     };
     let recent_ops = metrics.recent_ops(now);
-    for (id, store) in leading_stores(view) {
+    for (id, store) in stores_of_leaders(view) {
         for (shard, local) in store.shards().filter(|(shard, _)| config.owner(*shard) == Some(id)) {
             let Some((start_key, end_key)) = table.bounds(shard) else { continue };
             let keys = (
@@ -412,7 +412,7 @@ fn group_view(
 
 fn migration_status(migration: &MigrationRecord, metrics: &ShardMetrics) -> MigrationStatus {
     let is_cancel_requested =
-        metrics.migration_control.is_cancelled(migration.shard, migration.epoch);
+        metrics.migration_control.is_cancel_requested(migration.shard, migration.epoch);
     // `cancelled_at` is set later than the request, when the source commits the abort.
     match (migration.target_started_at, migration.cancelled_at) {
         (None, Some(_)) => MigrationStatus::Cancelled,
@@ -481,7 +481,7 @@ fn configuration_view(
                     migration.key_waits.len(),
                     migration.key_waits.values().copied().max().unwrap_or_default(),
                 ),
-                is_done: migration.target_started_at.is_some(),
+                target_started_serving: migration.target_started_at.is_some(),
                 verified: (migration.is_verified, migration.checksum_failures),
             })
             .collect(),

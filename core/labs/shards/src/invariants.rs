@@ -295,10 +295,10 @@ impl Invariant<Process> for ShardInvariant {
             return (input.metrics.locks.acquired == 0).then_some("no key was locked");
         }
         // Splits, merges and replica moves also exercise convergence.
-        let is_changed =
+        let has_split_merge_or_move =
             input.metrics.split_merge_counts() != (0, 0) || input.metrics.replica_moves() > 0;
-        let is_reconfigured = self == Self::Settled && is_changed;
-        let is_unexercised = input.metrics.migrations.is_empty() && !is_reconfigured;
+        let exercises_convergence = self == Self::Settled && has_split_merge_or_move;
+        let is_unexercised = input.metrics.migrations.is_empty() && !exercises_convergence;
         (self.holds(input) && is_unexercised).then_some("no shard migration was started")
     }
 

@@ -37,7 +37,7 @@ pub struct ForwardedRequest {
     /// Epoch at which `group` owns the shard.
     pub epoch: u32,
     /// Allows a follower to relay the request to its leader.
-    pub may_redirect: bool,
+    pub may_relay_to_leader: bool,
     /// The group that forwarded the request, or that queues it until it can serve the shard.
     pub via: GroupId,
     /// Set on an extra copy of the request that searches for an earlier owner, which may still
@@ -48,7 +48,7 @@ pub struct ForwardedRequest {
 /// Omits `via`: the event that caused the forwarding is already part of the trace hash.
 impl Hash for ForwardedRequest {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.client, self.group, &self.request, self.epoch, self.may_redirect).hash(state);
+        (self.client, self.group, &self.request, self.epoch, self.may_relay_to_leader).hash(state);
         if let Some(hops_left) = self.hops_left {
             hops_left.hash(state);
         }

@@ -114,7 +114,7 @@ pub struct ShardMetrics {
     /// Groups whose leader is unreachable.
     partitioned: Vec<GroupId>,
     /// Set when `partitioned` must be recomputed.
-    pub(super) has_new_leader: bool,
+    pub(super) needs_partition_check: bool,
     outages: OutageTracker,
     monitor: HealthMonitor,
     /// Requests for shards that the group did not serve.
@@ -133,7 +133,7 @@ pub struct ShardMetrics {
     pub features: StoreFeatures,
     /// Replicas moved off a node that is being emptied (drained), until the node deletes them.
     pub replicas_awaiting_deletion: Vec<(GroupId, NodeId)>,
-    forwarded: u64,
+    forwarded_requests: u64,
     /// Versions dropped by GC.
     collected_versions: u64,
     /// Reads refused because GC had passed their snapshot.
@@ -179,11 +179,15 @@ impl ShardMetrics {
     /// taken are computed on a copy of the monitor.
     #[must_use]
     pub fn gauge_samples(&self, now: Time) -> Rc<Vec<GaugeSample>> {
-        let Some(latest) = self.latest_config().filter(|_| self.monitor.is_due(now)) else {
+        let Some(latest) = self.latest_config().filter(|_| self.monitor.is_sample_due(now)) else {
             return self.monitor.samples.clone();
         };
         let mut monitor = self.monitor.clone();
-        monitor.sample_until(&latest.groups, /* is_throttled */ self.migration_control.rate_limit.is_some(), now);
+        monitor.sample_until(
+            &latest.groups,
+            /* is_throttled */ self.migration_control.rate_limit.is_some(),
+            now,
+        );
         monitor.samples
     }
 
@@ -214,9 +218,9 @@ impl ShardMetrics {
         common: &mut CommonMetrics,
     ) {
         // If `next` cancels a shard's migration, this epoch identifies which one.
-        let move_epoch =
+        let latest_migration_epoch =
             |shard| Some(self.migrations.iter().rev().find(|it| it.shard == shard)?.epoch);
-        self.migration_control.apply(next, move_epoch);
+        self.migration_control.apply(next, latest_migration_epoch);
         if let Some(latest) = self.latest_config() {
             let migrations = latest.moves(next);
             for (shard, from, to) in migrations {
@@ -489,7 +493,7 @@ impl MetricsCollector for ShardMetrics {
             }
             ShardEvent::Forwarded { shard, key, to } => {
                 // `to` is `None` if the group queued the request instead of forwarding it.
-                self.forwarded += u64::from(to.is_some());
+                self.forwarded_requests += u64::from(to.is_some());
                 return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
             }
             ShardEvent::WritePaused { shard, key, .. } => {
@@ -700,7 +704,7 @@ impl MetricsCollector for ShardMetrics {
                 Number::time(waits.chain(ongoing).max().unwrap_or(0))
             }
             "wrong-shard-errors" => Number::count(sum(&|metrics| metrics.wrong_group_requests)),
-            "forwarded" => Number::count(sum(&|metrics| metrics.forwarded)),
+            "forwarded" => Number::count(sum(&|metrics| metrics.forwarded_requests)),
             "collected-versions" => Number::count(sum(&|metrics| metrics.collected_versions)),
             "snapshot-too-old" => Number::count(sum(&|metrics| metrics.too_old_reads)),
             "write-outage" => {

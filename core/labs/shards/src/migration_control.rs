@@ -12,7 +12,7 @@ use alloc::rc::Rc;
 pub struct MigrationControl {
     paused: BTreeMap<ShardId, ()>,
     /// Cancellation requests, keyed by shard and the epoch at which its migration began.
-    cancelled: BTreeMap<(ShardId, u32), ()>,
+    cancel_requests: BTreeMap<(ShardId, u32), ()>,
     /// Bytes per second.
     pub rate_limit: Option<u64>,
 }
@@ -34,7 +34,7 @@ impl MigrationControl {
             ConfigChange::Throttle(limit) => self.rate_limit = limit,
             ConfigChange::Cancel(shard, _) => {
                 if let Some(epoch) = move_epoch(shard) {
-                    self.cancelled.insert((shard, epoch), ());
+                    self.cancel_requests.insert((shard, epoch), ());
                 }
                 self.paused.remove(&shard);
             }
@@ -50,8 +50,8 @@ impl MigrationControl {
     }
 
     #[must_use]
-    pub fn is_cancelled(&self, shard: ShardId, epoch: u32) -> bool {
-        self.cancelled.contains_key(&(shard, epoch))
+    pub fn is_cancel_requested(&self, shard: ShardId, epoch: u32) -> bool {
+        self.cancel_requests.contains_key(&(shard, epoch))
     }
 }
 
@@ -61,7 +61,7 @@ mod tests {
     use shardlab_raft::host::GroupId;
 
     #[test]
-    fn merge_clears_pause_of_absorbed_region_only() {
+    fn merge_clears_pause_of_absorbed_shard_only() {
         let mut control = MigrationControl::default();
         let next = |reason| {
             let (owners, groups) = (Rc::new([Some(GroupId(1)), None]), Rc::default());
@@ -78,7 +78,8 @@ mod tests {
         for shard in [left, absorbed] {
             control.apply(&next(ConfigChange::Pause(shard)), /* move_epoch */ |_| None);
         }
-        control.apply(&next(ConfigChange::Merge { left, absorbed }), /* move_epoch */ |_| None);
+        control
+            .apply(&next(ConfigChange::Merge { left, absorbed }), /* move_epoch */ |_| None);
         assert!(control.is_paused(left) && !control.is_paused(absorbed));
     }
 }

@@ -78,7 +78,7 @@ pub const GAUGES: [Gauge; 6] = [
     },
 ];
 /// Index into `GAUGES`.
-pub const MIGRATION_RATE: usize = 4;
+pub const MIGRATION_RATE_INDEX: usize = 4;
 const P99: usize = 3;
 const HOTTEST_GROUP: usize = 5;
 
@@ -93,7 +93,7 @@ impl GaugeSample {
     #[must_use]
     pub fn is_alerting(&self, gauge: usize) -> bool {
         self.values[gauge] > GAUGES[gauge].threshold
-            && (gauge != MIGRATION_RATE || self.is_unthrottled_under_load)
+            && (gauge != MIGRATION_RATE_INDEX || self.is_unthrottled_under_load)
     }
 }
 
@@ -166,13 +166,13 @@ impl HealthMonitor {
     }
 
     #[must_use]
-    pub fn is_due(&self, now: Time) -> bool {
+    pub fn is_sample_due(&self, now: Time) -> bool {
         (self.samples.len() as u64) < now.0 / SAMPLE_INTERVAL.0
     }
 
     /// Takes every sample due by `now`. `is_throttled` says whether migrations are rate-limited.
     pub fn sample_until(&mut self, groups: &[ReplicaGroup], is_throttled: bool, now: Time) {
-        while self.is_due(now) {
+        while self.is_sample_due(now) {
             let reading = self.take_sample(groups, is_throttled);
             Rc::make_mut(&mut self.samples).push(reading);
         }
@@ -233,7 +233,7 @@ pub fn alerts(readings: &[GaugeSample]) -> Vec<Alert> {
                 let value = format_value(reading.values[index]);
                 let text = match (is_resolved, index) {
                     (true, _) => format!("alert resolved: {name} {value}"),
-                    (false, MIGRATION_RATE) => {
+                    (false, MIGRATION_RATE_INDEX) => {
                         format!("alert: {name} {value}/s, unthrottled under heavy client traffic")
                     }
                     (false, _) => {
@@ -287,7 +287,12 @@ mod tests {
         let (is_throttled, is_client_op, scatters) = (false, true, false);
         for second in 1..=10 {
             for _ in 0..10 {
-                monitor.record_commit((GroupId(1), Index(1)), is_client_op, /* bytes */ 0, Time::ZERO);
+                monitor.record_commit(
+                    (GroupId(1), Index(1)),
+                    is_client_op,
+                    /* bytes */ 0,
+                    Time::ZERO,
+                );
                 monitor.record_operation(Duration::millis(1), scatters);
             }
             monitor.sample_until(&groups(), is_throttled, Time(second * SAMPLE_INTERVAL.0));

@@ -108,7 +108,7 @@ impl ShardRouter {
         self.route_overrides.get(&shard).map(|it| it.id).or_else(|| self.configuration.owner(shard))
     }
 
-    fn group(&self, key: &Key) -> Option<GroupId> {
+    fn serving_group_of_key(&self, key: &Key) -> Option<GroupId> {
         self.serving_group(self.configuration.shard(key))
     }
 
@@ -129,13 +129,13 @@ impl ShardRouter {
     ) -> bool {
         let key = pending.scan.as_ref().map_or(&pending.request.operation.key, |scan| &scan.from);
         let (shard, rejected_by) = (self.region(key).unwrap_or(hint.shard), hint.group);
-        let hinted_owner = pending.rejections.entry(shard).or_default().next_target(
+        let hinted_holder = pending.rejections.entry(shard).or_default().next_target(
             epoch,
             hint,
             self.configuration.epoch,
         );
         // Skip a group whose circuit breaker is open. The current owner needs no override.
-        let holder = hinted_owner
+        let holder = hinted_holder
             .filter(|it| self.breaker.open_groups(now).all(|open_group| open_group != it.id));
         let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
         // The remembered previous owner no longer serves the shard; replace it with the holder.
@@ -163,11 +163,11 @@ impl ShardRouter {
     fn on_timeout(&mut self, group: GroupId, now: Time) {
         self.breaker.record_timeout(group, now);
         self.clear_overrides(group);
-        self.fall_back(group);
+        self.fall_back_to_previous_owners(group);
     }
 
     /// Routes the shards of a down group to their previous owners.
-    fn fall_back(&mut self, group: GroupId) {
+    fn fall_back_to_previous_owners(&mut self, group: GroupId) {
         if !self.configuration.group(group).is_some_and(|it| self.breaker.is_group_suspected(it)) {
             return;
         }
@@ -316,10 +316,10 @@ impl Router for ShardRouter {
         &mut self,
         (kind, key): (OpKind, Key),
         workload: &Workload,
-        generated_count: &mut u64,
+        write_count: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        self.value_cache.generate_op((kind, key), workload, generated_count, rng)
+        self.value_cache.generate_op((kind, key), workload, write_count, rng)
     }
 
     /// Turns a share of the workload's puts into transactions by adding a put to a second key.
@@ -327,7 +327,7 @@ impl Router for ShardRouter {
         &mut self,
         op: Op,
         workload: &Workload,
-        generated_count: &mut u64,
+        write_count: &mut u64,
         rng: &mut Rng,
     ) -> OneOrTwo<Op> {
         if self.settings.txn_ppm > 0
@@ -337,14 +337,14 @@ impl Router for ShardRouter {
             let key = workload.keys.key(workload.keys.sample(
                 OpKind::Put,
                 rng,
-                *generated_count,
+                *write_count,
                 // This client's index and the number of clients.
                 workload.client_slot,
             ));
             if key != op.key {
                 return OneOrTwo::Two(Box::new([
                     op,
-                    self.generate_op((OpKind::Put, key), workload, generated_count, rng),
+                    self.generate_op((OpKind::Put, key), workload, write_count, rng),
                 ]));
             }
         }
@@ -419,7 +419,7 @@ impl Router for ShardRouter {
             Rc::make_mut(&mut operation.route_state.request).region = region;
         }
         let request = operation.route_state.request.clone();
-        let Some(group) = self.group(&request.operation.key) else {
+        let Some(group) = self.serving_group_of_key(&request.operation.key) else {
             return self.refresh_config(ctx);
         };
         self.send_to_leader(group, request, ctx);
@@ -557,9 +557,10 @@ impl Router for ShardRouter {
     fn before_retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
         operation.route_state.timeout_started_at = ctx.now;
         let mut unanswered = core::mem::take(&mut operation.route_state.unanswered);
-        if let (None, Some(group)) =
-            (&operation.route_state.scan, self.group(&operation.route_state.request.operation.key))
-        {
+        if let (None, Some(group)) = (
+            &operation.route_state.scan,
+            self.serving_group_of_key(&operation.route_state.request.operation.key),
+        ) {
             unanswered.insert(group, ());
         }
         for group in unanswered.keys() {
@@ -574,7 +575,7 @@ impl Router for ShardRouter {
         let scatters = ops.iter().any(|op| self.configuration.needs_scatter(op.kind));
         let is_needed = |group: GroupId| match scatters {
             true => self.configuration.shards().any(|it| self.serving_group(it) == Some(group)),
-            false => ops.iter().any(|op| self.group(&op.key) == Some(group)),
+            false => ops.iter().any(|op| self.serving_group_of_key(&op.key) == Some(group)),
         };
         self.breaker.open_groups(now).any(is_needed)
     }
@@ -583,7 +584,10 @@ impl Router for ShardRouter {
     fn should_abandon(&self, operation: &InFlightOp<Self>, now: Time) -> bool {
         self.breaker.open_groups(now).any(|group| match &operation.route_state.scan {
             Some(scan) => self.scan_targets(scan).contains_key(&group),
-            None => self.group(&operation.route_state.request.operation.key) == Some(group),
+            None => {
+                self.serving_group_of_key(&operation.route_state.request.operation.key)
+                    == Some(group)
+            }
         })
     }
 

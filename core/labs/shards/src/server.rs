@@ -56,7 +56,7 @@ use shardlab_storage::Item;
 pub struct ServerConfig {
     pub host: Rc<host::Config>,
     pub controllers: Rc<[NodeId]>,
-    pub machines: Rc<[NodeId]>,
+    pub initial_storage_nodes: Rc<[NodeId]>,
     pub initial_config: Rc<Configuration>,
     /// The initial state of the groups.
     pub bootstraps: Vec<Rc<GroupBootstrap>>,
@@ -84,7 +84,11 @@ struct InFlightRequest {
 #[derive(Clone, Debug)]
 enum Task {
     /// `digest` is the command's key in `Server::proposed`.
-    Propose { group: GroupId, digest: u64, command: ShardCommand },
+    Propose {
+        group: GroupId,
+        digest: u64,
+        command: ShardCommand,
+    },
     Host(host::Request<ShardsApp>),
     /// A client's request to handle again, with its sender and target group.
     Client(NodeId, GroupId, Rc<ClientRequest>),
@@ -431,7 +435,7 @@ impl Server {
                 }
             }
             Some(shard) if self.should_forward(client_request) => {
-                return self.forward_or_hold(client, (group, shard), client_request, None, ctx);
+                return self.forward_or_queue(client, (group, shard), client_request, None, ctx);
             }
             _ => {
                 let (shard, key) =

@@ -142,7 +142,8 @@ impl Spec {
             "snapshot" | "snapshots" => {
                 reader.next_token();
                 reader.accept("every");
-                self.max_log_bytes = reader.bytes("a maximum log size", /* high */ 1_000_000_000)?;
+                self.max_log_bytes =
+                    reader.bytes("a maximum log size", /* high */ 1_000_000_000)?;
                 if self.max_log_bytes < 100 {
                     return reader.expected("a maximum log size of at least 100B");
                 }
@@ -171,11 +172,13 @@ impl Spec {
             "breaker" => {
                 reader.next_token();
                 let expected = "a number of consecutive timeouts";
-                self.breaker_threshold = Some(reader.count(expected, /* low */ 1, /* high */ 1_000)? as u32);
+                self.breaker_threshold =
+                    Some(reader.count(expected, /* low */ 1, /* high */ 1_000)? as u32);
             }
             "split-size" => {
                 reader.next_token();
-                self.limits.split_bytes = reader.bytes("a maximum region size", /* high */ 1_000_000_000)?;
+                self.limits.split_bytes =
+                    reader.bytes("a maximum region size", /* high */ 1_000_000_000)?;
                 self.limits.merge_bytes = self.limits.split_bytes / 4;
             }
             "split-load" => {
@@ -214,8 +217,11 @@ impl Spec {
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let lacks_count = reader.peek_text().starts_with(char::is_alphabetic);
         // A missing count becomes 0, which is rejected below once the option is known.
-        let count =
-            if lacks_count { 0 } else { reader.count("a count or an option", /* low */ 0, /* high */ 1_000_000)? };
+        let count = if lacks_count {
+            0
+        } else {
+            reader.count("a count or an option", /* low */ 0, /* high */ 1_000_000)?
+        };
         let option = reader.peek_text();
         if let "shards" | "shard" | "regions" | "region" = option {
             let by_range = option.starts_with("region");

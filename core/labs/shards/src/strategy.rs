@@ -65,8 +65,8 @@ pub trait MigrationProtocol {
         stopped: bool,
         max_bytes: u64,
     ) -> Option<CopyBatch>;
-    /// Whether the whole shard is copied while neither group serves it.
 
+    /// Whether the whole shard is copied while neither group serves it.
     fn copies_offline(&self) -> bool {
         false
     }
@@ -101,7 +101,7 @@ fn lag_within(data: &ShardData, cursor: &CopyCursor, max_bytes: u64) -> bool {
 /// Attaches the handoff state if this is the final batch.
 fn finish_batch(data: &ShardData, items: Vec<Item>, end: CopyCursor, stopped: bool) -> CopyBatch {
     let is_final = stopped && end.is_caught_up_with(data);
-    CopyBatch { items, end, handoff: is_final.then(|| Rc::new(data.handoff())), is_final }
+    CopyBatch { items, end, handoff: is_final.then(|| Rc::new(data.handoff_state())), is_final }
 }
 
 fn scan_batch(
@@ -178,7 +178,7 @@ impl MigrationProtocol for OnDemand {
             (true, 0) => {
                 // The handoff state goes first, without keys, so that the target can start serving.
                 let end = CopyCursor { round: 1, ..CopyCursor::default() };
-                let handoff = Some(Rc::new(data.handoff()));
+                let handoff = Some(Rc::new(data.handoff_state()));
                 Some(CopyBatch { items: Vec::new(), end, handoff, is_final: false })
             }
             (true, _) => {

@@ -49,7 +49,7 @@ impl FailureDomains {
         count: usize,
         machines: &[NodeId],
         preferred_node: Option<NodeId>,
-        replica_count: &dyn Fn(NodeId) -> usize,
+        hosted_replica_count: &dyn Fn(NodeId) -> usize,
     ) -> Vec<NodeId> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for _ in 0..count {
@@ -57,7 +57,7 @@ impl FailureDomains {
                 (
                     preferred_node != Some(*node),
                     self.colocated(*node, chosen.iter().copied()),
-                    replica_count(*node),
+                    hosted_replica_count(*node),
                     *node,
                 )
             };

@@ -71,10 +71,10 @@ pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usi
     let mut count = 0;
     // `explain` lends the trace to the closure, which picks trace events and describes each. It
     // returns those events with the descriptions as their text.
-    let slowest = session.explain(|history| {
-        let (total, steps) = heat::operations(history, view, area, limit);
+    let slowest = session.explain(|trace| {
+        let (total, described_events) = heat::operations(trace, view, area, limit);
         count = total;
-        steps
+        described_events
     });
     Operations { count, slowest }
 }

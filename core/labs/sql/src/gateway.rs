@@ -305,17 +305,17 @@ impl Gateway {
         // of NOWAIT or SKIP LOCKED would depend on timing. Such statements are kept apart from
         // transaction control. Waiters lose this protection while any statement is
         // `reported_pending`, since it may be stuck on an unresponsive shard indefinitely.
-        let has_waiters = self.in_flight.iter().any(|running| running.is_blocked)
+        let protects_waiters = self.in_flight.iter().any(|running| running.is_blocked)
             && !self.in_flight.iter().any(|running| running.reported_pending);
-        let needs_stable_locks = |queued: &QueuedStatement| {
-            queued.skips_lock_wait() || has_waiters && queued.takes_locks()
+        let must_not_overlap_commit = |queued: &QueuedStatement| {
+            queued.skips_lock_wait() || protects_waiters && queued.takes_locks()
         };
         let is_compatible = |running: &RunningStatement| {
             running.queued.session != queued.session
                 && !(queued.takes_locks() && running.queued.takes_locks() && !running.is_blocked)
-                && !(needs_stable_locks(queued) && running.queued.is_txn_control())
+                && !(must_not_overlap_commit(queued) && running.queued.is_txn_control())
                 && !(queued.is_txn_control()
-                    && needs_stable_locks(&running.queued)
+                    && must_not_overlap_commit(&running.queued)
                     && !running.is_blocked)
                 && !self.races_serializable_commit(queued, running)
         };
@@ -440,7 +440,9 @@ impl Gateway {
                 running.start_seq = self.event_seq;
                 self.advance(running, Vec::new(), ctx);
             }
-            Err(error) => self.finish(&queued, StatementResult::Error(error), /* running */ None, ctx),
+            Err(error) => {
+                self.finish(&queued, StatementResult::Error(error), /* running */ None, ctx)
+            }
         }
     }
 
@@ -706,7 +708,12 @@ impl Gateway {
             if let Some(queued) = self.queue.remove(index) {
                 self.queue.retain(|other| other.batch_id != queued.batch_id);
                 self.event_seq += 1;
-                self.report(&queued, StatementResult::TimedOut(unresponsive), /* running */ None, ctx);
+                self.report(
+                    &queued,
+                    StatementResult::TimedOut(unresponsive),
+                    /* running */ None,
+                    ctx,
+                );
                 if queued.in_txn_block {
                     // Requeue it as cancelled, so that it fails its transaction in turn.
                     self.queue.insert(index, QueuedStatement { is_cancelled: true, ..queued });

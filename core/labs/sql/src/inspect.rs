@@ -117,7 +117,7 @@ fn table_size(view: LabView<'_, Process>, node: NodeId, table: &str) -> (u64, u6
         .map_or((0, 0), |partition| (partition.len() as u64, partition.bytes))
 }
 
-fn describe_session((client, blockers): &(Rc<str>, Vec<Rc<str>>)) -> String {
+fn describe_open_transaction((client, blockers): &(Rc<str>, Vec<Rc<str>>)) -> String {
     match blockers.as_slice() {
         [] => format!("{client} is in a transaction"),
         blockers => format!("{client} waits for {}", blockers.join(" and ")),
@@ -208,7 +208,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
         tables,
         statement_counts: running_gateway.map_or((0, 0), |it| it.statement_counts()),
         open_transactions: running_gateway.map_or_else(Vec::new, |it| {
-            it.clients_with_blockers().iter().map(describe_session).collect()
+            it.clients_with_blockers().iter().map(describe_open_transaction).collect()
         }),
     })
 }

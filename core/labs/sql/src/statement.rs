@@ -311,7 +311,7 @@ impl RunningStatement {
     /// A read completes on its first response, a write when all replicas have responded.
     pub(super) fn record_response(
         &mut self,
-        from: u32,
+        from_node: u32,
         response: &ResponseEnvelope,
         now: Time,
     ) -> RoundProgress {
@@ -324,7 +324,7 @@ impl RunningStatement {
             return progress;
         };
         if self.write_seq.is_some() {
-            slot.ack_mask |= 1 << (from / shard_count);
+            slot.ack_mask |= 1 << (from_node / shard_count);
             if matches!(*response.payload, ShardResponse::Failed(_)) {
                 slot.first_error.get_or_insert_with(|| response.payload.clone());
             }
@@ -337,11 +337,11 @@ impl RunningStatement {
                 .map(|attempt| (slot.first_replica + attempt) % replicas);
             progress.to_cancel = contacted
                 .map(|replica| slot.shard + replica * shard_count)
-                .filter(|it| *it != from)
+                .filter(|it| *it != from_node)
                 .collect();
             if !progress.to_cancel.is_empty() {
-                let hedge_won = from != slot.shard + slot.first_replica * shard_count;
-                self.hedge_stats.hedges.push((slot.shard, hedge_won));
+                let later_replica_won = from_node != slot.shard + slot.first_replica * shard_count;
+                self.hedge_stats.hedges.push((slot.shard, later_replica_won));
             }
         }
         let payload = slot.first_error.take().unwrap_or_else(|| response.payload.clone());

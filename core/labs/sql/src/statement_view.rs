@@ -145,11 +145,12 @@ impl StatementView {
             flatten_plan(tree, 0, cost, &mut plan);
         }
         let slowest = cost.slowest().map(|entry| entry.index);
-        let replicas = outcome.hedge_stats.replicas.max(1);
+        let replicas_per_shard = outcome.hedge_stats.replicas.max(1);
         // A shard is labeled with its nodes. Replica `r` of shard `s` has node index
         // `s + r * shard_count`, and node names count from `n1`.
         let name = |index: u32| {
-            let nodes = (0..replicas).map(|it| format!("n{}", index + it * cost.shard_count + 1));
+            let nodes =
+                (0..replicas_per_shard).map(|it| format!("n{}", index + it * cost.shard_count + 1));
             nodes.collect::<Vec<_>>().join(" ")
         };
         let shard_view = |index: u32| ShardCostView {

@@ -63,13 +63,13 @@ pub fn expected(
             let entries_per_page =
                 fraction_millionths(u64::from(btree.page_bytes), entry_bytes.max(1));
             // `tree.height()` excludes the leaf level.
-            let height = ONE * i64::from(tree.height() + 1);
+            let pages_per_lookup = ONE * i64::from(tree.height() + 1);
             let inverse_fill = fraction_millionths(100, 69);
             ExpectedAmplification {
                 // One WAL write, plus the page and its journal copy. At best all of a page's
                 // entries share those two writes; at worst one entry pays for them.
                 write: (3 * ONE, ONE + 2 * entries_per_page),
-                read: (height, height),
+                read: (pages_per_lookup, pages_per_lookup),
                 // From full pages to twice the size at the typical 69% fill.
                 space: (ONE, 2 * inverse_fill),
             }

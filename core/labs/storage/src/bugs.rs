@@ -69,6 +69,6 @@ pub fn engine_flags(bugs: &[Bug]) -> StorageBugs {
         early_manifest: has(Bug::EarlyManifest),
         no_journal: has(Bug::NoJournal),
         early_wal_truncation: has(Bug::EarlyWalTruncation),
-        early_gc: has(Bug::GcIgnoresSnapshots),
+        gc_ignores_snapshots: has(Bug::GcIgnoresSnapshots),
     }
 }

@@ -51,8 +51,8 @@ impl Capabilities for Spec {
     fn keyword(&self, _: &CommonConfig) -> &'static str {
         "engine"
     }
-    /// Random fault injection applies, but must not destroy the only disk.
 
+    /// Random fault injection applies, but must not destroy the only disk.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
     }
@@ -95,8 +95,8 @@ impl ClusterSyntax for Spec {
         // The strategy is unused: this lab places no keys.
         Ok((spec, CommonConfig { nodes: 1, ..CommonConfig::new(Strategy::Directory) }))
     }
-    /// Editor completions, given the words typed after `engine`, of which the first may be `name:`.
 
+    /// Editor completions, given the words typed after `engine`, of which the first may be `name:`.
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         match preceding {
             [] => spec::KINDS.to_vec(),

@@ -149,10 +149,10 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
     const MAX_DEPTH: usize = 16;
     let pool = tree.pool();
     let mut levels = Vec::new();
-    let mut row = Vec::from([tree.root_and_page_count().0]);
-    while !row.is_empty() {
-        let (mut level, mut next_row) = (Vec::new(), Vec::new());
-        for id in &row {
+    let mut level_page_ids = Vec::from([tree.root_and_page_count().0]);
+    while !level_page_ids.is_empty() {
+        let (mut level, mut child_page_ids) = (Vec::new(), Vec::new());
+        for id in &level_page_ids {
             let (page, state) = match pool.peek(*id) {
                 Some((page, is_dirty)) => {
                     (page, if is_dirty { PageState::Dirty } else { PageState::Cached })
@@ -165,12 +165,12 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
             let fill = page.used_bytes() * 1_000 / u64::from(page.size.max(1));
             level.push((fill.min(1_000) as u32, state));
             if let PageKind::Inner(children) = &page.kind {
-                next_row.extend(children.iter().map(|(_, id)| *id));
+                child_page_ids.extend(children.iter().map(|(_, id)| *id));
             }
         }
         levels.push(level);
         // Limit the depth, because corrupt pages may form a cycle.
-        row = if levels.len() < MAX_DEPTH { next_row } else { Vec::new() };
+        level_page_ids = if levels.len() < MAX_DEPTH { child_page_ids } else { Vec::new() };
     }
     let checkpoint = tree
         .checkpoint()
@@ -197,8 +197,8 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
     };
     let metric_names = ["write-amplification", "read-amplification", "space-amplification"];
     let cluster_metrics = core::iter::once(metrics);
-    let entry_bytes =
-        u64::from(spec.workload.value_bytes) + u64::from(shardlab_storage::disk::entry::KEY_BYTES);
+    let entry_bytes = u64::from(spec.workload.value_bytes)
+        + u64::from(shardlab_storage::disk::entry::ENTRY_HEADER_BYTES);
     Some(EngineView {
         name: view.spec.name.clone(),
         kind: spec.title(),

@@ -112,7 +112,7 @@ impl Process {
 
     /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
     fn step_snapshot_reader(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
-        let EngineWorkload { snapshot_interval: snapshot_period, key_count, scan_length, .. } =
+        let EngineWorkload { snapshot_window: snapshot_period, key_count, scan_length, .. } =
             self.config.workload;
         let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot_period) else { return };
         if ctx.now < from {
@@ -160,7 +160,7 @@ impl Process {
         for event in events {
             ctx.trace(EngineEvent::Background { event, compaction_debt });
         }
-        for (worker, response, cost) in responses {
+        for (worker, response, io_cost) in responses {
             let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
             let Some((op, started_at)) = in_flight else { continue };
             let bytes_written = core::mem::take(&mut self.unreported_bytes_written);
@@ -177,7 +177,7 @@ impl Process {
                 key: op.key(),
                 latency,
                 response,
-                cost,
+                cost: io_cost,
                 bytes_written,
                 bytes_read,
                 file_bytes,
@@ -242,8 +242,8 @@ impl Machine for Process {
         };
         let mvcc = config.workload.mvcc.then(|| {
             // MVCC recovery scans everything to find the last timestamp and obsolete versions.
-            let (mvcc, newest) = Mvcc::open(&entries, config.bugs);
-            (entries, bytes_read) = (newest, bytes_read.max(disk.files.bytes()));
+            let (mvcc, newest_version_per_key) = Mvcc::open(&entries, config.bugs);
+            (entries, bytes_read) = (newest_version_per_key, bytes_read.max(disk.files.bytes()));
             Box::new(mvcc)
         });
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
@@ -253,7 +253,7 @@ impl Machine for Process {
         })));
         // The workers start once the simulated disk has spent the time that recovery's reads take.
         ctx.read_disk(Timer::Recovered, bytes_read);
-        let EngineWorkload { workers, key_count, distribution, snapshot_interval, .. } =
+        let EngineWorkload { workers, key_count, distribution, snapshot_window, .. } =
             config.workload;
         Self {
             config: config.clone(),
@@ -263,7 +263,7 @@ impl Machine for Process {
             files: disk.files.clone(),
             // Engine keys are integers, so the generator needs no pattern for key names.
             keys: KeyGenerator::new("", key_count, distribution),
-            workers: alloc::vec![None; workers as usize + usize::from(snapshot_interval.is_some())],
+            workers: alloc::vec![None; workers as usize + usize::from(snapshot_window.is_some())],
             pending_reads: Vec::new(),
             started_ops: 0,
             inserted_keys: 0,

@@ -78,11 +78,11 @@ impl EngineMetrics {
         self.disk_bytes_written += completed.bytes_written;
         self.disk_bytes_read += completed.bytes_read;
         (self.file_bytes, self.versions) = (completed.file_bytes, completed.mvcc.version_count);
-        let (accessed, fetched) =
+        let (accessed_blocks, fetched) =
             (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.blocks_read));
         // `fetched` counts blocks read from disk, that is, cache misses. Hits are computed as
         // accesses minus misses, so count at least as many accesses as misses.
-        self.block_accesses += accessed.max(fetched);
+        self.block_accesses += accessed_blocks.max(fetched);
         self.cache_misses += fetched;
         match &completed.response {
             StorageResponse::Written(entry) => {
@@ -93,7 +93,7 @@ impl EngineMetrics {
             StorageResponse::Found(_) => {
                 self.read_latency.add(completed.latency);
                 self.point_reads += 1;
-                self.point_read_blocks += accessed;
+                self.point_read_blocks += accessed_blocks;
             }
             StorageResponse::Scanned(_) => self.read_latency.add(completed.latency),
         }

@@ -35,7 +35,7 @@ pub struct EngineWorkload {
     /// Whether each write is stored as a new version of its key.
     pub mvcc: bool,
     /// The interval during which an extra worker holds a snapshot open and scans it.
-    pub snapshot_interval: Option<(Time, Time)>,
+    pub snapshot_window: Option<(Time, Time)>,
 }
 
 impl Default for EngineWorkload {
@@ -52,7 +52,7 @@ impl Default for EngineWorkload {
             think_time: Duration::micros(100),
             ycsb: None,
             mvcc: false,
-            snapshot_interval: None,
+            snapshot_window: None,
         }
     }
 }
@@ -64,11 +64,16 @@ impl EngineWorkload {
             let is_worker_count =
                 reader.peek_second().is_some_and(|it| matches!(it.raw, "worker" | "workers"));
             if is_worker_count {
-                self.workers = reader.count("a number of workers", /* min */ 1, /* max */ MAX_WORKERS)? as u32;
+                self.workers = reader.count(
+                    "a number of workers",
+                    /* min */ 1,
+                    /* max */ MAX_WORKERS,
+                )? as u32;
                 reader.next_token();
                 return Ok(true);
             }
-            self.key_count = reader.count("a number of keys", /* min */ 1, /* max */ MAX_KEYS)? as u32;
+            self.key_count =
+                reader.count("a number of keys", /* min */ 1, /* max */ MAX_KEYS)? as u32;
             if !reader.accept("keys") {
                 return reader.expected_next("`keys` or `workers`");
             }
@@ -93,7 +98,8 @@ impl EngineWorkload {
                     return reader.fail(String::from(message));
                 }
                 if keyword == "scans" && reader.accept("of") {
-                    self.scan_length = reader.count("a scan length", /* min */ 1, /* max */ 1_000)? as u32;
+                    self.scan_length =
+                        reader.count("a scan length", /* min */ 1, /* max */ 1_000)? as u32;
                 }
             }
             "zipf" => {
@@ -142,8 +148,8 @@ impl EngineWorkload {
             u64::try_from(bound.millionths).ok().filter(|_| bound.unit == Unit::Time).map(Time)
         };
         let interval = parse_range(text).and_then(|(from, until)| time(from).zip(time(until)));
-        (self.mvcc, self.snapshot_interval) = (true, interval.filter(|(from, until)| from < until));
-        match self.snapshot_interval {
+        (self.mvcc, self.snapshot_window) = (true, interval.filter(|(from, until)| from < until));
+        match self.snapshot_window {
             Some(_) => Ok(()),
             None => reader.expected("a time interval such as `1s..3s`"),
         }

@@ -68,8 +68,8 @@ impl Capabilities for Spec {
     fn has_builtin_workload(&self) -> bool {
         self.workload.is_some()
     }
-    /// Whether the workload provides this generic client metric, such as `throughput` or `p99`.
 
+    /// Whether the workload provides this generic client metric, such as `throughput` or `p99`.
     fn reports_client_metric(&self, keyword: &str) -> bool {
         self.workload.is_some() && keywords::CLIENT_METRICS.contains(&keyword)
     }
@@ -124,7 +124,7 @@ impl Setup for Spec {
             (
                 client_node,
                 Config::Clients(Rc::new(clients::Config {
-                    databases: nodes.clone(),
+                    replicas: nodes.clone(),
                     workload,
                     row_names,
                 })),
@@ -235,8 +235,8 @@ impl CommandHooks for Spec {
     fn set_session(command: &mut SessionCommand, session: &str) {
         command.session = session.into();
     }
-    /// An insert introduces a row name, in addition to those in `objects`.
 
+    /// An insert introduces a row name, in addition to those in `objects`.
     fn declared_objects(command: &SessionCommand) -> Vec<&str> {
         match &command.step {
             SessionStep::Insert { row: name, .. } => Vec::from([&**name]),

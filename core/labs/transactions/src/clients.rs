@@ -21,7 +21,7 @@ use shardlab_runtime::client::workload::KeyGenerator;
 
 #[derive(Clone, Debug)]
 pub struct Config {
-    pub databases: Rc<[NodeId]>,
+    pub replicas: Rc<[NodeId]>,
     pub workload: TxnWorkload,
     pub row_names: Rc<[Arc<str>]>,
 }
@@ -67,7 +67,7 @@ pub struct WorkloadClients {
     config: Rc<Config>,
     keys: KeyGenerator,
     clients: Vec<Client>,
-    /// Index of the presumed leader in `databases`.
+    /// Index of the presumed leader in `replicas`.
     target: usize,
     last_response_at: Time,
     /// Number of row names consumed by inserts.
@@ -112,7 +112,7 @@ impl WorkloadClients {
                 // Switch nodes only if no client got a response. A single timeout may be a lost
                 // message or a lock wait.
                 if ctx.now.since(self.last_response_at) >= TIMEOUT {
-                    self.target = (self.target + 1) % self.config.databases.len().max(1);
+                    self.target = (self.target + 1) % self.config.replicas.len().max(1);
                 }
                 self.end_attempt(
                     client_id,
@@ -211,7 +211,7 @@ impl WorkloadClients {
         client.is_waiting = true;
         let (attempt, step) = (client.attempt, client.step);
         ctx.set_timer(Timer::Timeout(client_id), TIMEOUT);
-        if let Some(to) = self.config.databases.get(self.target) {
+        if let Some(to) = self.config.replicas.get(self.target) {
             ctx.send(*to, WorkloadRequest { client: client_id, attempt, step, op }.into());
         }
     }
@@ -243,9 +243,9 @@ impl WorkloadClients {
     /// A leader change aborts the open transaction. A redirected commit has an unknown outcome,
     /// since the network may have duplicated the request and an earlier copy may have committed.
     fn on_redirect(&mut self, client_id: u32, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
-        let databases = &self.config.databases;
-        let index = leader.and_then(|leader| databases.iter().position(|node| *node == leader));
-        self.target = index.unwrap_or((self.target + 1) % databases.len().max(1));
+        let replicas = &self.config.replicas;
+        let index = leader.and_then(|leader| replicas.iter().position(|node| *node == leader));
+        self.target = index.unwrap_or((self.target + 1) % replicas.len().max(1));
         if self.clients[client_id as usize].step == 0 {
             // No transaction has begun, so this is not an abort. Without a leader, wait for the
             // election.

@@ -170,7 +170,7 @@ impl Database {
         })
     }
 
-    fn filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
+    fn to_filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
         Some(match rows {
             RowPredicate::All => Filter::All,
             RowPredicate::Value(value) => Filter::Value(*value),
@@ -192,20 +192,20 @@ impl Database {
     }
 
     /// Translates a step for the engine. `None` for transaction control or at the row limit.
-    fn statement(&mut self, step: &SessionStep) -> Option<Statement> {
+    fn to_statement(&mut self, step: &SessionStep) -> Option<Statement> {
         Some(match step {
-            SessionStep::Read(rows, None) => Statement::Read(self.filter(rows)?),
+            SessionStep::Read(rows, None) => Statement::Read(self.to_filter(rows)?),
             // A read with a lock wait policy is `SELECT ... FOR UPDATE`.
             SessionStep::Read(rows, Some(wait_policy)) => {
-                Statement::Lock(self.filter(rows)?, *wait_policy)
+                Statement::Lock(self.to_filter(rows)?, *wait_policy)
             }
             SessionStep::Write(rows, assignment) => {
-                Statement::Update(self.filter(rows)?, *assignment)
+                Statement::Update(self.to_filter(rows)?, *assignment)
             }
             SessionStep::Insert { row: name, value } => {
                 Statement::Insert(self.intern_key(name)?, *value)
             }
-            SessionStep::Remove(rows) => Statement::Delete(self.filter(rows)?),
+            SessionStep::Remove(rows) => Statement::Delete(self.to_filter(rows)?),
             SessionStep::Begin(_)
             | SessionStep::BeginReadOnly(..)
             | SessionStep::Commit
@@ -286,7 +286,7 @@ impl Database {
         Ok(level)
     }
 
-    pub(super) fn observe_clock(&mut self, ctx: Ctx<'_, '_>) {
+    pub(super) fn advance_hybrid_clock(&mut self, ctx: Ctx<'_, '_>) {
         if self.hybrid_clock {
             self.engine.advance_clock_to(Timestamp::from_wall_micros(ctx.wall.0));
         }
@@ -308,7 +308,7 @@ impl Database {
 
     /// Queues a step, which runs as soon as its session is unblocked.
     pub(super) fn on_command(&mut self, command: &SessionCommand, ctx: Ctx<'_, '_>) {
-        self.observe_clock(ctx);
+        self.advance_hybrid_clock(ctx);
         let index = self.find_or_add_session(&command.session);
         self.sessions[index].queue.push_back(command.step.clone());
         self.run_unblocked_statements(ctx);
@@ -392,7 +392,7 @@ impl Database {
                     Some(id) => (id, None),
                     None => (self.begin(session_index, self.level), Some(self.level)),
                 };
-                match (self.savepoint_op(&step), self.statement(&step)) {
+                match (self.savepoint_op(&step), self.to_statement(&step)) {
                     (Some(op), _) => {
                         let result = self.engine.savepoint(id, op);
                         (self.to_step_result(result), begin_level)

@@ -179,7 +179,8 @@ pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
 pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
     let Some(step) = db.steps.get(step_index) else { return Vec::new() };
     // Times are step indexes. A step that blocked completes during a later step.
-    let completed_at = step.completed_at.unwrap_or(step_index as u32).max(step_index as u32);
+    let completed_at =
+        step.completed_during_step.unwrap_or(step_index as u32).max(step_index as u32);
     let is_resolved = |version: &RowVersionView| {
         version.resolved_at.is_some_and(|resolved_at| resolved_at <= completed_at)
     };
@@ -239,8 +240,8 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
         positions.iter().find(|(row_index, _)| *row_index == row).map(|(_, index)| *index)
     };
     // `None` if the step did not access the row; `Some(None)` if it found the row absent.
-    let accessed_version = |step: &SessionStepView, writes: bool| {
-        if writes {
+    let accessed_version = |step: &SessionStepView, is_write: bool| {
+        if is_write {
             // A commit lists buffered writes again; the witness is the statement that made them.
             return version_of_row(&step.writes)
                 .filter(|_| step.step != SessionStep::Commit)
@@ -251,11 +252,11 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
         (!matches!(rows, RowPredicate::Named(names) if !names.contains(&chain.name)))
             .then(|| version_of_row(&step.examined))
     };
-    let accesses_of = |txn: u32, writes: bool| {
+    let accesses_of = |txn: u32, is_write: bool| {
         let steps =
             db.steps.iter().enumerate().filter(move |(_, it)| it.transaction == Some(txn as usize));
         steps.filter_map(move |(step_index, step)| {
-            Some((step_index, accessed_version(step, writes)?))
+            Some((step_index, accessed_version(step, is_write)?))
         })
     };
     let (source_is_write, target_is_write) = match edge.kind {

@@ -163,7 +163,7 @@ pub struct SessionStepView {
     pub blocked_by: Vec<Arc<str>>,
     /// The step during which this one completed: itself, or a later step if it had to wait.
     /// `None` while it is still blocked.
-    pub completed_at: Option<u32>,
+    pub completed_during_step: Option<u32>,
     /// Versions returned, as (row index, version index).
     pub reads: Vec<(usize, usize)>,
     pub writes: Vec<(usize, usize)>,
@@ -216,7 +216,7 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
             step: outcome.step.clone(),
             result: outcome.result.clone(),
             blocked_by: record.blocked_by.clone(),
-            completed_at: record.completion_step,
+            completed_during_step: record.completion_step,
             reads: chains.reads(history, record),
             writes: chains.writes(history, record),
             examined: chains.examined(history, record),

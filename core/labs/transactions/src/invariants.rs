@@ -29,7 +29,7 @@ impl DatabaseInvariant {
     }
 
     /// Whether this is the durability invariant; all others are isolation levels.
-    fn is_recovery(self) -> bool {
+    fn is_durability(self) -> bool {
         self.scenario_keyword() == DURABILITY_INVARIANT
     }
 
@@ -52,10 +52,10 @@ impl Invariant<Process> for DatabaseInvariant {
     fn holds(self, observed: Observed<'_>) -> bool {
         self.violated_at(observed).is_none()
     }
-    /// The reason why the run has not exercised the invariant, so that a pass proves nothing.
 
+    /// The reason why the run has not exercised the invariant, so that a pass proves nothing.
     fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
-        if self.is_recovery() {
+        if self.is_durability() {
             // The first boot starts one epoch, and every restart or failover starts another.
             let reason = match observed.metrics.is_down {
                 true => Some("the database has not recovered from its crash"),
@@ -80,17 +80,17 @@ impl Invariant<Process> for DatabaseInvariant {
         }
         let transactions = observed.metrics.history.transactions.iter();
         let committed = transactions.filter(|it| it.status == TransactionStatus::Committed);
-        let Some(first_end) = committed.clone().filter_map(|it| it.end_step).min() else {
+        let Some(first_commit_step) = committed.clone().filter_map(|it| it.end_step).min() else {
             return Some("no transaction was committed");
         };
         let all_concurrent = self.scenario_keyword() == STRICT_SERIALIZABLE
-            && committed.clone().all(|it| it.start_step <= first_end);
+            && committed.clone().all(|it| it.start_step <= first_commit_step);
         (all_concurrent && self.holds(observed))
             .then_some("no transaction began after another had committed")
     }
 
     fn describe(self, clusters: &[Observed<'_>], _: &NodeTable) -> String {
-        if self.is_recovery() {
+        if self.is_durability() {
             let lost = clusters.iter().flat_map(|observed| &observed.metrics.history.lost_rows);
             let lost: Vec<&str> = lost.map(|row| &**row).collect();
             return match lost.as_slice() {

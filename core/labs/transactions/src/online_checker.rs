@@ -59,7 +59,7 @@ impl FinishedTxn {
     /// Versions read from other transactions, grouped by statement.
     fn reads(&self) -> impl Iterator<Item = impl Iterator<Item = (Key, VersionId)>> {
         let reads = self.accesses.iter().filter_map(|access| match access {
-            AccessKind::Read(_, seen) => Some(seen),
+            AccessKind::Read(_, visible_versions) => Some(visible_versions),
             AccessKind::Write(..) | AccessKind::Undo(..) => None,
         });
         reads.map(|seen| seen.iter().copied().filter(|(_, version)| !self.has_written(*version)))
@@ -131,7 +131,7 @@ impl OnlineChecker {
         for (id, is_committed) in &access_log.ended {
             let accesses = self.open_txns.remove(id).unwrap_or_default();
             let txn = FinishedTxn { is_committed: *is_committed, accesses };
-            let is_suspect = self.may_close_cycle(&txn);
+            let is_suspect = self.record_and_test_suspect(&txn);
             self.window.push_back(Rc::new(txn));
             if self.window.len() > WINDOW_SIZE {
                 self.window.pop_front();
@@ -146,7 +146,7 @@ impl OnlineChecker {
 
     /// Whether the transaction must serialize before a committed one, or is part of a dirty read.
     /// Also updates `newest` and `dirty_reads`.
-    fn may_close_cycle(&mut self, txn: &FinishedTxn) -> bool {
+    fn record_and_test_suspect(&mut self, txn: &FinishedTxn) -> bool {
         let mut is_suspect = txn.accesses.iter().any(|access| match access {
             AccessKind::Write(_, version, _) => self.dirty_reads.contains(version),
             AccessKind::Read(..) | AccessKind::Undo(..) => false,

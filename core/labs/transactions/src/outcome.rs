@@ -21,13 +21,13 @@ pub struct InterleavingOutcome {
 impl InterleavingOutcome {
     #[must_use]
     pub fn new(db: &DatabaseView) -> Self {
-        let rolled_back = |index: usize| {
+        let is_rolled_back_by_session = |index: usize| {
             db.steps.iter().any(|it| it.transaction == Some(index) && it.step == SessionStep::Abort)
         };
         let names_with_status = |status: TransactionStatus| {
             let txns = db.transactions.iter().enumerate().filter(|(_, it)| it.status == status);
             let mut names: Vec<String> = txns
-                .filter(|(index, _)| !rolled_back(*index))
+                .filter(|(index, _)| !is_rolled_back_by_session(*index))
                 .map(|(_, it)| it.name.clone())
                 .collect();
             names.sort();

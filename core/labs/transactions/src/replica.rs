@@ -43,7 +43,7 @@ const SNAPSHOT_THRESHOLD_BYTES: u64 = 256 << 10;
 pub struct Replica {
     db_config: Rc<DatabaseConfig>,
     /// The Raft node together with the table to which it applies committed entries.
-    log: raft::Replica<TableApp>,
+    raft_replica: raft::Replica<TableApp>,
     leader_state: Option<LeaderState>,
     /// Term of the last applied log entry.
     applied_term: Term,
@@ -102,10 +102,11 @@ impl Embeds<raft::Node<TableApp>> for crate::Process {
 impl Replica {
     pub(super) fn boot(config: &Config, durable: &DatabaseDisk, ctx: Ctx<'_, '_>) -> Self {
         let node = ctx.run_embedded(|inner| raft::Node::start(&config.raft, &durable.log, inner));
-        let log = raft::Replica::new(node, Rc::<ReplicatedTable>::default(), /* options */ ());
+        let raft_replica =
+            raft::Replica::new(node, Rc::<ReplicatedTable>::default(), /* options */ ());
         let mut replica = Self {
             db_config: config.db_config.clone(),
-            log,
+            raft_replica,
             leader_state: None,
             applied_term: Term(0),
         };
@@ -115,18 +116,18 @@ impl Replica {
 
     #[must_use]
     pub fn raft(&self) -> &raft::Node<TableApp> {
-        self.log.node()
+        self.raft_replica.node()
     }
 
     #[must_use]
     pub fn table(&self) -> &ReplicatedTable {
-        self.log.state()
+        self.raft_replica.state()
     }
 
     /// Index of the last applied log entry.
     #[must_use]
     pub fn applied_index(&self) -> u64 {
-        self.log.applied_index().0
+        self.raft_replica.applied_index().0
     }
 
     /// `None` unless this node is the serving leader.
@@ -137,10 +138,12 @@ impl Replica {
 
     pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
         // Raft combines its disk writes until `apply_committed` ends the batch.
-        self.log.node_mut().begin_batch();
+        self.raft_replica.node_mut().begin_batch();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
-                ctx.run_embedded(|inner| self.log.node_mut().receive(from, &message, inner));
+                ctx.run_embedded(|inner| {
+                    self.raft_replica.node_mut().receive(from, &message, inner)
+                });
             }
             Input::Message { from, message: Message::Request(request) } => {
                 self.on_request(from, &request, ctx);
@@ -149,7 +152,7 @@ impl Replica {
                 self.on_step(from, &request, ctx);
             }
             Input::Timer(Timer::Raft(timer)) => {
-                ctx.run_embedded(|inner| self.log.node_mut().on_timer(timer, inner));
+                ctx.run_embedded(|inner| self.raft_replica.node_mut().on_timer(timer, inner));
             }
             // The disk state is now unknown; only recovery can determine it.
             Input::WriteFailed(_) => return ctx.halt(),
@@ -185,8 +188,12 @@ impl Replica {
     fn on_step(&mut self, from: NodeId, request: &StepRequest, ctx: Ctx<'_, '_>) {
         let StepRequest { session, seq, step } = request;
         // The replicated `dedup_table` holds each session's last logged commit step.
-        let is_committed =
-            self.log.state().dedup_table.get(session).is_some_and(|last_seq| last_seq >= seq);
+        let is_committed = self
+            .raft_replica
+            .state()
+            .dedup_table
+            .get(session)
+            .is_some_and(|last_seq| last_seq >= seq);
         let leader = self.leader_hint(ctx.id);
         let Some(leader_state) = &mut self.leader_state else {
             return ctx.send(from, Message::Redirect(leader));
@@ -233,7 +240,7 @@ impl Replica {
                         remaining.iter().find_map(|effect| leader_state.committed_step(effect));
                     let commit = Rc::new(CommitRecord { rows, session_step });
                     let proposed = ctx.run_embedded(|inner| {
-                        self.log.node_mut().propose(Vec::from([commit]), inner)
+                        self.raft_replica.node_mut().propose(Vec::from([commit]), inner)
                     });
                     // If Raft rejects the proposal, the database holds a commit that the log lacks.
                     // Returning drops `leader_state`; it is rebuilt from the applied state.
@@ -241,7 +248,9 @@ impl Replica {
                     (leader_state.last_proposed, must_defer) = (index, true);
                 }
                 // A fence holds back later effects until all earlier writes have committed.
-                Effect::Fence => must_defer = leader_state.last_proposed > self.log.applied_index(),
+                Effect::Fence => {
+                    must_defer = leader_state.last_proposed > self.raft_replica.applied_index()
+                }
                 effect => {
                     let ack = leader_state.step_ack(&effect);
                     for effect in core::iter::once(effect).chain(ack) {
@@ -262,8 +271,8 @@ impl Replica {
     /// leader change.
     fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
         // Load a pending snapshot, if any, before applying entries.
-        self.log.restore_from_snapshot();
-        while let Some((entry_id, commit)) = self.log.apply_next() {
+        self.raft_replica.restore_from_snapshot();
+        while let Some((entry_id, commit)) = self.raft_replica.apply_next() {
             let is_leader = self.raft().role() == Role::Leader;
             self.applied_term = entry_id.term;
             // A new leader that has not opened its database yet is applying entries of earlier
@@ -272,7 +281,7 @@ impl Replica {
                 ctx.trace(DatabaseEvent::CommitRecovered(entry_id.index, commit));
             }
         }
-        let (term, applied) = (self.raft().term(), self.log.applied_index());
+        let (term, applied) = (self.raft().term(), self.raft_replica.applied_index());
         let is_leader = self.raft().role() == Role::Leader;
         self.leader_state.take_if(|leader_state| !is_leader || leader_state.term != term);
         if let Some(leader_state) = &mut self.leader_state {
@@ -284,14 +293,14 @@ impl Replica {
         } else if is_leader && self.applied_term == term {
             self.open_database(ctx);
         }
-        ctx.run_embedded(|inner| self.log.maybe_compact(SNAPSHOT_THRESHOLD_BYTES, inner));
-        ctx.run_embedded(|inner| self.log.node_mut().end_batch(inner));
+        ctx.run_embedded(|inner| self.raft_replica.maybe_compact(SNAPSHOT_THRESHOLD_BYTES, inner));
+        ctx.run_embedded(|inner| self.raft_replica.node_mut().end_batch(inner));
     }
 
     /// Requires an applied entry of the current term, so that the table contains every earlier
     /// commit.
     fn open_database(&mut self, ctx: Ctx<'_, '_>) {
-        let ReplicatedTable { rows, initialized, .. } = &**self.log.state();
+        let ReplicatedTable { rows, initialized, .. } = &**self.raft_replica.state();
         let disk = DatabaseDisk {
             rows: rows.clone(),
             initialized: *initialized,
@@ -301,7 +310,7 @@ impl Replica {
         let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
         inner.wall = ctx.wall;
         let database = Database::boot(&self.db_config, &disk, &mut inner);
-        let (term, applied_index) = (self.raft().term(), self.log.applied_index());
+        let (term, applied_index) = (self.raft().term(), self.raft_replica.applied_index());
         let (deferred, latest_steps) = (VecDeque::new(), BTreeMap::new());
         self.leader_state = Some(LeaderState {
             term,

@@ -69,7 +69,7 @@ impl Database {
                 },
             );
         }
-        self.observe_clock(ctx);
+        self.advance_hybrid_clock(ctx);
         let Some(connection) =
             self.clients.get_mut(&client_key).filter(|it| it.last_request.0 == *attempt)
         else {

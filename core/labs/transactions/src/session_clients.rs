@@ -28,7 +28,7 @@ pub struct SessionClients {
     /// Index of the presumed leader in `replicas`.
     target: usize,
     /// A leader hint has named `target` since the last retransmission.
-    target_responded: bool,
+    target_confirmed: bool,
     sessions: BTreeMap<Arc<str>, SessionClient>,
 }
 
@@ -36,7 +36,7 @@ type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl SessionClients {
     pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
-        Self { replicas, target: 0, target_responded: false, sessions: BTreeMap::new() }
+        Self { replicas, target: 0, target_confirmed: false, sessions: BTreeMap::new() }
     }
 
     #[must_use]
@@ -65,7 +65,7 @@ impl SessionClients {
     /// Resends unacknowledged steps, to the next replica unless a leader hint confirmed the target.
     pub(super) fn retransmit(&mut self, ctx: Ctx<'_, '_>) {
         if self.pending_steps() > 0 {
-            if !core::mem::take(&mut self.target_responded) {
+            if !core::mem::take(&mut self.target_confirmed) {
                 self.target = (self.target + 1) % self.replicas.len().max(1);
             }
             self.sessions.keys().for_each(|session| self.send(session, ctx));
@@ -77,14 +77,14 @@ impl SessionClients {
     /// replication, so that the client does not try another replica.
     pub(super) fn on_redirect(&mut self, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
         let index = leader.and_then(|it| self.replicas.iter().position(|replica| *replica == it));
-        self.target_responded = index.is_some();
+        self.target_confirmed = index.is_some();
         if index == Some(self.target) {
             return;
         }
         self.target = index.unwrap_or(self.target);
         ctx.set_timer(
             Timer::ResendSteps,
-            if self.target_responded { Duration::ZERO } else { ELECTION_BACKOFF },
+            if self.target_confirmed { Duration::ZERO } else { ELECTION_BACKOFF },
         );
     }
 

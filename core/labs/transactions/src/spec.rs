@@ -88,7 +88,7 @@ impl Spec {
     }
 
     /// Parses `deadlocks wound-wait`, `timestamps hybrid`, or an isolation level.
-    fn parse_policy(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+    fn parse_concurrency_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.accept("deadlocks") {
             self.deadlock_policy = match reader.word("`detect`, `wound-wait` or `wait-die`")? {
                 "detect" => DeadlockPolicy::Detect,
@@ -124,7 +124,7 @@ impl Spec {
         }
         let is_row = reader.peek_second().is_some_and(|token| token.raw == "=");
         if !is_row {
-            return self.parse_policy(reader);
+            return self.parse_concurrency_option(reader);
         }
         let name = parse_row_name(reader)?;
         reader.accept("=");

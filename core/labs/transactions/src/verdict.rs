@@ -188,10 +188,10 @@ pub fn check_history(history: &History) -> IsolationVerdict {
     let has_writes =
         |index: u32| history.versions.iter().any(|version| version.writer == Some(index));
     // These suffixes mark cycles that need a session-order or real-time edge.
-    let is_realtime =
+    let needs_order_edge =
         |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
     let (realtime_cycle, anomalies): (Vec<_>, Vec<_>) =
-        report.anomalies.into_iter().partition(is_realtime);
+        report.anomalies.into_iter().partition(needs_order_edge);
     let realtime_cycle = realtime_cycle.first().map(|it| describe_realtime_cycle(history, it));
     IsolationVerdict {
         findings: classify_anomalies(&has_writes, anomalies),

@@ -59,9 +59,9 @@ impl Plan<'_> {
         Some(peers)
     }
 
-    /// Load plus `extra`, over capacity, in 64.64 fixed point.
-    fn utilization(&self, host: usize, extra: u32) -> u128 {
-        let load = u128::from(self.loads[host] + u64::from(extra));
+    /// Load plus `added_load`, over capacity, in 64.64 fixed point.
+    fn utilization(&self, host: usize, added_load: u32) -> u128 {
+        let load = u128::from(self.loads[host] + u64::from(added_load));
         (load << 64) / u128::from(self.hosts[host].capacity.max(1))
     }
 

@@ -162,7 +162,7 @@ pub fn measure(
     let total = rows.len() as f64;
     let mut loads = vec![0_u32; nodes as usize];
     let (mut distinct_values, mut moved_rows, mut moved_bytes) = (0, 0, 0);
-    let mut top_rows: &[(u64, u32)] = &[];
+    let mut top_value_rows: &[(u64, u32)] = &[];
     // Returns the node of a group of rows with equal keys, and whether the group moves on resize.
     let locate = |group: &[(u64, u32)]| match key.by_range {
         true => {
@@ -184,18 +184,18 @@ pub fn measure(
             moved_rows += group.len();
             moved_bytes += group.iter().map(|&(_, index)| sample.row_bytes(index)).sum::<u64>();
         }
-        if group.len() > top_rows.len() {
-            top_rows = group;
+        if group.len() > top_value_rows.len() {
+            top_value_rows = group;
         }
     }
-    let &(_, top_row_index) = top_rows.first()?;
+    let &(_, top_row_index) = top_value_rows.first()?;
     let format_value = |index: u32| {
         let cells = sample.cells(columns).nth(index as usize).into_iter().flatten();
         cells.map(format_cell).collect::<Vec<_>>().join(" + ")
     };
     let mean = total / f64::from(nodes);
     let max_load = f64::from(loads.iter().copied().max().unwrap_or_default());
-    let (top_value_node, top_value_moves) = locate(top_rows);
+    let (top_value_node, top_value_moves) = locate(top_value_rows);
     let node_load = f64::from(loads[top_value_node as usize]);
     let single_node_share = requirements
         .queries
@@ -208,12 +208,12 @@ pub fn measure(
         key: key.clone(),
         distinct_values,
         is_unique: distinct_values == rows.len(),
-        top_value: (format_value(top_row_index), top_rows.len() as f64 / total),
+        top_value: (format_value(top_row_index), top_value_rows.len() as f64 / total),
         imbalance,
         hot_value_isolation: (!key.by_range)
             .then(|| hot_values::isolate_hot_values(&rows, nodes, imbalance, format_value))
             .flatten(),
-        top_value_headroom: growth_headroom(node_load, total, top_rows.len() as f64, nodes),
+        top_value_headroom: growth_headroom(node_load, total, top_value_rows.len() as f64, nodes),
         moved_share: moved_rows as f64 / total,
         moved_bytes,
         top_value_moves,
@@ -231,9 +231,9 @@ pub fn measure(
 /// The factor by which a value with `value_rows` rows can grow. The `extra` rows that its node can
 /// take satisfy `(node_load + extra) / (total + extra) = MAX_IMBALANCE / nodes`.
 fn growth_headroom(node_load: f64, total: f64, value_rows: f64, nodes: u32) -> Option<f64> {
-    let share = MAX_IMBALANCE / f64::from(nodes);
-    let extra = (share * total - node_load) / (1.0 - share);
-    (share < 1.0).then_some(1.0 + extra.max(0.0) / value_rows)
+    let max_node_share = MAX_IMBALANCE / f64::from(nodes);
+    let extra = (max_node_share * total - node_load) / (1.0 - max_node_share);
+    (max_node_share < 1.0).then_some(1.0 + extra.max(0.0) / value_rows)
 }
 
 fn format_cell(cell: &[u8]) -> String {

@@ -55,7 +55,8 @@ impl TableSample {
     /// numeric.
     #[must_use]
     pub fn new(first_chunk: &[u8]) -> Self {
-        let (reader, rng) = (RowReader::new(first_chunk), Rng::derive(/* seed */ 0, /* stream */ 0));
+        let (reader, rng) =
+            (RowReader::new(first_chunk), Rng::derive(/* seed */ 0, /* stream */ 0));
         Self { reader, column_names: Vec::new(), rows: Vec::new(), total_rows: 0, rng }
     }
 
@@ -103,8 +104,8 @@ impl TableSample {
         self.rows.len()
     }
 
-    pub(super) fn row_bytes(&self, row: u32) -> u64 {
-        self.rows.get(row as usize).map_or(0, |row| row.text.len() as u64)
+    pub(super) fn row_bytes(&self, sample_index: u32) -> u64 {
+        self.rows.get(sample_index as usize).map_or(0, |row| row.text.len() as u64)
     }
 
     /// The cells of `columns` in each sampled row.

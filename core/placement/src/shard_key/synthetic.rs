@@ -49,7 +49,7 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
              or a `CREATE TABLE` statement",
         ));
     };
-    let unique = match &primary_key[..] {
+    let unique_column = match &primary_key[..] {
         [column] => Some(column.clone()),
         // No column of a composite key is unique by itself.
         [_, ..] => None,
@@ -58,13 +58,14 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
     };
     let kinds: Vec<ColumnKind> = columns
         .iter()
-        .map(|column| match &unique {
+        .map(|column| match &unique_column {
             Some(name) if name.eq_ignore_ascii_case(&column.name) => ColumnKind::Unique,
             _ => infer_kind(column),
         })
         .collect();
     // Timestamps are Unix seconds, starting at 2026-01-01.
-    let (mut rng, mut csv, mut time) = (Rng::derive(/* seed */ 0, /* stream */ 2), Vec::new(), 1_767_225_600);
+    let (mut rng, mut csv, mut time) =
+        (Rng::derive(/* seed */ 0, /* stream */ 2), Vec::new(), 1_767_225_600);
     push_row(&mut csv, columns.iter().map(|column| column.name.as_str()));
     for row in 1..=ROWS {
         time += 1 + rng.below(120);

@@ -21,10 +21,10 @@ fn sample_csv(text: &str) -> TableSample {
 
 /// A table with the columns `order` (0), `tenant` (1) and `region` (2). One tenant owns `hot`
 /// percent of the rows and 997 others share the rest; `region` has three values.
-fn orders(rows: u64, hot: u64) -> TableSample {
+fn orders(rows: u64, hot_percent: u64) -> TableSample {
     let mut text = String::from("order,tenant,region\n");
     for row in 0..rows {
-        let tenant = if row % 100 < hot { 0 } else { 1 + row % 997 };
+        let tenant = if row % 100 < hot_percent { 0 } else { 1 + row % 997 };
         text.push_str(&format!("{row},t{tenant},r{}\n", row % 3));
     }
     sample_csv(&text)
@@ -181,14 +181,14 @@ fn prefers_most_queried_balanced_key() {
     assert!(advice.reasons[1].starts_with("The busiest node serves"), "{:?}", advice.reasons);
     assert_eq!(chosen("tenant 40%, order 60%", &sample).0, "order");
     // Isolating a tenant with a third of the rows beats a key that would scatter most queries.
-    let (key, hot) = chosen("tenant 90%, order 10%", &orders(50_000, 33));
+    let (key, hot_tenant_advice) = chosen("tenant 90%, order 10%", &orders(50_000, 33));
     assert_eq!(key, "tenant");
-    assert_eq!(hot.headline, "Shard by tenant, and give “t0” dedicated nodes.");
+    assert_eq!(hot_tenant_advice.headline, "Shard by tenant, and give “t0” dedicated nodes.");
     let split = "“t0” has 33 % of the rows, too many for one node: split it by order across 3 \
      dedicated nodes.";
-    assert_eq!(hot.steps[0], split);
-    let (_, even) = chosen("tenant 50%, order 50%", &sample);
-    assert!(even.caveats[0].contains("is as good"), "{:?}", even.caveats);
+    assert_eq!(hot_tenant_advice.steps[0], split);
+    let (_, equal_mix_advice) = chosen("tenant 50%, order 50%", &sample);
+    assert!(equal_mix_advice.caveats[0].contains("is as good"), "{:?}", equal_mix_advice.caveats);
     let (_, region) = chosen("region", &orders(50_000, 4));
     // Candidate 2 is the `region` column.
     assert!(

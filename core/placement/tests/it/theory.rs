@@ -17,9 +17,9 @@ fn hashed_key(key: u64) -> HashedKey<'static> {
     HashedKey { position: mix(key), key: &[] }
 }
 
-/// Node names are prefixed with `layout`, so that varying it gives the nodes different hashes.
-fn build_map(strategy: &Strategy, layout: u32, weights: &[u32]) -> PlacementMap {
-    let names: Vec<String> = (0..weights.len()).map(|n| format!("{layout}/n{n}")).collect();
+/// Node names are prefixed with `name_salt`, so that varying it gives the nodes different hashes.
+fn build_map(strategy: &Strategy, name_salt: u32, weights: &[u32]) -> PlacementMap {
+    let names: Vec<String> = (0..weights.len()).map(|n| format!("{name_salt}/n{n}")).collect();
     let specs: Vec<NodeSpec<'_>> = (0..)
         .zip(names.iter().zip(weights))
         .map(|(n, (name, weight))| NodeSpec { node: NodeId(n), name, weight: *weight })
@@ -114,10 +114,10 @@ fn strategies_match_theoretical_predictions() {
         }
     }
     for vnodes in [1_u32, 10, 50, 100, 150, 200, 500, 1_000] {
-        const LAYOUTS: u32 = 8;
+        const SAMPLED_RINGS: u32 = 8;
         let mut sum = 0.0;
-        for layout in 0..LAYOUTS {
-            let ring = build_map(&Strategy::ring(vnodes), layout, &[100; 100]);
+        for name_salt in 0..SAMPLED_RINGS {
+            let ring = build_map(&Strategy::ring(vnodes), name_salt, &[100; 100]);
             let shares: Vec<f64> =
                 ring.shares_ppm(&nodes(100)).into_iter().map(f64::from).collect();
             let (variation, _) = imbalance(&shares);
@@ -126,11 +126,12 @@ fn strategies_match_theoretical_predictions() {
         // With n nodes of v vnodes each, stddev/mean is √((n - 1) / (nv + 1)).
         let theory = (99.0 / (100.0 * f64::from(vnodes) + 1.0)).sqrt();
         let claim = format!("ring, 100 nodes, {vnodes} vnodes: stddev/mean");
-        table.check_row(&claim, theory, sum / f64::from(LAYOUTS), theory * 0.12);
+        table.check_row(&claim, theory, sum / f64::from(SAMPLED_RINGS), theory * 0.12);
     }
-    let (spread, _) = imbalance(&keys_per_node(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
+    let (variation, _) =
+        imbalance(&keys_per_node(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
     // The prediction is √((n - 1) / KEYS).
-    table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, spread, 0.005);
+    table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, variation, 0.005);
     // Each case is a node count, a lookup table size and the share of keys that Maglev is expected
     // to move beyond the optimal 1 / (n + 1).
     for (count, size, excess_movement) in
@@ -168,7 +169,8 @@ fn strategies_match_theoretical_predictions() {
     }
     // With k probes, the predicted max/mean is k / (k - 1).
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
-        let salted_map = |name_salt| build_map(&Strategy::MultiProbe { probes }, name_salt, &[100; 100]);
+        let salted_map =
+            |name_salt| build_map(&Strategy::MultiProbe { probes }, name_salt, &[100; 100]);
         let peak = |name_salt| {
             let (_, max_to_mean) = imbalance(&keys_per_node(&salted_map(name_salt), 100));
             max_to_mean

@@ -45,7 +45,7 @@ impl<A: App> Machine for Host<A> {
             Input::Message { from, message } => self.on_envelope(from, &message, ctx),
             Input::Timer(Timer::Tick) => self.on_tick(ctx),
             Input::Timer(Timer::Flush) => self.outbox.flush_due = true,
-            Input::Timer(Timer::Stored(write_seq)) => self.on_stored(write_seq, ctx),
+            Input::Timer(Timer::Stored(batch_seq)) => self.on_stored(batch_seq, ctx),
             Input::Request { id, request } => self.on_request(id, request, ctx),
             // The disk state is unknown until recovery runs.
             Input::WriteFailed(_) => return ctx.halt(),

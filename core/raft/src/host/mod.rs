@@ -275,14 +275,15 @@ impl<A: App> Host<A> {
         };
         // A completed read yields the log index at which it may be served, or why it was refused.
         while let Some((read_id, read_result)) = replica.node_mut().take_completed_read() {
-            let reply = Reply::Group(read_result.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
+            let reply =
+                Reply::Group(read_result.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
             self.outbox.reply(RequestId(read_id as u32), reply);
         }
         Some(result)
     }
+
     /// `may_have_existed` means that an earlier replica may have been lost with a wiped disk, which
     /// leaves no tombstone.
-
     #[cold]
     fn create(
         &mut self,

@@ -129,11 +129,11 @@ impl<A: App> Host<A> {
         request: (Term, ReplicaId, EntryId),
         ctx: &mut HostContext<'_, A>,
     ) {
-        let (term, to, last) = request;
+        let (term, target_replica, last) = request;
         let Some(hosted) = self.replicas.get(&group) else { return };
         let node = hosted.node();
         let from_current_leader =
-            node.leader == Some(from) && (node.term, node.replica) == (term, to);
+            node.leader == Some(from) && (node.term, node.replica) == (term, target_replica);
         if hosted.quiesced
             || !from_current_leader
             || !node.follower_can_quiesce(last)
@@ -142,7 +142,9 @@ impl<A: App> Host<A> {
             return;
         }
         // A leader quiesces only once its whole log is committed, so `last` is committed.
-        self.step_group(group, ctx, |node, node_ctx| node.commit_to(last.index, /* quorum_members */ None, node_ctx));
+        self.step_group(group, ctx, |node, node_ctx| {
+            node.commit_to(last.index, /* quorum_members */ None, node_ctx)
+        });
         self.quiesce(group, ctx);
     }
 

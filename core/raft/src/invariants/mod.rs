@@ -212,7 +212,12 @@ impl RaftChecker {
                 "{node} commits {entry_id}, which is durable on only {copies} of {} voters",
                 members.voters.len()
             );
-            self.report(RaftInvariant::Durability, EventOrigin { at, seq, node }, /* conflicting_seq */ None, message);
+            self.report(
+                RaftInvariant::Durability,
+                EventOrigin { at, seq, node },
+                /* conflicting_seq */ None,
+                message,
+            );
         }
     }
 

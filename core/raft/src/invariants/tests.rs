@@ -127,7 +127,11 @@ fn rejects_double_vote_across_restart() {
     history.votes_as(/* replica */ 7, 0, 2, 1).assert_violations(&[]);
     let disk_lost = RaftEvent::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
     // Votes count per replica id: 7 may repeat its vote, and the new id 8 may vote differently.
-    history.observe(0, &disk_lost).votes_as(/* replica */ 7, 0, 2, 1).votes_as(/* replica */ 8, 0, 1, 1).assert_violations(&[]);
+    history
+        .observe(0, &disk_lost)
+        .votes_as(/* replica */ 7, 0, 2, 1)
+        .votes_as(/* replica */ 8, 0, 1, 1)
+        .assert_violations(&[]);
     // The checker still remembers that replica id 0 voted for node 1 in this term.
     history.votes(0, 2, 1).assert_violations(&[(RaftInvariant::OneVote, Some(3))]);
 }

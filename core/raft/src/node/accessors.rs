@@ -99,8 +99,8 @@ impl<P: Payload> Node<P> {
     pub fn votes(&self) -> &[(NodeId, bool)] {
         &self.votes
     }
-    /// The leader's replication state for each peer.
 
+    /// The leader's replication state for each peer.
     #[must_use]
     pub fn progress(&self) -> &[(NodeId, Progress<P>)] {
         &self.leader_state.progress

@@ -100,7 +100,11 @@ fn leader_detects_lying_disk() {
     net.propose(0, 9).expect("the leader should accept the request");
     let before = net.delivered_count;
     net.deliver_all();
-    assert!(net.delivered_count - before < 30, "rejections must not cause an endless exchange: {} messages", net.delivered_count - before);
+    assert!(
+        net.delivered_count - before < 30,
+        "rejections must not cause an endless exchange: {} messages",
+        net.delivered_count - before
+    );
     let data_lost = |event: &(u32, RaftEvent<TestPayload>)| {
         matches!(event, (0, RaftEvent::FollowerLostData { node: NodeId(2), .. }))
     };
@@ -242,7 +246,7 @@ fn any_subset_of_inflight_writes_may_survive() {
             net.propose(0, number).expect("the leader should accept the request");
             net.deliver_all();
         }
-        let acked = net.nodes[1].durable.clone();
+        let durable_before_crash = net.nodes[1].durable.clone();
         let writes: alloc::vec::Vec<Write<TestPayload>> = net.take_writes(1);
         multi_write_runs += u32::from(writes.len() > 1);
         net.crash(1);
@@ -261,7 +265,7 @@ fn any_subset_of_inflight_writes_may_survive() {
         net.nodes[1].unstall_disk();
         net.start(1);
         assert!(!net.node(1).needs_readmission(), "no acknowledged data should be lost");
-        assert!(net.node(1).term() >= acked.hard_state.term);
+        assert!(net.node(1).term() >= durable_before_crash.hard_state.term);
         assert_eq!(net.nodes[1].durable.log, *net.node(1).log(), "{run}");
         run_heartbeats(&mut net, 4);
         assert_eq!(net.log_terms(1), net.log_terms(0), "{run}");
@@ -339,7 +343,8 @@ fn messages_to_old_replica_are_ignored() {
     let old_replica = ReplicaId::FIRST;
     let (term, last) = (net.node(0).term(), net.last_entry(0));
     let snapshot = net.node(0).snapshot.clone().expect("the leader should have a snapshot");
-    let (entries, last_included) = (net.node(0).log().slice(Index(6), /* max_bytes */ 100), snapshot.last_included);
+    let (entries, last_included) =
+        (net.node(0).log().slice(Index(6), /* max_bytes */ 100), snapshot.last_included);
     wipe(&mut net, 2);
     let delayed_messages = [
         Body::Heartbeat { commit: last, round: 0, timestamp: net.now },

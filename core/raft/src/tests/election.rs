@@ -339,8 +339,10 @@ fn non_voters_do_not_campaign() {
 fn unapplied_membership_blocks_campaign() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 2]), /* learners */ &ids(&[3]), ctx))
-        .expect("the leader should accept the request");
+    net.step(0, |node, ctx| {
+        node.reconfigure(&ids(&[0, 1, 2]), /* learners */ &ids(&[3]), ctx)
+    })
+    .expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     // Simulate a committed but unapplied change.

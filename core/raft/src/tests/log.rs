@@ -399,7 +399,7 @@ fn overwritten_write_is_not_acked_in_new_term() {
 }
 
 #[test]
-fn ack_waits_for_writes_without_issuing_any() {
+fn redundant_append_writes_nothing_but_its_ack_waits_for_pending_writes() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.stall_writes(1);

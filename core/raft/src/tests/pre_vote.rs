@@ -41,7 +41,8 @@ fn pre_vote_and_check_quorum_prevent_different_disruptions() {
     }
     // Without it, the higher term deposes the leader.
     for check_quorum in [false, true] {
-        let (mut net, isolated_term) = rejoin_after_partition(/* pre_vote */ false, check_quorum);
+        let (mut net, isolated_term) =
+            rejoin_after_partition(/* pre_vote */ false, check_quorum);
         assert_eq!((isolated_term, net.term(0), net.role(0)), (4, 4, Role::Follower));
         net.elect(1);
         assert_eq!(net.leaders(), [1]);

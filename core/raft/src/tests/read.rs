@@ -196,7 +196,11 @@ fn forwarded_reads_are_bounded() {
         net.read(1, read_id, NO_LEASE);
     }
     assert!(net.node(1).reads.pending_count() <= MAX_FORWARDED_READS);
-    assert_eq!(net.nodes[1].reads.len(), 3_000 - MAX_FORWARDED_READS, "the oldest reads should fail");
+    assert_eq!(
+        net.nodes[1].reads.len(),
+        3_000 - MAX_FORWARDED_READS,
+        "the oldest reads should fail"
+    );
 }
 
 #[test]

@@ -19,7 +19,11 @@ fn cluster(seed: u64, nodes: u32) -> (Cluster, Vec<Event<Node<TestPayload>>>) {
     assert_eq!(config.validate(), Ok(()));
     let mut events = Vec::new();
     for node in 0..nodes {
-        world.add_node(/* RNG stream */ u64::from(node), config.clone(), DiskProfile::default());
+        world.add_node(
+            /* RNG stream */ u64::from(node),
+            config.clone(),
+            DiskProfile::default(),
+        );
     }
     for node in 0..nodes {
         world.start(NodeId(node), &mut events);

@@ -184,7 +184,7 @@ impl<R: Router> Client<R> {
         if self.router.should_fail_fast(&queued.ops, ctx.now) {
             self.fail_fast(&queued, ctx);
         } else if self.in_flight.len() < R::MAX_IN_FLIGHT {
-            self.begin(queued, ctx);
+            self.start_op(queued, ctx);
         } else if self.queue.len() < R::MAX_QUEUED {
             self.queue.push_back(queued);
         } else {
@@ -217,7 +217,7 @@ impl<R: Router> Client<R> {
         }
     }
 
-    fn begin(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
+    fn start_op(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         let QueuedOp { ops, mode, request_id, queued_at, follow_up } = queued;
         let queue_time = ctx.now.since(queued_at);
         let op_id = self.last_op_id.wrapping_add(1);
@@ -362,7 +362,7 @@ impl<R: Router> Client<R> {
         }
         if let Some(write) = follow_up {
             let (ops, queued_at) = ([*write].into(), ctx.now);
-            return self.begin(
+            return self.start_op(
                 QueuedOp { ops, mode: None, request_id: None, queued_at, follow_up: None },
                 ctx,
             );
@@ -374,7 +374,7 @@ impl<R: Router> Client<R> {
             if self.router.should_fail_fast(&queued.ops, ctx.now) {
                 self.fail_fast(&queued, ctx);
             } else if !gave_up || ctx.now.since(queued.queued_at) < self.config.deadline {
-                return self.begin(queued, ctx);
+                return self.start_op(queued, ctx);
             } else {
                 self.reject(&queued, ctx);
             }

@@ -247,7 +247,9 @@ impl ClientMetrics {
                 write_history.stale_since(key, latest_ack.version, latest_ack, at)
             }
             // No delete explains the absence, so the read missed a write.
-            None => Some(write_history.superseded_at(key, /* found */ None, latest_ack.version)),
+            None => {
+                Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
+            }
         }
     }
 

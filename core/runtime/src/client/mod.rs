@@ -209,8 +209,8 @@ impl OpKind {
     pub fn is_read(self) -> bool {
         matches!(self, Self::Get | Self::Scan(_))
     }
-    /// The maximum number of keys that the operation touches.
 
+    /// The maximum number of keys that the operation touches.
     #[must_use]
     pub fn key_count(self) -> u64 {
         if let Self::Scan(count) = self { count.into() } else { 1 }

@@ -44,13 +44,13 @@ tagged!(Message {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
-    Next,
+    NextOp,
     Timeout(u32),
     Resend,
 }
 
 tagged!(Timer {
-    0 Next,
+    0 NextOp,
     1 Timeout(payload),
     2 Resend,
 });
@@ -58,7 +58,7 @@ tagged!(Timer {
 impl From<ClientTimer> for Timer {
     fn from(timer: ClientTimer) -> Self {
         match timer {
-            ClientTimer::NextOp => Self::Next,
+            ClientTimer::NextOp => Self::NextOp,
             ClientTimer::Timeout(op) => Self::Timeout(op),
         }
     }
@@ -126,7 +126,7 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
     }
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
-            Timer::Next => Some(ClientTimer::NextOp),
+            Timer::NextOp => Some(ClientTimer::NextOp),
             Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
             Timer::Resend => None,
         }

@@ -336,7 +336,9 @@ mod tests {
         let mut rng = Rng::derive(2, 2);
         let mut counts = alloc::vec![0; 100];
         for _ in 0..100_000 {
-            counts[keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT) as usize] += 1;
+            counts
+                [keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT) as usize] +=
+                1;
         }
         counts
     }
@@ -352,8 +354,9 @@ mod tests {
         // Of 400,000 keys under 1/k^0.5 half of all operations go to the last 300,000.
         let (keys, mut rng) =
             (KeyGenerator::new("k{n}", 400_000, KeyDistribution::Zipf(500)), Rng::derive(2, 2));
-        let samples: Vec<u64> =
-            (0..100_000).map(|_| keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT)).collect();
+        let samples: Vec<u64> = (0..100_000)
+            .map(|_| keys.sample(OpKind::Put, &mut rng, /* write_count */ 0, SOLE_CLIENT))
+            .collect();
         let count_from = |rank: u64| samples.iter().filter(|number| **number >= rank).count();
         assert!((49_000..51_000).contains(&count_from(100_000)), "{}", count_from(100_000));
         assert!((12_600..14_200).contains(&count_from(300_000)), "{}", count_from(300_000));

@@ -201,7 +201,6 @@ pub trait InspectionHooks: Setup {
     }
 
     /// The term in which this node leads the named Raft group; `None` if it does not lead it.
-
     fn group_leader_term(_process: &Self::Process, _group: &str) -> Option<u32> {
         None
     }

@@ -277,7 +277,11 @@ impl ClusterMetrics {
             ScriptEvent::Loaded(batch) => {
                 for item in &batch.items {
                     self.common.ledger.record_replica(node, item, at);
-                    self.common.ledger.record_acked_write(item, /* started_at */ Time::ZERO, at);
+                    self.common.ledger.record_acked_write(
+                        item,
+                        /* started_at */ Time::ZERO,
+                        at,
+                    );
                 }
             }
             ScriptEvent::Explained { touched, total, .. } => {

@@ -42,7 +42,7 @@ pub enum MessageRole {
     /// Inherits the share of its cause, without propagating.
     Inherit,
     /// Inherits the share of its cause and propagates it.
-    Propagate,
+    InheritAndPropagate,
     /// Counts fully and propagates, unless the round is periodic.
     HeartbeatRound,
 }
@@ -165,8 +165,12 @@ impl ReadCost {
                     let share = take_share(&mut self.arrivals, event.cause);
                     self.begin_step(event, share, /* is_periodic */ false);
                 }
-                TimerRole::HeartbeatRound => self.begin_step(event, /* share */ 0, /* is_periodic */ true),
-                TimerRole::Other => self.begin_step(event, /* share */ 0, /* is_periodic */ false),
+                TimerRole::HeartbeatRound => {
+                    self.begin_step(event, /* share */ 0, /* is_periodic */ true)
+                }
+                TimerRole::Other => {
+                    self.begin_step(event, /* share */ 0, /* is_periodic */ false)
+                }
             },
             SimEventKind::Traced(traced) if traced.starts_periodic_round() => {
                 self.step = CurrentStep { seq: event.cause, share: 0, is_periodic: true };
@@ -201,7 +205,7 @@ impl ReadCost {
             MessageRole::Weighted(share) => (share, true),
             MessageRole::Read => (FULL_SHARE, false),
             MessageRole::Inherit => (inherited, false),
-            MessageRole::Propagate => (inherited, true),
+            MessageRole::InheritAndPropagate => (inherited, true),
             MessageRole::HeartbeatRound => (if is_periodic { 0 } else { FULL_SHARE }, true),
         }
     }

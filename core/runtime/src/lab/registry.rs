@@ -39,10 +39,10 @@ pub struct Registration {
     /// Parses the mode of a client operation, such as `lease` in `get x by lease`.
     parse_mode: fn(&mut Reader<'_, '_>) -> ParseResult<OperationMode>,
     /// The lab's sections of the scenario language reference.
-    chapters: fn() -> Vec<ReferenceSection>,
+    reference_sections: fn() -> Vec<ReferenceSection>,
     bugs: fn() -> Vec<KeywordDoc>,
-    invariant: fn(&str) -> Option<InvariantRef>,
-    metric: fn(&str, &[&LabMetrics], Time) -> Option<Number>,
+    find_invariant: fn(&str) -> Option<InvariantRef>,
+    aggregate_metric: fn(&str, &[&LabMetrics], Time) -> Option<Number>,
 }
 
 impl Registration {
@@ -61,12 +61,14 @@ impl Registration {
                     .map(|(nodes, lab_command)| (nodes, LabCommand::new::<L>(lab_command)))
             },
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
-            chapters: L::Spec::reference_sections,
+            reference_sections: L::Spec::reference_sections,
             bugs: || {
                 L::BUGS.iter().map(|(_, keyword, description)| (*keyword, *description)).collect()
             },
-            invariant: |keyword| L::Invariant::from_keyword(keyword).map(InvariantRef::new::<L>),
-            metric: |keyword, clusters, now| {
+            find_invariant: |keyword| {
+                L::Invariant::from_keyword(keyword).map(InvariantRef::new::<L>)
+            },
+            aggregate_metric: |keyword, clusters, now| {
                 let lab_metrics = clusters.iter().filter_map(|metrics| metrics.get::<L>());
                 // `aggregate` requires at least one cluster of this lab.
                 lab_metrics.clone().next()?;
@@ -134,7 +136,7 @@ impl Registry {
     pub fn invariant(self, keyword: &str) -> Option<InvariantRef> {
         let client_invariant =
             client::invariants::ClientInvariant::from_keyword(keyword).map(InvariantRef::client);
-        client_invariant.or_else(|| self.iter().find_map(|lab| (lab.invariant)(keyword)))
+        client_invariant.or_else(|| self.iter().find_map(|lab| (lab.find_invariant)(keyword)))
     }
 
     /// The lab whose cluster statement starts with `keyword`.
@@ -159,12 +161,12 @@ impl Registry {
         now: Time,
     ) -> Option<Number> {
         let clusters: SmallVec<[_; 4]> = clusters.collect();
-        self.iter().find_map(|lab| (lab.metric)(keyword, &clusters, now))
+        self.iter().find_map(|lab| (lab.aggregate_metric)(keyword, &clusters, now))
     }
 
     /// The labs' sections of the language reference.
-    pub(crate) fn chapters(self) -> impl Iterator<Item = ReferenceSection> {
-        self.iter().flat_map(|lab| (lab.chapters)())
+    pub(crate) fn reference_sections(self) -> impl Iterator<Item = ReferenceSection> {
+        self.iter().flat_map(|lab| (lab.reference_sections)())
     }
 
     /// Parses a lab-specific command, if one is next: its keyword, target nodes and the command.

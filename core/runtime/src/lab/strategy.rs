@@ -211,8 +211,8 @@ fn starts_with_digit(reader: &Reader<'_, '_>) -> bool {
 }
 
 /// Parses a partitioning level, such as `region by eu us`, `month from 2026-01` or `user hash 4`.
-/// `part` is the index of the key component that the level partitions on.
-fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionLevel> {
+/// `key_part_index` is the index of the key component that the level partitions on.
+fn parse_level(reader: &mut Reader<'_, '_>, key_part_index: u32) -> ParseResult<PartitionLevel> {
     let column = Rc::<str>::from(reader.word("a column name")?);
     let method = reader.word("`by`, `from` or `hash`")?;
     let values = |reader: &mut Reader<'_, '_>| -> ParseResult<Rc<[Rc<str>]>> {
@@ -244,7 +244,7 @@ fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionL
     };
     // The reserved column name `key` partitions on the whole key instead of one component.
     let is_whole_key = &*column == "key";
-    Ok(PartitionLevel { column, key_part_index: (!is_whole_key).then_some(part), method })
+    Ok(PartitionLevel { column, key_part_index: (!is_whole_key).then_some(key_part_index), method })
 }
 
 /// Effectively unbounded: each option checks its own range.

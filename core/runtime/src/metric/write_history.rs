@@ -14,7 +14,7 @@ use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 struct AckedWrite {
     version: Version,
     /// The earliest acknowledgement of this or a newer version.
-    first_acked_at: Time,
+    older_versions_stale_since: Time,
     started_at: Time,
     acked_at: Time,
     is_tombstone: bool,
@@ -65,7 +65,7 @@ impl WriteHistory {
             // Record it as written at time zero.
             let write = |newest: LatestAck| AckedWrite {
                 version: newest.version,
-                first_acked_at: Time::ZERO,
+                older_versions_stale_since: Time::ZERO,
                 started_at: Time::ZERO,
                 acked_at: Time::ZERO,
                 is_tombstone: newest.is_tombstone,
@@ -80,11 +80,11 @@ impl WriteHistory {
             return;
         }
         // If a newer version was acknowledged first, older ones have been stale since then.
-        let first_acked_at = next.map_or(now, |write| write.first_acked_at);
+        let older_versions_stale_since = next.map_or(now, |write| write.older_versions_stale_since);
         let is_tombstone = item.value == Value::Tombstone;
         let write = AckedWrite {
             version: item.version,
-            first_acked_at,
+            older_versions_stale_since,
             started_at,
             acked_at: now,
             is_tombstone,
@@ -162,7 +162,7 @@ impl WriteHistory {
         let latest_tombstone = || tombstones.next().map(|write| write.version);
         let found = found.or_else(latest_tombstone).unwrap_or_default();
         let index = history.writes.partition_point(|write| write.version <= found);
-        history.writes.get(index).map_or(Time::ZERO, |write| write.first_acked_at)
+        history.writes.get(index).map_or(Time::ZERO, |write| write.older_versions_stale_since)
     }
 }
 

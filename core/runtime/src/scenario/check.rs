@@ -262,7 +262,11 @@ pub(super) fn report_misconfigurations(
         if let Some(line) = lines.iter().find(declares_cluster) {
             let mut reader = Reader::new(line, diagnostics);
             let span = reader.statement_span();
-            reader.error_at(span, format!("unsafe configuration: {reason}"), /* suggestion */ None);
+            reader.error_at(
+                span,
+                format!("unsafe configuration: {reason}"),
+                /* suggestion */ None,
+            );
         }
     }
 }
@@ -275,7 +279,7 @@ pub(super) fn check_names_and_timing(
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let known = known_names(scenario);
-    let is_analysis = !scenario.clusters.is_empty()
+    let has_only_analyses = !scenario.clusters.is_empty()
         && scenario.clusters.iter().all(|cluster| !cluster.lab_spec.lab().has_machines);
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
@@ -298,7 +302,7 @@ pub(super) fn check_names_and_timing(
             let message = "the run ends before this step can complete; set a later `end`";
             report(diagnostics, statement_warning(statement, String::from(message)));
         }
-        if is_analysis && needs_machines(&statement.command) {
+        if has_only_analyses && needs_machines(&statement.command) {
             let message = "a placement analysis has no machines; only `join`, `leave`, `weight`, \
              `split`, `merge` and `move` have an effect";
             report(diagnostics, statement_warning(statement, String::from(message)));
@@ -646,7 +650,7 @@ pub(super) fn report_invalid_node_sets(
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let nodes = node_names(scenario);
-    let mut declared: Vec<(&str, &str)> = Vec::new();
+    let mut declared_names_and_keywords: Vec<(&str, &str)> = Vec::new();
     for line in lines {
         let [first, name, colon, members @ ..] = &line.tokens[..] else { continue };
         if !matches!(first.raw, "group" | "rack" | "region") || colon.raw != ":" {
@@ -672,11 +676,14 @@ pub(super) fn report_invalid_node_sets(
             *known == name.raw && (*kind != keyword || keyword == "group")
         };
         let is_cluster_name = scenario.cluster_names().any(|cluster| cluster == name.raw);
-        if is_cluster_name || nodes.contains(name.raw) || declared.iter().any(is_duplicate) {
+        if is_cluster_name
+            || nodes.contains(name.raw)
+            || declared_names_and_keywords.iter().any(is_duplicate)
+        {
             let message = format!("name `{}` is already defined", name.raw);
             report_error((name.start, name.end()), message);
         }
-        declared.push((name.raw, keyword));
+        declared_names_and_keywords.push((name.raw, keyword));
         // Skip the check if `nodes` is incomplete: no cluster parsed, or it reached `MAX_NAMES`.
         for member in members.iter().filter(|_| !nodes.is_empty() && nodes.len() < MAX_NAMES) {
             if member.raw != "," && !nodes.contains(member.raw) {

@@ -29,17 +29,17 @@ pub(super) fn parse_cluster(
         return reader.fail(format!("too many {plural} (at most {limit})"));
     }
     if scenario.cluster_names().any(|other| other == name) {
-        let line = lab
+        let example_declaration = lab
             .info
             .examples
             .iter()
             .find(|(other, _)| *other == keyword)
             .map_or("", |(_, line)| line);
-        let example = line.trim_start_matches(keyword).trim_start();
+        let example_options = example_declaration.trim_start_matches(keyword).trim_start();
         return reader.fail(match name.is_empty() {
             true => format!(
                 "multiple {plural} need names, such as `{keyword} a: {}`",
-                example.trim_start_matches("a: ")
+                example_options.trim_start_matches("a: ")
             ),
             false => format!("name `{name}` is already defined"),
         });

@@ -15,7 +15,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::parse_quantity;
 use shardlab_base::text::reader::parse_range;
-use shardlab_base::text::token::{RAW_KEYWORDS, TokenKind, tokenize};
+use shardlab_base::text::token::{TokenKind, VERBATIM_KEYWORDS, tokenize};
 
 const MAX_COMPLETIONS: usize = 40;
 
@@ -57,7 +57,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
             };
             highlights.push((token.start, token.end(), css_class));
             // A raw keyword, such as `title`, takes the rest of its line as free text.
-            if index == 0 && RAW_KEYWORDS.contains(&token.raw) {
+            if index == 0 && VERBATIM_KEYWORDS.contains(&token.raw) {
                 let end = text[token.end() as usize..]
                     .find('\n')
                     .map_or(text.len(), |length| token.end() as usize + length);
@@ -77,7 +77,7 @@ fn comment_spans(text: &str) -> Vec<(u32, u32)> {
     let mut spans = Vec::new();
     let mut start = 0;
     for line in text.split('\n') {
-        let is_free_text = RAW_KEYWORDS.iter().any(|word| line.starts_with(word));
+        let is_free_text = VERBATIM_KEYWORDS.iter().any(|word| line.starts_with(word));
         let mut in_string = false;
         let mut previous_char = ' ';
         for (index, ch) in line.char_indices() {

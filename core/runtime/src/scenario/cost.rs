@@ -49,12 +49,12 @@ pub(super) fn enforce_placement_limit(
     }
     let mut dropped = Vec::new();
     for (index, statement) in scenario.statements.iter().enumerate() {
-        let (requested, unit_cost) =
-            (repeats(scenario, statement), command_cost(scenario, &statement.command));
-        let executions = requested.min(MAX_REPEATS);
-        if requested > MAX_REPEATS {
+        let (requested_executions, unit_cost) =
+            (estimated_executions(scenario, statement), command_cost(scenario, &statement.command));
+        let executions = requested_executions.min(MAX_REPEATS);
+        if requested_executions > MAX_REPEATS {
             let message = format!(
-                "statement repeats {requested} times; only the first {MAX_REPEATS} will \
+                "statement repeats {requested_executions} times; only the first {MAX_REPEATS} will \
                  execute"
             );
             report(diagnostics, statement, message, /* is_warning */ true);
@@ -123,7 +123,11 @@ fn startup_cost(scenario: &Scenario) -> u64 {
     let clusters = scenario.clusters.iter();
     let cluster_costs = clusters.filter_map(|cluster| {
         let preload = key_replica_count(scenario, cluster).saturating_mul(PRELOAD_COST);
-        Some(placement_cost(cluster)?.initial(key_count(scenario, cluster)).saturating_add(preload))
+        Some(
+            placement_cost(cluster)?
+                .initial_placement_work(key_count(scenario, cluster))
+                .saturating_add(preload),
+        )
     });
     cluster_costs.fold(0, u64::saturating_add)
 }
@@ -163,7 +167,7 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
 }
 
 /// Static estimate of how often a statement executes.
-fn repeats(scenario: &Scenario, statement: &Statement) -> u64 {
+fn estimated_executions(scenario: &Scenario, statement: &Statement) -> u64 {
     let When::Every { interval, from, until } = &statement.when else { return 1 };
     let end = scenario.end.unwrap_or(Time::NEVER);
     // If the statement has no `until` and the scenario no `end`, the run's length is not known yet.

@@ -17,7 +17,7 @@ use shardlab_base::{Duration, Time};
 /// Limit on the number of keys across all `load` statements.
 pub const MAX_KEYS: u64 = 1_000_000;
 /// The largest key count in a `load`. Above `MAX_KEYS`, only a sample of the keys is loaded.
-const MAX_SAMPLED_KEYS: u64 = 100_000_000_000;
+const MAX_DECLARED_KEYS: u64 = 100_000_000_000;
 pub const MAX_VALUE_BYTES: u64 = 100_000_000;
 const MAX_RUN_DURATION: Duration = Duration::seconds(24 * 3_600);
 
@@ -155,7 +155,7 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
             let remaining = MAX_KEYS.saturating_sub(loaded_keys).max(1);
             // Only the first load may be sampled: sampling distorts the proportions between loads.
             let min_count = 1;
-            let max_count = if loaded_keys == 0 { MAX_SAMPLED_KEYS } else { remaining };
+            let max_count = if loaded_keys == 0 { MAX_DECLARED_KEYS } else { remaining };
             let count = reader.count("a number of keys", min_count, max_count)?;
             // `full_key_count` keeps the declared count if only a sample is loaded.
             (spec.count, spec.full_key_count) =

@@ -87,7 +87,8 @@ fn inflate(compressed: &[u8]) -> (Vec<u8>, bool) {
         | inflate_flags::TINFL_FLAG_USING_NON_WRAPPING_OUTPUT_BUF
         | inflate_flags::TINFL_FLAG_COMPUTE_ADLER32;
     let mut out = alloc::vec![0; MAX_SOURCE_BYTES + 1];
-    let (status, read, written) = decompress(&mut decompressor, compressed, &mut out, /* out_pos */ 0, flags);
+    let (status, read, written) =
+        decompress(&mut decompressor, compressed, &mut out, /* out_pos */ 0, flags);
     out.truncate(written);
     (out, status == miniz_oxide::inflate::TINFLStatus::Done && read == compressed.len())
 }

@@ -360,7 +360,7 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
             }
             "full" => change.size = Some(Some(0)),
             "fails" => {
-                change.failure_rate = Some(parse_fraction(reader, "a percentage of writes")?);
+                change.failure_rate = Some(parse_fraction_ppm(reader, "a percentage of writes")?);
             }
             other => return reader.fail_not_one_of(other, &options),
         }
@@ -416,7 +416,7 @@ fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, No
             }
             "entry" => change.per_entry = Some(parse_cost(reader, "a processing time per entry")?),
             "nic" => change.nic_rate = Some(parse_bandwidth(reader, "a NIC bandwidth")?),
-            "slow" => change.slowdown_percent = Some(parse_factor(reader)?),
+            "slow" => change.slowdown_percent = Some(parse_slowdown_percent(reader)?),
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
@@ -437,7 +437,7 @@ fn parse_delay(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<Delay
     }
 }
 
-fn parse_fraction(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u32> {
+fn parse_fraction_ppm(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u32> {
     if reader.accept("none") { Ok(0) } else { reader.fraction(expected) }
 }
 
@@ -453,14 +453,17 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
         match parse_unique_option(reader, &options, &mut seen)? {
             "latency" => change.latency = Some(parse_delay(reader, "a latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
-            "loss" => change.loss_ppm = Some(parse_fraction(reader, "a percentage of messages")?),
+            "loss" => {
+                change.loss_ppm = Some(parse_fraction_ppm(reader, "a percentage of messages")?)
+            }
             "duplicate" => {
-                change.duplicate_ppm = Some(parse_fraction(reader, "a percentage of messages")?);
+                change.duplicate_ppm =
+                    Some(parse_fraction_ppm(reader, "a percentage of messages")?);
             }
             "reorder" => {
-                change.reorder_ppm = Some(parse_fraction(reader, "a percentage of messages")?);
+                change.reorder_ppm = Some(parse_fraction_ppm(reader, "a percentage of messages")?);
             }
-            "slow" => change.slowdown_percent = Some(parse_factor(reader)?),
+            "slow" => change.slowdown_percent = Some(parse_slowdown_percent(reader)?),
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
@@ -470,7 +473,7 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
 }
 
 /// Parses a slowdown as a percentage of the normal time: `5x` is 500 and `none` is 100.
-fn parse_factor(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
+fn parse_slowdown_percent(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     if reader.accept("none") {
         return Ok(100);
     }
@@ -522,19 +525,20 @@ fn parse_link(
     }
     let expected = "a percentage of messages";
     let change = match keyword {
-        "slow" => {
-            LinkChange { slowdown_percent: Some(parse_factor(reader)?), ..LinkChange::default() }
-        }
+        "slow" => LinkChange {
+            slowdown_percent: Some(parse_slowdown_percent(reader)?),
+            ..LinkChange::default()
+        },
         "lose" => LinkChange {
-            loss_ppm: Some(parse_fraction(reader, expected)?),
+            loss_ppm: Some(parse_fraction_ppm(reader, expected)?),
             ..LinkChange::default()
         },
         "duplicate" => LinkChange {
-            duplicate_ppm: Some(parse_fraction(reader, expected)?),
+            duplicate_ppm: Some(parse_fraction_ppm(reader, expected)?),
             ..LinkChange::default()
         },
         "reorder" => LinkChange {
-            reorder_ppm: Some(parse_fraction(reader, expected)?),
+            reorder_ppm: Some(parse_fraction_ppm(reader, expected)?),
             ..LinkChange::default()
         },
         _ => {

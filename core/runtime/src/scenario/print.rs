@@ -21,7 +21,7 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     let mut text = String::new();
     if let Some(first) = line.tokens.first() {
         // `title` and `summary` take the rest of the line verbatim.
-        let is_free_text = shardlab_base::text::token::RAW_KEYWORDS.contains(&first.raw);
+        let is_free_text = shardlab_base::text::token::VERBATIM_KEYWORDS.contains(&first.raw);
         let starts_with_name = line.tokens.get(1).is_some_and(|token| token.raw == ":");
         // The left column holds the timing clause, or else the keyword. A line that starts with a
         // name, such as `c1: get x`, is not split into columns.

@@ -181,7 +181,8 @@ const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
 pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     let cluster_examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
     let sections =
-        [CHAPTERS_BEFORE_CLUSTERS, &[("Clusters", &cluster_examples)], CHAPTERS_AFTER_CLUSTERS].concat();
+        [CHAPTERS_BEFORE_CLUSTERS, &[("Clusters", &cluster_examples)], CHAPTERS_AFTER_CLUSTERS]
+            .concat();
     let mut chapters: Vec<ReferenceSection> =
         sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
     let mut add_chapter =
@@ -204,7 +205,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
         format!("at 1s    {}", description.split_once(": ").map_or(keyword, |(_, line)| line))
     });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
-    chapters.extend(labs.chapters());
+    chapters.extend(labs.reference_sections());
     let mut add_chapter =
         |title, keywords: &[KeywordDoc], example: &dyn Fn(KeywordDoc) -> String| {
             chapters.push(ReferenceSection::new(title, keywords, example));

@@ -133,9 +133,9 @@ fn before_any_statement(_keyword: &str) -> bool {
 }
 
 fn replace_load(text: &str, key_source: &str) -> String {
-    let follows_load =
+    let belongs_after_load =
         |keyword: &str| matches!(keyword, "at" | "when" | "every" | "nemesis" | "expect");
-    replace_statements(text, "load", &[format!("load     {key_source}")], follows_load)
+    replace_statements(text, "load", &[format!("load     {key_source}")], belongs_after_load)
 }
 
 /// Appends a line.

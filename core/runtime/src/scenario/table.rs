@@ -149,13 +149,13 @@ fn parse_columns(reader: &mut Reader<'_, '_>, spec: &TableSpec) -> ParseResult<V
     while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Word) {
         reader.next_token();
         let Some(index) = spec.column_names.iter().position(|name| name == token.raw) else {
-            let examples: Vec<&str> =
+            let first_column_names: Vec<&str> =
                 spec.column_names.iter().take(12).map(String::as_str).collect();
             return reader.fail(format!(
                 "table `{}` has no column `{}`; expected one of: {}",
                 spec.name,
                 token.raw,
-                examples.join(", ")
+                first_column_names.join(", ")
             ));
         };
         if !columns.contains(&index) {

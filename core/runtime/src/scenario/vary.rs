@@ -125,7 +125,11 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
              in `3 nodes` or `latency 2ms`, or `rate` for the traffic rate",
             vary.parameter
         );
-        Reader::new(line, diagnostics).error_at((token.start, token.end()), message, /* suggestion */ None);
+        Reader::new(line, diagnostics).error_at(
+            (token.start, token.end()),
+            message,
+            /* suggestion */ None,
+        );
     }
 }
 

@@ -9,16 +9,19 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 
 /// The time when an operation ended, and its latency, or `None` if it failed.
-type CompletedOperation = (Time, Option<Duration>);
+type FinishedOperation = (Time, Option<Duration>);
 
-fn period_stats(completed: &[CompletedOperation], span: Duration) -> PeriodStats {
+fn period_stats(operations: &[FinishedOperation], span: Duration) -> PeriodStats {
     let mut histogram = Histogram::default();
-    completed.iter().filter_map(|(_, latency)| *latency).for_each(|latency| histogram.add(latency));
+    operations
+        .iter()
+        .filter_map(|(_, latency)| *latency)
+        .for_each(|latency| histogram.add(latency));
     PeriodStats {
         duration: span,
         // `completed` counts only the successful operations.
         completed: histogram.sample_count(),
-        failed: completed.len() as u64 - histogram.sample_count(),
+        failed: operations.len() as u64 - histogram.sample_count(),
         mean: histogram.mean(),
         percentiles: percentiles(&histogram),
     }

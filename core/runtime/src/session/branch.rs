@@ -42,7 +42,7 @@ impl Session {
 /// branch must be simulated up to that event.
 #[derive(Debug)]
 pub struct TraceDiff {
-    other: Session,
+    branch_session: Session,
     /// Number of leading events known to match.
     common_prefix: u32,
 }
@@ -61,25 +61,26 @@ impl TraceDiff {
     /// Starts comparing `text` with `session`. Editing the session invalidates the comparison.
     #[must_use]
     pub fn new(session: &Session, text: &str) -> Self {
-        let mut other = session.open_sibling(text);
+        let mut branch_session = session.open_sibling(text);
         // A branch shares most statements, so it probably needs the limit lifted too.
         if session.timeline.is_time_limit_lifted() {
-            other.lift_time_limit();
+            branch_session.lift_time_limit();
         }
-        Self { other, common_prefix: 0 }
+        Self { branch_session, common_prefix: 0 }
     }
 
     /// Compares about `max_events` more events, as far as `session` has been simulated.
     pub fn step(&mut self, session: &Session, max_events: u32) -> TraceDiffStatus {
-        if session.text == self.other.text {
+        if session.text == self.branch_session.text {
             return TraceDiffStatus::Identical;
         }
         // `startup_progress` is `Some` while a session is still preparing its run.
-        if self.other.startup_progress().is_some() || self.other.event_count() <= self.common_prefix
+        if self.branch_session.startup_progress().is_some()
+            || self.branch_session.event_count() <= self.common_prefix
         {
-            self.other.compute(max_events);
+            self.branch_session.compute(max_events);
         }
-        let other = &self.other;
+        let other = &self.branch_session;
         let halts = |candidate: &Session| {
             candidate.timeline.is_at_halt(&candidate.script)
                 && candidate.event_count() <= self.common_prefix

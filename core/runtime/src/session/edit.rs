@@ -72,12 +72,12 @@ impl Session {
 
     /// Inserts a statement at time `now`. If that is after the playback position, no past event is
     /// recomputed.
-    pub fn insert_statement_at(&mut self, now: Time, statement: &str) {
+    pub fn insert_statement_at(&mut self, time: Time, statement: &str) {
         let mut text = self.text.clone();
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');
         }
-        let line = format!("{:<8} {statement}\n", format!("at {now}"));
+        let line = format!("{:<8} {statement}\n", format!("at {time}"));
         // Keep trailing expectations at the end of the source. `span.0` is a starting byte offset.
         let offset =
             self.script.scenario.expectations.first().map_or(text.len(), |e| e.span.0 as usize);
@@ -92,8 +92,8 @@ impl Session {
             .scenario
             .key_holding_clusters()
             .any(|spec| spec.lab_spec.lab().has_machines);
-        if has_machines && now >= self.end() {
-            text = apply_edit(&text, &Edit::End(now + RUN_EXTENSION), now);
+        if has_machines && time >= self.end() {
+            text = apply_edit(&text, &Edit::End(time + RUN_EXTENSION), time);
         }
         self.edit(&text);
     }

@@ -271,12 +271,12 @@ impl ExpectationChecker {
                 // If the invariant held but any targeted cluster never exercised it, the
                 // expectation fails as vacuous, negated or not. A violation in any cluster takes
                 // precedence.
-                let assertion_holds = decision.is_some_and(|decision| decision.holds);
+                let holds_before_negation = decision.is_some_and(|decision| decision.holds);
                 let vacuous_cluster = resolved
-                    .filter(|_| ended && assertion_holds)
+                    .filter(|_| ended && holds_before_negation)
                     .and_then(|resolved| resolved.first_vacuous_cluster(source));
                 // Any comparison of a metric without samples is vacuous too.
-                let no_samples_reason = vacuous_reason(source, &expectation.assertion);
+                let no_samples_reason = metric_vacuous_reason(source, &expectation.assertion);
                 let vacuous = vacuous_cluster.map(|(_, reason)| reason);
                 let vacuous = vacuous.or(no_samples_reason.filter(|_| ended));
                 // Name the cluster if there are several.
@@ -348,7 +348,8 @@ impl ExpectationChecker {
                     }
                     _ => {
                         let is_undefined = holds_now.is_none() && no_samples_reason.is_none();
-                        let reason = reason(labs, assertion, &measured, holds, is_undefined);
+                        let reason =
+                            default_reason(labs, assertion, &measured, holds, is_undefined);
                         if holds.is_some() && !is_undefined {
                             short_reason = Some(describe_assertion(labs, assertion));
                         }
@@ -437,7 +438,7 @@ fn evaluate(
 }
 
 /// The reason a metric assertion is vacuous, if either operand has no samples.
-fn vacuous_reason(source: &MetricSource<'_>, assertion: &Assertion) -> Option<&'static str> {
+fn metric_vacuous_reason(source: &MetricSource<'_>, assertion: &Assertion) -> Option<&'static str> {
     match assertion {
         Assertion::Invariant(..) => None,
         Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
@@ -561,7 +562,7 @@ pub fn undecided_reason(truncated: &Truncation, so_far: &str) -> String {
     format!("Undecided. {} {so_far}", truncated.message())
 }
 
-fn reason(
+fn default_reason(
     labs: Registry,
     assertion: &Assertion,
     measured: &str,

@@ -172,7 +172,7 @@ impl KeyCacheBuilder {
                     .common
                     .strategy
                     .estimate_cost(u64::from(spec.common.nodes))
-                    .initial(key_count);
+                    .initial_placement_work(key_count);
             }
         }
         builder

@@ -25,19 +25,19 @@ const IS_LAST_CHUNK: bool = true;
 
 /// All keys of one load, in order. A pattern such as `user:{n}` yields one key per number.
 pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
-    let (mut pattern, mut listed, mut lines) = (None, [].iter(), None);
+    let (mut pattern, mut listed, mut cells) = (None, [].iter(), None);
     match &load.source {
         LoadSource::Pattern(text) => pattern = Some((text, 0..u64::from(load.count))),
         LoadSource::List(keys) => listed = keys.iter(),
         LoadSource::File { name, column } => {
-            lines = files.get(name).map(|bytes| column_of(bytes, column));
+            cells = files.get(name).map(|bytes| column_of(bytes, column));
         }
     }
     let generated = pattern.into_iter().flat_map(|(text, numbers)| {
         let pattern = KeyPattern::new(text, load.count);
         numbers.map(move |number| Cow::Owned(pattern.text(number).into_bytes()))
     });
-    let file_keys = lines.into_iter().flatten().take(MAX_FILE_KEYS).map(Cow::Owned);
+    let file_keys = cells.into_iter().flatten().take(MAX_FILE_KEYS).map(Cow::Owned);
     generated.chain(listed.map(|key| Cow::Borrowed(key.as_bytes()))).chain(file_keys)
 }
 

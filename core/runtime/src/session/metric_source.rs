@@ -165,7 +165,7 @@ impl MetricSource<'_> {
                     self.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster))
                 };
                 let nodes = (0..self.world.len() as u32).map(NodeId).filter(in_clusters);
-                return self.load_metric(keyword, nodes);
+                return self.queue_or_utilization_metric(keyword, nodes);
             }
             _ => {}
         }
@@ -296,7 +296,7 @@ impl MetricSource<'_> {
             return self.object_metric(keyword, name);
         }
         if matches!(keyword, "queue" | "busy" | "disk-queue" | "nic-queue") {
-            return self.load_metric(keyword, nodes.into_iter());
+            return self.queue_or_utilization_metric(keyword, nodes.into_iter());
         }
         let (mut keys, mut bytes, mut cluster_keys) = (0, 0, 0);
         let mut lab_value: Option<Number> = None;
@@ -328,7 +328,11 @@ impl MetricSource<'_> {
     }
 
     /// The highest queue length or utilization among `nodes`; `None` if that cost is not simulated.
-    fn load_metric(&self, keyword: &str, nodes: impl Iterator<Item = NodeId>) -> Option<Number> {
+    fn queue_or_utilization_metric(
+        &self,
+        keyword: &str,
+        nodes: impl Iterator<Item = NodeId>,
+    ) -> Option<Number> {
         match keyword {
             "disk-queue" => {
                 let queues = nodes.filter_map(|node| self.world.disk_peak_queue_len(node));

@@ -124,7 +124,7 @@ impl Script {
                 .map(|statement| (statement.when.clone(), statement.command.clone()))
                 .collect::<Vec<_>>()
         };
-        let assertions = |scenario: &Scenario| {
+        let expectations = |scenario: &Scenario| {
             let items = scenario.expectations.iter();
             items.map(|e| (e.negated, e.quantifier, e.assertion.clone())).collect::<Vec<_>>()
         };
@@ -141,7 +141,7 @@ impl Script {
             && a.bugs == b.bugs
             && a.loads == b.loads
             && unscheduled(a) == unscheduled(b)
-            && assertions(a) == assertions(b);
+            && expectations(a) == expectations(b);
         if !same_setup {
             return None;
         }

@@ -184,13 +184,14 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
             rest => format!("{label} {}.{rest:02}×", slowdown / 100),
         })
     };
-    let links = format_factor(run.world.network().slowdown_percent(node).into(), "links slow");
+    let link_slowdown_label =
+        format_factor(run.world.network().slowdown_percent(node).into(), "links slow");
     let slowdown = format_factor(slowdown, "slow");
     // A disk with a durability lag acknowledges writes before they are durable.
     let fsync_label = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
     let error_label =
         (disk.failure_ppm > 0 && write_error.is_none()).then(|| String::from("disk errors"));
-    [write_error, fsync_label, error_label, cost_label, slowdown, links]
+    [write_error, fsync_label, error_label, cost_label, slowdown, link_slowdown_label]
         .into_iter()
         .flatten()
         .collect()

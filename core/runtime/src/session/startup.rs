@@ -35,7 +35,7 @@ const MAX_BLOCKING_NODES: u32 = 150;
 pub struct Startup {
     stage: Stage,
     /// Batches to preload, each with its node, in the order in which they are traced.
-    loaded: Vec<(NodeId, Rc<Batch>)>,
+    batches_to_preload: Vec<(NodeId, Rc<Batch>)>,
     work_done: u64,
 }
 
@@ -110,11 +110,11 @@ impl Startup {
         &mut self,
         run: &mut Run,
         script: &Script,
-        work: &mut u64,
+        remaining_work: &mut u64,
         out: EventBuffer<'_>,
     ) -> bool {
-        while *work > 0 {
-            let before = *work;
+        while *remaining_work > 0 {
+            let before = *remaining_work;
             match &mut self.stage {
                 Stage::Assign { cluster, cursor, items } => {
                     let Some(spec) = script.scenario.clusters.get(*cluster) else {
@@ -122,21 +122,22 @@ impl Startup {
                         continue;
                     };
                     let assigned = !preloads_keys(spec)
-                        || assign_keys(run, script, *cluster, cursor, items, work);
+                        || assign_keys(run, script, *cluster, cursor, items, remaining_work);
                     if assigned {
                         let items = core::mem::take(items);
                         (*cluster, *cursor) = (*cluster + 1, LoadCursor::default());
-                        self.loaded.extend(batches(items));
+                        self.batches_to_preload.extend(batches(items));
                     }
                 }
-                Stage::Preload(next) => match self.loaded.get(*next) {
+                Stage::Preload(next) => match self.batches_to_preload.get(*next) {
                     Some((node, batch)) => {
                         let cluster_index = run.nodes.get(*node).map_or(0, |entry| entry.cluster);
                         if let Some(spec) = script.scenario.cluster(cluster_index) {
                             run.world
                                 .preload(*node, |durable| spec.lab_spec.preload(durable, batch));
                         }
-                        *work = work.saturating_sub(COST_PER_ITEM * batch.items.len() as u64 + 1);
+                        *remaining_work = remaining_work
+                            .saturating_sub(COST_PER_ITEM * batch.items.len() as u64 + 1);
                         *next += 1;
                     }
                     None => {
@@ -146,17 +147,18 @@ impl Startup {
                 },
                 Stage::Observe { next_event, cascade_len } => {
                     let Some(event) = out.get(*next_event) else { return true };
-                    let items = match &event.kind {
+                    let item_count = match &event.kind {
                         shardlab_sim::SimEventKind::Traced(TraceEvent::Script(
                             ScriptEvent::Loaded(batch),
                         )) => batch.items.len() as u64,
                         _ => 0,
                     };
                     run.observe_event(script, out, next_event, cascade_len);
-                    *work = work.saturating_sub(COST_PER_ITEM * (items + 1));
+                    *remaining_work =
+                        remaining_work.saturating_sub(COST_PER_ITEM * (item_count + 1));
                 }
             }
-            self.work_done += before - *work;
+            self.work_done += before - *remaining_work;
         }
         false
     }
@@ -174,7 +176,7 @@ impl Startup {
         for node in 0..run.world.len() {
             run.world.start(NodeId(node as u32), out);
         }
-        for (node, batch) in preloaded.iter().chain(&self.loaded) {
+        for (node, batch) in preloaded.iter().chain(&self.batches_to_preload) {
             run.world.record_event(
                 *node,
                 TraceEvent::Script(ScriptEvent::Loaded(batch.clone())),
@@ -192,14 +194,14 @@ fn assign_keys(
     cluster: usize,
     cursor: &mut LoadCursor,
     items: &mut BTreeMap<NodeId, Vec<Item>>,
-    work: &mut u64,
+    remaining_work: &mut u64,
 ) -> bool {
     let scenario = &script.scenario;
     let spec = &scenario.clusters[cluster];
     let loads = loads_of(scenario, &spec.name);
     let lookup = lookup_cost(spec);
     let Some(state) = run.clusters.get(cluster) else { return true };
-    while *work > 0 {
+    while *remaining_work > 0 {
         let Some((load_index, key_index, key)) = cursor.next(&loads, &script.files) else {
             return true;
         };
@@ -214,7 +216,8 @@ fn assign_keys(
         for node in owners.as_slice() {
             items.entry(*node).or_default().push(item.clone());
         }
-        *work = work.saturating_sub(lookup + COST_PER_ITEM * owners.len() as u64);
+        *remaining_work =
+            remaining_work.saturating_sub(lookup + COST_PER_ITEM * owners.len() as u64);
     }
     false
 }

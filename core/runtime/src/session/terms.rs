@@ -65,10 +65,10 @@ impl LeaderTerms {
     }
 
     /// Discards the effects of all events from the given sequence number on.
-    pub(super) fn truncate(&mut self, len: u32) {
-        self.0.retain(|term| term.began.seq < len);
+    pub(super) fn truncate(&mut self, first_discarded_seq: u32) {
+        self.0.retain(|term| term.began.seq < first_discarded_seq);
         for term in &mut self.0 {
-            term.ended = term.ended.filter(|ended| ended.seq < len);
+            term.ended = term.ended.filter(|ended| ended.seq < first_discarded_seq);
         }
     }
 

@@ -86,16 +86,17 @@ const MIN_CHECKPOINT_GAP: u64 = 8_192;
 pub const MAX_CHECKPOINTS: usize = 36;
 /// Higher limit for labs with expensive events, to shorten the replay on each seek.
 pub const MAX_DENSE_CHECKPOINTS: usize = 64;
-/// Beyond this much work, `MAX_HEAVY_CHECKPOINTS` overrides both limits above to save memory: each
+/// Beyond this much work, `MAX_LARGE_STATE_CHECKPOINTS` overrides both limits above to save memory: each
 /// checkpoint of such a run may hold the placement of a million keys.
-const HEAVY_WORK_THRESHOLD: u64 = 200_000_000;
-const MAX_HEAVY_CHECKPOINTS: usize = 12;
+const LARGE_STATE_WORK_THRESHOLD: u64 = 200_000_000;
+const MAX_LARGE_STATE_CHECKPOINTS: usize = 12;
 /// Limit per lane; the timeline could not show more distinctly.
 const MAX_MARKERS: usize = 4_000;
 
 fn checkpoint_limit(script: &Script) -> usize {
-    let is_slow = script.scenario.clusters.iter().any(|it| it.lab_spec.lab().has_heavy_events);
-    if is_slow { MAX_DENSE_CHECKPOINTS } else { MAX_CHECKPOINTS }
+    let has_expensive_events =
+        script.scenario.clusters.iter().any(|it| it.lab_spec.lab().has_heavy_events);
+    if has_expensive_events { MAX_DENSE_CHECKPOINTS } else { MAX_CHECKPOINTS }
 }
 
 impl Timeline {
@@ -229,11 +230,11 @@ impl Timeline {
 
     /// Advances the frontier through `time`. Returns false if `limit` or a halt stops it first.
     pub fn extend_to(&mut self, script: &Script, time: Time, limit: ExtendLimit) -> bool {
-        let goal = self.frontier.work().saturating_add(limit.work);
-        let last = self.frontier.world.next_event_seq().saturating_add(limit.events);
+        let work_limit = self.frontier.work().saturating_add(limit.work);
+        let seq_limit = self.frontier.world.next_event_seq().saturating_add(limit.events);
         while self.frontier.next_event_time(script).is_some_and(|due| due <= time) {
-            if self.frontier.work() >= goal
-                || self.frontier.world.next_event_seq() >= last
+            if self.frontier.work() >= work_limit
+                || self.frontier.world.next_event_seq() >= seq_limit
                 || self.is_at_halt(script)
             {
                 return false;
@@ -276,10 +277,10 @@ impl Timeline {
     #[cold]
     fn checkpoint(&mut self, script: &Script) {
         self.checkpoints.push(self.frontier.clone());
-        let limit = if self.frontier.work() < HEAVY_WORK_THRESHOLD {
+        let limit = if self.frontier.work() < LARGE_STATE_WORK_THRESHOLD {
             checkpoint_limit(script)
         } else {
-            MAX_HEAVY_CHECKPOINTS
+            MAX_LARGE_STATE_CHECKPOINTS
         };
         while self.checkpoints.len() > limit {
             self.evict_checkpoint();
@@ -366,15 +367,15 @@ impl Timeline {
         self.checkpoints.truncate(retained);
         let is_view_valid = view.now() < time
             && view.world.next_event_seq() <= self.frontier.world.next_event_seq();
-        let is_further =
+        let is_past_last_checkpoint =
             view.world.next_event_seq() > self.checkpoints[retained - 1].world.next_event_seq();
         if is_view_valid
-            && is_further
+            && is_past_last_checkpoint
             && view.ended_at.is_none()
             && view.prepare_progress().is_none()
         {
             // Use the lowest of the checkpoint limits, which is safe for any run.
-            if retained >= MAX_HEAVY_CHECKPOINTS {
+            if retained >= MAX_LARGE_STATE_CHECKPOINTS {
                 self.evict_checkpoint();
             }
             self.checkpoints.push(view.clone());

@@ -114,9 +114,9 @@ impl Session {
         for (statement, (executions, no_ops)) in statements.iter().zip(counts) {
             let from_nemesis = nemeses.contains(&statement.line);
             let Some(keyword) = no_op_keyword(&statement.command, from_nemesis) else { continue };
-            let existing = kinds
-                .iter_mut()
-                .find(|(line, other, ..)| (*line, *other) == (statement.line, keyword));
+            let existing = kinds.iter_mut().find(|(line, other_keyword, ..)| {
+                (*line, *other_keyword) == (statement.line, keyword)
+            });
             match existing {
                 Some((_, _, total_executions, total_no_ops, _)) => {
                     (*total_executions, *total_no_ops) =
@@ -171,7 +171,7 @@ impl Session {
                 node.is_none_or(|node| node.cluster == issued.cluster)
                     && self.last_executed_at(issued.statement, rejection.at).is_some()
             };
-            let command = description.rejected_command.unwrap_or_default();
+            let rejected_command_text = description.rejected_command.unwrap_or_default();
             let best_match = commands.iter().filter(is_candidate).max_by_key(
                 |IssuedCommand { statement, .. }| {
                     let at = self.last_executed_at(statement, rejection.at);
@@ -182,7 +182,12 @@ impl Session {
                     let words = source.filter(|_| is_recent).unwrap_or_default().split_whitespace();
                     // Node and group names end in a digit, as in `n3`.
                     let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
-                    (names.filter(|word| command.split(' ').any(|it| it == *word)).count(), at)
+                    (
+                        names
+                            .filter(|word| rejected_command_text.split(' ').any(|it| it == *word))
+                            .count(),
+                        at,
+                    )
                 },
             );
             let Some(issued) = best_match.filter(is_explicit) else { continue };
@@ -208,9 +213,9 @@ impl Session {
             let affected_node = membership_node(goal);
             // Skip commands that were superseded, or already reported as rejected or as no-ops.
             let already_reported = reported_lines.contains(&issued.statement.line);
-            let superseded = commands.iter().enumerate().any(|(other, later)| {
+            let superseded = commands.iter().enumerate().any(|(later_index, later)| {
                 let time = self.last_executed_at(later.statement, run.now());
-                time.is_some_and(|time| (time, other) > (issued_at, index))
+                time.is_some_and(|time| (time, later_index) > (issued_at, index))
                     && later.cluster == issued.cluster
                     && later.goal.as_ref().is_some_and(|later| supersedes(later, goal))
             });

@@ -128,7 +128,8 @@ impl Binder<'_> {
         let mut merged = Vec::new();
         for name in &using_columns {
             let find = |sources: &[ScopeRelation]| {
-                Scope { relations: sources.to_vec(), parent: None }.resolve(/* table */ None, name)
+                Scope { relations: sources.to_vec(), parent: None }
+                    .resolve(/* table */ None, name)
             };
             let (left_column, right_column) = (find(&relations)?, find(&right_relations)?);
             let (mut left, mut right) = (Expr::Column(left_column), Expr::Column(right_column));

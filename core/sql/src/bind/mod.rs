@@ -47,7 +47,7 @@ pub struct Binder<'c> {
     row_comparison_count: usize,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
-    next_recursive_id: u32,
+    next_recursive_cte_id: u32,
     /// Length of the prefix of `catalog.statement_ctes` (the WITH clause of the enclosing INSERT,
     /// UPDATE or DELETE) that is in scope. A CTE sees only those before it, and a view sees none.
     visible_statement_ctes: usize,
@@ -82,7 +82,7 @@ impl<'c> Binder<'c> {
             table_ref_count: 0,
             row_comparison_count: 0,
             depth: 0,
-            next_recursive_id: 0,
+            next_recursive_cte_id: 0,
             visible_statement_ctes,
             is_insert_source: false,
         }

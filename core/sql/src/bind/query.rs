@@ -259,15 +259,16 @@ impl Binder<'_> {
         let scope = Scope { relations: vec![source], parent: Some(outer_scope) };
         let mut keys: Vec<SortKey> = Vec::with_capacity(order.len());
         for key in order {
-            let expr = match resolve_output_ref(&key.expr, &names, /* select_list_len */ names.len())? {
-                Some(i) => Expr::Column(plan.columns[i]),
-                None => self.bind_expr(
-                    &key.expr,
-                    &scope,
-                    ctes,
-                    &mut CallCollector::forbidden(ScalarContext::Other),
-                )?,
-            };
+            let expr =
+                match resolve_output_ref(&key.expr, &names, /* select_list_len */ names.len())? {
+                    Some(i) => Expr::Column(plan.columns[i]),
+                    None => self.bind_expr(
+                        &key.expr,
+                        &scope,
+                        ctes,
+                        &mut CallCollector::forbidden(ScalarContext::Other),
+                    )?,
+                };
             let Expr::Column(id) = expr else {
                 let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause: only result \
                  columns can be used";

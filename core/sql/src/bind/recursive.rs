@@ -82,28 +82,33 @@ impl Binder<'_> {
         let base_scope =
             CteScope { ctes: &[], recursive: Some(&forbidden_reference), parent: Some(preceding) };
         // `query.set_operations` holds each set operator with the term that follows it.
-        let Some(((operator, last), rest)) = query.set_operations.split_last() else {
+        let Some(((operator, last_term), earlier_operations)) = query.set_operations.split_last()
+        else {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         };
         if operator.kind != SetKind::Union {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         }
         let body_scope = CteScope { ctes: &query.with, recursive: None, parent: Some(&base_scope) };
-        let mut base =
-            self.bind_set_operations(&query.first, rest, &outer_scope, Some(&body_scope))?;
+        let mut base = self.bind_set_operations(
+            &query.first,
+            earlier_operations,
+            &outer_scope,
+            Some(&body_scope),
+        )?;
         apply_column_aliases(&mut base, &cte.column_aliases)?;
         let types = base.plan.columns.iter().map(|id| self.columns[*id as usize].data_type);
         let columns: Vec<_> = base.names.iter().cloned().zip(types).collect();
-        let cte_id = self.next_recursive_id;
-        self.next_recursive_id += 1;
+        let cte_id = self.next_recursive_cte_id;
+        self.next_recursive_cte_id += 1;
         let allowed_reference = make_reference(Some((cte_id, columns.clone())));
         let recursive_scope = CteScope { recursive: Some(&allowed_reference), ..base_scope };
         let body_scope = CteScope { parent: Some(&recursive_scope), ..body_scope };
-        let recursive_term = self.bind_query_term(last, &outer_scope, Some(&body_scope))?;
+        let recursive_term = self.bind_query_term(last_term, &outer_scope, Some(&body_scope))?;
         if allowed_reference.reference_count.get() == 0 {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         }
-        let span = span_of(last);
+        let span = span_of(last_term);
         if let Some(reason) = invalid_self_reference(&recursive_term.plan, cte_id) {
             return Err(SqlError::at(
                 SqlState::InvalidRecursion,

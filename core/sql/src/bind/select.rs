@@ -317,7 +317,6 @@ impl Binder<'_> {
 }
 
 /// Rejects GROUP BY keys that refer, by ordinal or alias, to an aggregate or window result.
-
 fn reject_aggregate_keys(
     keys: &[PlanExpr],
     calls: &CallCollector,

@@ -31,7 +31,7 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let mut result_type = self.infer_type(&first);
-        for (i, (op, value)) in rest.iter_mut().enumerate() {
+        for (i, (op, operand)) in rest.iter_mut().enumerate() {
             let op = *op;
             // A string literal is an interval if added to a timestamp, and a real number if used as
             // a factor. Otherwise it takes the other operand's type.
@@ -40,10 +40,10 @@ impl Binder<'_> {
                 (BinaryOp::Multiply | BinaryOp::Divide, _) => Type::Real,
                 _ => data_type,
             };
-            if let (Some(data_type), Expr::Literal(Value::Text(_))) = (result_type, &*value) {
-                self.coerce_literal(value, literal_type(data_type), span)?;
+            if let (Some(data_type), Expr::Literal(Value::Text(_))) = (result_type, &*operand) {
+                self.coerce_literal(operand, literal_type(data_type), span)?;
             }
-            let operand_type = self.infer_type(value);
+            let operand_type = self.infer_type(operand);
             // `first` is the left operand of the first operator only.
             if let (Some(data_type), Expr::Literal(Value::Text(_)), 0) = (operand_type, &first, i) {
                 self.coerce_literal(&mut first, literal_type(data_type), span)?;

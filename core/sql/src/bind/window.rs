@@ -51,7 +51,9 @@ impl Binder<'_> {
                 };
                 let max_args = if function == Aggregate::StringAgg { 2 } else { 1 };
                 if arg_count > max_args || arg_count == 0 && function != Aggregate::Count {
-                    return Err(argument_count_error(name, /* min_args */ 1, max_args, arg_count, span));
+                    return Err(argument_count_error(
+                        name, /* min_args */ 1, max_args, arg_count, span,
+                    ));
                 }
                 (WindowFunction::Aggregate, Some((function, call.distinct)))
             }

@@ -185,25 +185,26 @@ impl Planner<'_> {
         if self.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns)) {
             return false;
         }
-        self.are_correlated_subqueries_local(expr, fragment)
+        self.are_correlated_subqueries_colocated(expr, fragment)
     }
 
-    fn are_correlated_subqueries_local(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
+    fn are_correlated_subqueries_colocated(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
         let mut is_colocated = true;
         if let Some(query) = expr.subquery()
             && ColumnSet::from_plan(query).contains_any(&fragment.columns)
         {
-            is_colocated = self.is_subquery_local(query, &[], fragment);
+            is_colocated = self.is_subquery_colocated(query, &[], fragment);
         }
         expr.for_each_child(&mut |child| {
-            is_colocated = is_colocated && self.are_correlated_subqueries_local(child, fragment);
+            is_colocated =
+                is_colocated && self.are_correlated_subqueries_colocated(child, fragment);
         });
         is_colocated
     }
 
     /// Whether the outer row's shard has all rows that `query` reads. `fragment` produces the outer
     /// rows, and `conditions` are those of the filter directly above `query`.
-    fn is_subquery_local(
+    fn is_subquery_colocated(
         &self,
         query: &LogicalPlan,
         conditions: &[PlanExpr],
@@ -239,26 +240,26 @@ impl Planner<'_> {
                 });
             }
             LogicalOp::Filter(input, conditions) => {
-                is_colocated = self.is_subquery_local(input, conditions, fragment);
+                is_colocated = self.is_subquery_colocated(input, conditions, fragment);
             }
             _ => {
                 query.for_each_input(&mut |input| {
-                    is_colocated = is_colocated && self.is_subquery_local(input, &[], fragment);
+                    is_colocated = is_colocated && self.is_subquery_colocated(input, &[], fragment);
                 });
             }
         }
         // Nested subqueries must be co-located too.
         query.for_each_expr(&mut |expr| {
-            is_colocated = is_colocated && self.are_all_subqueries_local(expr, fragment);
+            is_colocated = is_colocated && self.are_all_subqueries_colocated(expr, fragment);
         });
         is_colocated
     }
 
-    fn are_all_subqueries_local(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
+    fn are_all_subqueries_colocated(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
         let mut is_colocated =
-            expr.subquery().is_none_or(|query| self.is_subquery_local(query, &[], fragment));
+            expr.subquery().is_none_or(|query| self.is_subquery_colocated(query, &[], fragment));
         expr.for_each_child(&mut |child| {
-            is_colocated = is_colocated && self.are_all_subqueries_local(child, fragment);
+            is_colocated = is_colocated && self.are_all_subqueries_colocated(child, fragment);
         });
         is_colocated
     }

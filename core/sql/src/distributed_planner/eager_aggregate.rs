@@ -85,9 +85,10 @@ impl Planner<'_> {
                 ..partial
             },
         ));
-        let needed = ColumnSet::from_columns(&output_columns);
+        let output_column_set = ColumnSet::from_columns(&output_columns);
         let max_output_rows = u64::MAX;
-        let joined = self.join_greedily(sources, inputs, on, &needed, max_output_rows)?;
-        Ok(Some(self.gather(Self::project_columns(joined, &output_columns), &needed)))
+        let joined =
+            self.join_greedily(sources, inputs, on, &output_column_set, max_output_rows)?;
+        Ok(Some(self.gather(Self::project_columns(joined, &output_columns), &output_column_set)))
     }
 }

@@ -124,7 +124,7 @@ impl Planner<'_> {
         let mut equi_keys: EquiKeys<'_> =
             on.iter().filter_map(|it| equi_key(it, &left, &right)).collect();
         let estimated_rows = self.estimate_join_output(&left, &right, on, join_type);
-        let mut alternatives = Vec::new();
+        let mut alternative_explains = Vec::new();
         let location = match self.colocation(&left, &right, &equi_keys, join_type) {
             Some(location) if self.can_join_at(&left, &right, &location, on) => location,
             _ => {
@@ -144,7 +144,7 @@ impl Planner<'_> {
                     join_type,
                     transfer_costs,
                     on,
-                    &mut alternatives,
+                    &mut alternative_explains,
                 );
                 let lookup = self.choose_lookup(&left, &right, &equi_keys, join_type, movement);
                 (left, right) = self.move_inputs(left, right, &equi_keys, movement, &required);
@@ -161,7 +161,7 @@ impl Planner<'_> {
         let label = || self.describe_join(&location, on, join_type, estimated_rows);
         let mut children =
             vec![core::mem::take(&mut left.explain), core::mem::take(&mut right.explain)];
-        children.append(&mut alternatives);
+        children.append(&mut alternative_explains);
         let explain = self.explain_node(label, children);
         // The right input is the build side, so make it the smaller one.
         if join_type == JoinType::Inner

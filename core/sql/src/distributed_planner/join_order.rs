@@ -88,7 +88,11 @@ impl Planner<'_> {
         if predicates.is_empty() {
             return Ok(result);
         }
-        self.add_filter(result, predicates.iter().map(|it| it.condition).collect(), &needed_with_conditions)
+        self.add_filter(
+            result,
+            predicates.iter().map(|it| it.condition).collect(),
+            &needed_with_conditions,
+        )
     }
 
     /// Prefers inputs connected by an equality, then the smallest estimated result.

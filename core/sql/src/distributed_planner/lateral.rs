@@ -121,7 +121,12 @@ impl Planner<'_> {
         };
         let explain = self.explain_node(label, Vec::new());
         let mut exchanges = Vec::new();
-        let compiled = self.compile_exprs(args, /* input columns */ &[], self.in_shard_subquery, &mut exchanges)?;
+        let compiled = self.compile_exprs(
+            args,
+            /* input columns */ &[],
+            self.in_shard_subquery,
+            &mut exchanges,
+        )?;
         // `in_shard_subquery` is set while planning a subquery that the shards evaluate locally.
         let location = if is_constant || self.in_shard_subquery {
             Location::Anywhere

@@ -191,7 +191,9 @@ impl<'p> Planner<'p> {
         const NO_ROW_LIMIT: u64 = u64::MAX;
         match &plan.operation {
             LogicalOp::Values(rows) => self.plan_values(plan, rows),
-            LogicalOp::Scan(table) => self.plan_scan(table, &plan.columns, /* conditions */ &[], needed),
+            LogicalOp::Scan(table) => {
+                self.plan_scan(table, &plan.columns, /* conditions */ &[], needed)
+            }
             LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
             LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
             LogicalOp::InnerJoin(inputs, on) => {
@@ -225,7 +227,12 @@ impl<'p> Planner<'p> {
         let mut exchanges = Vec::new();
         let mut compiled = Vec::with_capacity(rows.len());
         for row in rows {
-            compiled.push(self.compile_exprs(row, /* input columns */ &[], self.in_shard_subquery, &mut exchanges)?);
+            compiled.push(self.compile_exprs(
+                row,
+                /* input columns */ &[],
+                self.in_shard_subquery,
+                &mut exchanges,
+            )?);
         }
         let location = if is_constant || self.in_shard_subquery {
             Location::Anywhere

@@ -89,7 +89,7 @@ impl Pruner<'_> {
         condition: &PlanExpr,
         conjuncts: &[PlanExpr],
     ) -> ShardSet {
-        let is_key = |expr: &PlanExpr| *expr == Expr::Column(self.key[prefix.len()]);
+        let is_next_key_column = |expr: &PlanExpr| *expr == Expr::Column(self.key[prefix.len()]);
         let extend_prefix = |value: &Value| {
             let mut values = prefix.to_vec();
             values.push(value.clone());
@@ -114,8 +114,10 @@ impl Pruner<'_> {
             }
             Expr::Compare(op, operands) => {
                 let (op, value) = match &**operands {
-                    (left, Expr::Literal(value)) if is_key(left) => (*op, value),
-                    (Expr::Literal(value), right) if is_key(right) => (op.commuted(), value),
+                    (left, Expr::Literal(value)) if is_next_key_column(left) => (*op, value),
+                    (Expr::Literal(value), right) if is_next_key_column(right) => {
+                        (op.commuted(), value)
+                    }
                     // A comparison with NULL never holds.
                     (left, right) => {
                         let is_null = |it: &PlanExpr| it.literal().is_some_and(Value::is_null);
@@ -134,7 +136,7 @@ impl Pruner<'_> {
                     _ => between(&extend_prefix(value), prefix, INCLUDE_HIGH),
                 }
             }
-            Expr::Between { operands, negated: false } if is_key(&operands.0) => {
+            Expr::Between { operands, negated: false } if is_next_key_column(&operands.0) => {
                 // The operands are the tested expression, the lower bound and the upper bound.
                 match (&operands.1, &operands.2) {
                     (Expr::Literal(low), Expr::Literal(high))
@@ -148,14 +150,14 @@ impl Pruner<'_> {
                     _ => None,
                 }
             }
-            Expr::In { operand, list, negated: false } if is_key(operand) => {
+            Expr::In { operand, list, negated: false } if is_next_key_column(operand) => {
                 let mut candidates = Some(Vec::new());
                 for item in list {
                     candidates = union(candidates, item.literal().and_then(equal_to));
                 }
                 candidates
             }
-            Expr::IsNull { operand, negated: false } if is_key(operand) => {
+            Expr::IsNull { operand, negated: false } if is_next_key_column(operand) => {
                 self.prune_prefix(&extend_prefix(&Value::Null), conjuncts)
             }
             Expr::And(terms) => self.prune_conjunction(prefix, terms),

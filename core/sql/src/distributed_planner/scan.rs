@@ -81,18 +81,18 @@ impl Planner<'_> {
         let row_counts = self.row_counts.get(&table.name);
         let total_rows: u64 = row_counts.map_or(0, |row_counts| row_counts.iter().sum());
         let rule = &table.sharding.rule;
-        let key = table.sharding.key_column_ids(columns);
+        let shard_key = table.sharding.key_column_ids(columns);
         let (location, estimated_rows) = if *rule == ShardingRule::Reference {
             let rows = total_rows / self.shard_count as u64;
             (if self.in_shard_subquery { Location::Anywhere } else { Location::Replicated }, rows)
         } else if self.in_shard_subquery {
             (Location::Anywhere, total_rows)
         } else {
-            let pruned = prune_shards(rule, &key, self.shard_count, conditions);
+            let pruned = prune_shards(rule, &shard_key, self.shard_count, conditions);
             let pruned = if is_contradictory(conditions) { Some(Vec::new()) } else { pruned };
             let shards = pruned.unwrap_or_else(|| (0..self.shard_count).collect());
             let rows = shards.iter().filter_map(|it| row_counts?.get(*it)).sum();
-            (Location::Shards(shards, Some(Partitioning::new(rule, key))), rows)
+            (Location::Shards(shards, Some(Partitioning::new(rule, shard_key))), rows)
         };
         if let Location::Shards(shards, _) = &location
             && shards.is_empty()

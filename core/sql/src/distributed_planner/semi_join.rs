@@ -58,7 +58,8 @@ impl Planner<'_> {
         semi_join: &SemiJoin<'_>,
         required: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        let (max_rows, keys) = (left.estimated_rows, self.plan_distinct(&semi_join.keys)?);
+        let (left_estimated_rows, keys) =
+            (left.estimated_rows, self.plan_distinct(&semi_join.keys)?);
         let (join_type, label) = match semi_join.is_anti {
             true => (JoinType::Left, "Anti Join"),
             false => (JoinType::Inner, "Semi Join"),
@@ -82,7 +83,7 @@ impl Planner<'_> {
         }
         let mut left_columns = fragment.columns.clone();
         left_columns.retain(|id| is_left_column(*id));
-        fragment.estimated_rows = fragment.estimated_rows.min(max_rows);
+        fragment.estimated_rows = fragment.estimated_rows.min(left_estimated_rows);
         fragment.explain = self.explain_node(|| label.into(), vec![fragment.explain]);
         Ok(Self::project_columns(fragment, &left_columns))
     }

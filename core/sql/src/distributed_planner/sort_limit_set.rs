@@ -84,25 +84,25 @@ impl Planner<'_> {
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
         // No shard contributes more than offset plus count rows.
-        let fetch = count.map(|it| it.saturating_add(offset));
+        let rows_to_fetch = count.map(|it| it.saturating_add(offset));
         // If the input is a recursive CTE, it can stop iterating once it has that many rows.
-        let limited_cte = fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
+        let limited_cte = rows_to_fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
         let input = limited_cte.as_ref().unwrap_or(input);
         let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {
             let mut needed_with_sort_keys = needed.clone();
             keys.iter().for_each(|key| needed_with_sort_keys.insert(key.column));
             let mut fragment = self.plan_node(inner, &needed_with_sort_keys)?;
             if !fragment.is_single_node() {
-                if fetch.is_some() {
-                    fragment = self.add_sort(fragment, keys, fetch)?;
+                if rows_to_fetch.is_some() {
+                    fragment = self.add_sort(fragment, keys, rows_to_fetch)?;
                 }
                 fragment = self.gather(fragment, &needed_with_sort_keys);
             }
-            self.add_sort(fragment, keys, fetch)?
+            self.add_sort(fragment, keys, rows_to_fetch)?
         } else {
             let mut fragment = self.plan_node(input, needed)?;
             if !fragment.is_single_node() {
-                if let Some(fetch) = fetch {
+                if let Some(fetch) = rows_to_fetch {
                     fragment.physical_plan = PhysicalPlan::Limit {
                         input: fragment.physical_plan.into(),
                         offset: 0,

@@ -24,9 +24,9 @@ impl Planner<'_> {
         let is_colocated = calls.iter().all(|call| {
             fragment.is_partitioned_by(&|id| call.partition_by.contains(&Expr::Column(id)))
         });
-        let is_evaluable =
+        let is_evaluable_in_place =
             calls.iter().flat_map(WindowCall::exprs).all(|it| self.can_evaluate_at(it, &fragment));
-        if !fragment.is_single_node() && !is_colocated || !is_evaluable {
+        if !fragment.is_single_node() && !is_colocated || !is_evaluable_in_place {
             fragment = self.gather(fragment, &required);
         }
         let mut windows = Vec::with_capacity(calls.len());
@@ -66,8 +66,8 @@ impl Planner<'_> {
                 frame: call.frame.clone(),
             });
         }
-        let added_columns = plan.columns.len() - input.columns.len();
-        fragment.columns.extend(&plan.columns[plan.columns.len() - added_columns..]);
+        let added_column_count = plan.columns.len() - input.columns.len();
+        fragment.columns.extend(&plan.columns[plan.columns.len() - added_column_count..]);
         let pushdown_note =
             if is_colocated { " (pushed down: partitioned by the shard key)" } else { "" };
         let child = core::mem::take(&mut fragment.explain);

@@ -30,7 +30,7 @@ pub(super) struct BatchInterner(Vec<Level>);
 struct Level {
     /// If `None`, values are encoded as their ID in `values`.
     primitive_type: Option<PrimitiveType>,
-    values: KeyInterner,
+    dictionary: KeyInterner,
     /// IDs indexed by code, for small non-NULL codes with prefix 0, as in the first column.
     direct: Vec<u32>,
     /// Linear-probing table for all other keys.
@@ -158,10 +158,10 @@ impl Level {
     /// The value's dictionary ID, or -1, which matches no key, if it is unknown and not inserted.
     fn encode(&mut self, value: Value, insert_missing: bool) -> i64 {
         let id = if insert_missing {
-            let (id, _) = self.values.intern(&[value]);
+            let (id, _) = self.dictionary.intern(&[value]);
             Some(id)
         } else {
-            self.values.find(&[value])
+            self.dictionary.find(&[value])
         };
         id.map_or(-1, |it| it as i64)
     }
@@ -187,7 +187,6 @@ impl BatchInterner {
     }
 
     /// Whether the columns have the number and types that this interner was built for.
-
     pub(super) fn accepts(&self, vectors: &[ColumnVector<'_>]) -> bool {
         let accepts = |(level, vector): (&Level, _)| {
             level.primitive_type.is_none() || level.primitive_type == primitive_type(vector)
@@ -205,7 +204,12 @@ impl BatchInterner {
             let mut id = [0];
             for (level, value) in self.0.iter_mut().zip(key) {
                 let code = level.encode(value.clone(), /* insert_missing */ true);
-                level.extend_prefixes(&mut id, &[code], /* nulls */ &[], /* insert_missing */ true);
+                level.extend_prefixes(
+                    &mut id,
+                    &[code],
+                    /* nulls */ &[],
+                    /* insert_missing */ true,
+                );
             }
         }
     }
@@ -214,10 +218,10 @@ impl BatchInterner {
     pub(super) fn key_ids(
         &mut self,
         vectors: &[ColumnVector<'_>],
-        len: usize,
+        row_count: usize,
         insert_missing: bool,
     ) -> Vec<u32> {
-        let mut ids = vec![0; len];
+        let mut ids = vec![0; row_count];
         for (column, (level, vector)) in self.0.iter_mut().zip(vectors).enumerate() {
             if let (Some(_), ColumnVector::Primitive(primitives)) = (level.primitive_type, vector) {
                 let can_use_direct_table = column == 0 && primitives.nulls.is_empty();
@@ -239,7 +243,7 @@ impl BatchInterner {
             let value = |pos: usize| {
                 dictionary.map_or_else(|| vector.value(pos), |(_, entries)| entries[pos].clone())
             };
-            let count = dictionary.map_or(len, |(_, entries)| entries.len());
+            let count = dictionary.map_or(row_count, |(_, entries)| entries.len());
             let codes: Vec<i64> =
                 (0..count).map(|pos| level.encode(value(pos), insert_missing)).collect();
             level.extend_prefixes(

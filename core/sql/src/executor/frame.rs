@@ -92,14 +92,18 @@ impl<'p> WindowPartition<'p> {
             FrameBound::Preceding(offset) => (offset, true),
             FrameBound::Following(offset) => (offset, false),
         };
-        let count = match offset {
+        let offset_in_rows_or_groups = match offset {
             Value::Integer(offset) => usize::try_from(*offset).unwrap_or(usize::MAX),
             // Only RANGE frames have other offsets, and they do not use this count.
             _ => 0,
         };
         let shift = |start: usize| {
             let start = start + usize::from(is_end);
-            if is_preceding { start.saturating_sub(count) } else { start.saturating_add(count) }
+            if is_preceding {
+                start.saturating_sub(offset_in_rows_or_groups)
+            } else {
+                start.saturating_add(offset_in_rows_or_groups)
+            }
         };
         match frame.unit {
             FrameUnit::Rows => shift(pos).min(len),
@@ -211,7 +215,7 @@ impl<'c> SlidingAggregate<'c> {
         &mut self,
         executor: &Executor<'_>,
         ranges: &FrameRanges,
-        row: &dyn Fn(usize) -> &'r Row,
+        row_at: &dyn Fn(usize) -> &'r Row,
     ) -> SqlResult<Value> {
         if let Some(value) = self.cached_result.as_ref().filter(|_| self.ranges == *ranges) {
             return Ok(value.clone());
@@ -225,7 +229,7 @@ impl<'c> SlidingAggregate<'c> {
             && old.end <= new.end;
         for pos in old.start..new.start {
             is_incremental =
-                is_incremental && executor.retract(self.call, row(pos), &mut self.state)?;
+                is_incremental && executor.retract(self.call, row_at(pos), &mut self.state)?;
             if !is_incremental {
                 break;
             }
@@ -244,7 +248,7 @@ impl<'c> SlidingAggregate<'c> {
             executor.charge_rows(1)?;
             executor.accumulate(
                 self.call,
-                row(pos),
+                row_at(pos),
                 group_id,
                 &mut self.state,
                 &mut self.distinct_values,

@@ -100,10 +100,20 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             dialect,
         )?,
         Function::Floor => {
-            rounded(&numeric_arg(function, first, dialect)?, /* digits */ None, RoundingMode::Floor, dialect)?
+            rounded(
+                &numeric_arg(function, first, dialect)?,
+                /* digits */ None,
+                RoundingMode::Floor,
+                dialect,
+            )?
         }
         Function::Ceil => {
-            rounded(&numeric_arg(function, first, dialect)?, /* digits */ None, RoundingMode::Ceiling, dialect)?
+            rounded(
+                &numeric_arg(function, first, dialect)?,
+                /* digits */ None,
+                RoundingMode::Ceiling,
+                dialect,
+            )?
         }
         Function::Least | Function::Greatest => least_or_greatest(function, args, dialect),
         Function::Sign => {

@@ -50,7 +50,7 @@ impl Executor<'_> {
         if table.rows.is_empty() && join.join_type == JoinType::Inner {
             return Ok(RowFlow::Continue);
         }
-        let mut matched =
+        let mut matched_right_rows =
             vec![false; if join.join_type == JoinType::Full { table.rows.len() } else { 0 }];
         let mut joined: Vec<Value> = Vec::with_capacity(join.left_width + join.right_width);
         let mut key = Vec::with_capacity(join.keys.len());
@@ -78,7 +78,7 @@ impl Executor<'_> {
                 joined.extend_from_slice(&table.rows[pos as usize]);
                 if self.satisfies(&join.residual, &joined)? {
                     has_match = true;
-                    if let Some(matched) = matched.get_mut(pos as usize) {
+                    if let Some(matched) = matched_right_rows.get_mut(pos as usize) {
                         *matched = true;
                     }
                     if sink(RowRef::transient(&joined))? == RowFlow::Stop {
@@ -97,7 +97,8 @@ impl Executor<'_> {
         if flow == RowFlow::Stop || join.join_type != JoinType::Full {
             return Ok(flow);
         }
-        for (row, _) in table.rows.iter().zip(&matched).filter(|(_, matched)| !**matched) {
+        for (row, _) in table.rows.iter().zip(&matched_right_rows).filter(|(_, matched)| !**matched)
+        {
             joined.clear();
             joined.resize(join.left_width, Value::Null);
             joined.extend_from_slice(row);

@@ -475,7 +475,8 @@ impl Executor<'_> {
                 let key: Vec<Value> = positions.iter().map(|pos| row[*pos].clone()).collect();
                 let (_, is_new) = seen.intern(&key);
                 if is_new
-                    && partition.scan_index(*index, &key, low_bound, high_bound, &mut emit)? == RowFlow::Stop
+                    && partition.scan_index(*index, &key, low_bound, high_bound, &mut emit)?
+                        == RowFlow::Stop
                 {
                     return Ok(RowFlow::Stop);
                 }

@@ -75,7 +75,7 @@ impl Executor<'_> {
         let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
         // Rows with equal keys form a list, linked through `next` and ended by `NO_ENTRY`.
-        let mut pos = match &mut tables.borrow_mut()[table_index].1 {
+        let mut next_match = match &mut tables.borrow_mut()[table_index].1 {
             ProbeTable::Rows(table) => {
                 table.keys.find(&key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
             }
@@ -87,21 +87,21 @@ impl Executor<'_> {
             }
         };
         let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();
-        while pos != NO_ENTRY {
+        while next_match != NO_ENTRY {
             self.charge_rows(1)?;
             // Release the borrow before emitting: the sink may build another table.
-            let (row_index, guard) = (pos as usize, tables.borrow());
+            let (row_index, guard) = (next_match as usize, tables.borrow());
             let is_stopped = match &guard[table_index].1 {
                 ProbeTable::Rows(table) => {
                     let row = Rc::clone(&table.rows[row_index]);
-                    pos = table.next[row_index];
+                    next_match = table.next[row_index];
                     drop(guard);
                     sink(RowRef::shared(&row))?
                 }
                 ProbeTable::Chunks(index, offsets) => {
                     let chunk = offsets.partition_point(|it| *it <= row_index) - 1;
                     let row = &chunks[chunk].rows[row_index - offsets[chunk]];
-                    pos = index.next[row_index];
+                    next_match = index.next[row_index];
                     drop(guard);
                     sink(RowRef::shared(row))?
                 }
@@ -127,7 +127,11 @@ impl Executor<'_> {
                 chunks
                     .iter()
                     .for_each(|it| offsets.push(offsets[offsets.len() - 1] + it.rows.len()));
-                let (_, index) = self.build_join_index(&probe.input, /* columns to copy */ &[], &probe.keys)?;
+                let (_, index) = self.build_join_index(
+                    &probe.input,
+                    /* columns to copy */ &[],
+                    &probe.keys,
+                )?;
                 table = Some(ProbeTable::Chunks(index, offsets));
                 Ok(())
             });

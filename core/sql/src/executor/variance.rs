@@ -43,7 +43,9 @@ impl Moments {
     pub(super) fn partial_state(&self) -> [Value; 3] {
         let (count, (sum, squares)) = (Value::Integer(self.count), self.decimal_sums.clone());
         match self.float_moments {
-            Some((mean, squares)) => [count, Value::Real(mean), Value::Real(squares)],
+            Some((mean, squared_deviations)) => {
+                [count, Value::Real(mean), Value::Real(squared_deviations)]
+            }
             None => [count, Value::Numeric(sum), Value::Numeric(squares)],
         }
     }
@@ -55,13 +57,14 @@ impl Moments {
                     (self.decimal_sums.0.try_add(sum)?, self.decimal_sums.1.try_add(squares)?);
                 self.count += count;
             }
-            [Value::Integer(count), Value::Real(mean), Value::Real(squares)] => {
+            [Value::Integer(count), Value::Real(mean), Value::Real(partial_squared_deviations)] => {
                 let (running_mean, squared_deviations) =
                     self.float_moments.get_or_insert((*mean, 0.0));
                 let (delta, weight) =
                     (mean - *running_mean, *count as f64 / (self.count + count) as f64);
                 *running_mean += delta * weight;
-                *squared_deviations += squares + delta * delta * weight * self.count as f64;
+                *squared_deviations +=
+                    partial_squared_deviations + delta * delta * weight * self.count as f64;
                 self.count += count;
             }
             _ => {
@@ -80,8 +83,8 @@ impl Moments {
         if degrees_of_freedom <= 0 {
             return Ok(Value::Null);
         }
-        if let Some((_, squares)) = self.float_moments {
-            let variance = squares / degrees_of_freedom as f64;
+        if let Some((_, squared_deviations)) = self.float_moments {
+            let variance = squared_deviations / degrees_of_freedom as f64;
             return Ok(Value::Real(if stddev { sqrt_f64(variance) } else { variance }));
         }
         let (count, (sum, squares)) = (Decimal::from(self.count), &self.decimal_sums);

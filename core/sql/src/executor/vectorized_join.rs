@@ -56,7 +56,11 @@ impl JoinIndex {
     pub(super) fn first_matches(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Vec<u32> {
         if !self.interner.accepts(vectors) {
             // The probe keys have other types than the build keys, so rebuild the index untyped.
-            *self = Self::new(core::mem::take(&mut self.keys), self.next.len(), /* untyped */ true);
+            *self = Self::new(
+                core::mem::take(&mut self.keys),
+                self.next.len(),
+                /* untyped */ true,
+            );
         }
         let insert_missing = false;
         let mut ids = self.interner.key_ids(vectors, len, insert_missing);

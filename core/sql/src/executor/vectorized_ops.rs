@@ -106,11 +106,11 @@ impl Executor<'_> {
                 row += 1;
             }
             // Look up each row's offset. Without grouping keys, all IDs and offsets are zero.
-            let state_offsets =
+            let row_state_offsets =
                 if vectors.is_empty() { ids.into() } else { gather(&state_offsets, Some(&ids)) };
             for (pos, call) in aggregate.calls.iter().enumerate() {
                 if shared_sum(&aggregate.calls, pos).is_none() {
-                    self.accumulate_batch((pos, call), batch, &state_offsets, groups)?;
+                    self.accumulate_batch((pos, call), batch, &row_state_offsets, groups)?;
                 }
             }
             Ok(())

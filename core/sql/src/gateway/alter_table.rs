@@ -121,7 +121,8 @@ impl Gateway {
     /// Plans a scan of all columns and the row ID.
     pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-        let (plan, _) = binder.bind_dml_target(table, /* alias */ None, /* from */ &[])?;
+        let (plan, _) =
+            binder.bind_dml_target(table, /* alias */ None, /* from */ &[])?;
         let is_explain = false;
         self.plan_read(plan, &binder.columns, is_explain)
     }

@@ -307,9 +307,9 @@ impl Gateway {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (plan, scope) = binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
         // The scan's last column is the hidden row ID, which is left out.
-        let (condition, ids) =
+        let (condition, column_ids) =
             (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
-        IndexPredicate::new(&condition, ids, self.settings.dialect)
+        IndexPredicate::new(&condition, column_ids, self.settings.dialect)
             .map(Some)
             .map_err(|it| it.with_span(filter.span))
     }
@@ -336,7 +336,11 @@ impl Gateway {
             primary: false,
             scope: create.scope,
             backing_table: None,
-            predicate: self.bind_index_predicate(&table, /* alias */ None, create.filter.as_ref())?,
+            predicate: self.bind_index_predicate(
+                &table,
+                /* alias */ None,
+                create.filter.as_ref(),
+            )?,
         };
         if create.scope != IndexScope::Local {
             // A global index is stored as a table of the same name.

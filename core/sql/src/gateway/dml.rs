@@ -83,13 +83,13 @@ impl Gateway {
     ) -> SqlResult<QueryExecution> {
         let plan = push_down_filters(plan, /* extra conditions */ Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
-        let keep_plan = is_explain || self.settings.keep_explain_trees;
+        let keep_explain_tree = is_explain || self.settings.keep_explain_trees;
         let mut planner = Planner::new(
             shards,
             (&self.row_counts, &self.statistics),
             column_info,
             dialect,
-            keep_plan,
+            keep_explain_tree,
         );
         (planner.forced_join, planner.rewrites) =
             (self.current_options().forced_join, self.current_options().rewrites);
@@ -130,7 +130,9 @@ impl Gateway {
             Some(explain) if explain.analyze => {
                 JobState::Read(read.with_stats().into(), Continuation::ExplainAnalyze(explain))
             }
-            Some(explain) => JobState::Done(read.explain_output(explain, /* actual measurements */ None)),
+            Some(explain) => {
+                JobState::Done(read.explain_output(explain, /* actual measurements */ None))
+            }
         })
     }
 
@@ -438,8 +440,8 @@ impl Gateway {
 }
 
 /// Generates a deterministic version 4 UUID.
-fn uuid(column: &str, sequence_value: i64) -> SqlResult<Value> {
-    let mut rng = Rng::derive(StableHasher::of(&Value::text(column)), sequence_value as u64);
+fn uuid(sequence_name: &str, sequence_value: i64) -> SqlResult<Value> {
+    let mut rng = Rng::derive(StableHasher::of(&Value::text(sequence_name)), sequence_value as u64);
     // Set the version and variant bits (RFC 9562).
     let (high, low) = (rng.next_u64() & !0xf000 | 0x4000, rng.next_u64() >> 2 | 1 << 63);
     cast(&Value::text(&format!("{high:016x}{low:016x}")), Type::Uuid, Dialect::Postgres)

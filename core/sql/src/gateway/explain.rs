@@ -59,8 +59,8 @@ impl QueryExecution {
         }
         Some(sums)
     }
-    /// Appends actual row counts to each stage's text. Shards are shown by host: shard 0 is `n1`.
 
+    /// Appends actual row counts to each stage's text. Shards are shown by host: shard 0 is `n1`.
     fn annotate(&self, node: &mut ExplainNode) {
         if let Some(shard_stats) = self.stats_for(node) {
             node.text +=

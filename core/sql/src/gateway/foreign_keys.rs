@@ -194,8 +194,12 @@ impl Gateway {
                     new_keys.len(),
                     SqlError::new(SqlState::ForeignKeyViolation, message).hint(hint),
                 ));
-                let statement =
-                    select_for_key_share(parent, &foreign_key.referenced_columns, &new_keys, /* limit */ None);
+                let statement = select_for_key_share(
+                    parent,
+                    &foreign_key.referenced_columns,
+                    &new_keys,
+                    /* limit */ None,
+                );
                 actions.push(ForeignKeyAction { statement, row_count_check });
             }
         }
@@ -305,7 +309,7 @@ impl Gateway {
             };
             let columns = spec.columns.iter().map(|it| super::dml::column_position(table, it));
             let columns = columns.collect::<SqlResult<Vec<usize>>>()?;
-            let targets = if spec.referenced_columns.is_empty() {
+            let parent_columns = if spec.referenced_columns.is_empty() {
                 let primary = parent.indexes.iter().find(|it| it.primary);
                 primary.map_or_else(Vec::new, |it| it.columns.clone())
             } else {
@@ -316,11 +320,12 @@ impl Gateway {
                 targets.collect::<SqlResult<Vec<usize>>>()?
             };
             let matches_targets = |columns: &[usize]| {
-                columns.len() == targets.len() && targets.iter().all(|it| columns.contains(it))
+                columns.len() == parent_columns.len()
+                    && parent_columns.iter().all(|it| columns.contains(it))
             };
             let is_unique =
                 parent.indexes.iter().any(|it| it.is_unique_key() && matches_targets(&it.columns));
-            if !is_unique || targets.len() != columns.len() {
+            if !is_unique || parent_columns.len() != columns.len() {
                 let message = format!(
                     "there is no unique constraint matching given keys for \
                  referenced table \"{}\"",
@@ -341,7 +346,7 @@ impl Gateway {
                 name,
                 columns,
                 referenced_table,
-                referenced_columns: targets,
+                referenced_columns: parent_columns,
                 on_delete,
                 on_update,
             });

@@ -35,7 +35,7 @@ pub struct StatementJob {
     /// Checks and cascades still to run.
     foreign_key_actions: Vec<ForeignKeyAction>,
     /// The row count that the running foreign key check must return, and the error if it does not.
-    expected_rows: Option<(usize, SqlError)>,
+    row_count_check: Option<(usize, SqlError)>,
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
 }
@@ -109,7 +109,7 @@ impl StatementJob {
             txn,
             recheck_rows: None,
             foreign_key_actions: Vec::new(),
-            expected_rows: None,
+            row_count_check: None,
             pending_reply: None,
         };
         if let Statement::Transaction(control) = statement {
@@ -337,19 +337,19 @@ impl StatementJob {
                     // The statement or one of its foreign key actions has finished. Verify that
                     // action's row count, start the next one, and commit after the last.
                     if let Some((_, error)) =
-                        self.expected_rows.take().filter(|(count, _)| *count != reply.rows.len())
+                        self.row_count_check.take().filter(|(count, _)| *count != reply.rows.len())
                     {
                         return Err(error);
                     }
                     let reply = self.pending_reply.take().unwrap_or(reply);
                     if let (Some(action), Some(txn)) = (self.foreign_key_actions.pop(), self.txn) {
-                        (self.pending_reply, self.expected_rows) =
+                        (self.pending_reply, self.row_count_check) =
                             (Some(reply), action.row_count_check);
                         // A check that requires rows is looking for the referenced parent rows.
                         // Above READ COMMITTED, it reads the transaction's snapshot; all other
                         // actions read the latest one.
                         let checks_parent =
-                            self.expected_rows.as_ref().is_some_and(|(count, _)| *count > 0);
+                            self.row_count_check.as_ref().is_some_and(|(count, _)| *count > 0);
                         gateway.transactions.use_foreign_key_snapshot(txn.txn_id, checks_parent);
                         self.state = with_row_locks(gateway.plan_statement(&action.statement)?);
                         continue;
@@ -424,10 +424,14 @@ impl Gateway {
                 self.with_ctes(&insert.with, |gateway| gateway.plan_insert(insert))
             }
             Statement::Update(update) => {
-                self.with_ctes(&update.with, |gateway| gateway.plan_update(update, /* explain */ None))
+                self.with_ctes(&update.with, |gateway| {
+                    gateway.plan_update(update, /* explain */ None)
+                })
             }
             Statement::Delete(delete) => {
-                self.with_ctes(&delete.with, |gateway| gateway.plan_delete(delete, /* explain */ None))
+                self.with_ctes(&delete.with, |gateway| {
+                    gateway.plan_delete(delete, /* explain */ None)
+                })
             }
             Statement::Reindex(name) => self.reindex(name.as_ref()),
             Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),

@@ -200,10 +200,14 @@ impl WriteExecution {
             self.apply_on_conflict(gateway, &conflicts, &[])?;
             return Ok(None);
         };
-        let width = table.columns.len();
+        let columns_without_row_id = table.columns.len();
         // DO UPDATE is evaluated over the existing row followed by the new one (SQL's `EXCLUDED`).
         let pair = |RowConflict { new_position, existing, .. }: &RowConflict| -> Row {
-            existing.iter().chain(&self.changes.inserted[*new_position][..width]).cloned().collect()
+            existing
+                .iter()
+                .chain(&self.changes.inserted[*new_position][..columns_without_row_id])
+                .cloned()
+                .collect()
         };
         let pairs: Vec<Row> = conflicts.iter().map(pair).collect();
         self.phase = WritePhase::EvalOnConflict(conflicts);

@@ -39,7 +39,7 @@ impl Gateway {
         value: Option<&Ident>,
     ) -> SqlResult<JobState> {
         let options = self.options_by_session.entry(self.session).or_default();
-        let is_on = |default| {
+        let parse_on_off_or = |default| {
             value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
         };
         // Rejects unknown option names; the parsed value is unused.
@@ -48,9 +48,9 @@ impl Gateway {
             &["scatter", "join_strategy", "semi_join", "eager_aggregate"].map(|it| (it, true)),
         )?;
         match name.text.as_str() {
-            "scatter" => options.rejects_scatter = !is_on(true)?,
-            "semi_join" => options.rewrites.semi_join = is_on(false)?,
-            "eager_aggregate" => options.rewrites.eager_aggregate = is_on(false)?,
+            "scatter" => options.rejects_scatter = !parse_on_off_or(true)?,
+            "semi_join" => options.rewrites.semi_join = parse_on_off_or(false)?,
+            "eager_aggregate" => options.rewrites.eager_aggregate = parse_on_off_or(false)?,
             // `join_strategy`
             _ => {
                 options.forced_join =

@@ -121,7 +121,7 @@ fn are_columns(exprs: &[PhysicalExpr]) -> bool {
 
 impl CachedPlan {
     /// Substitutes the parameter. `None` if the plan is not a simple index lookup.
-    fn rebind(&mut self, parameter: i32, shards: usize) -> Option<()> {
+    fn rebind(&mut self, parameter: i32, shard_count: usize) -> Option<()> {
         let [stage] = &mut self.plan.stages[..] else { return None };
         let StageKind::Remote { physical_plan: fragment, shards: target_shards, exchanges } =
             &mut stage.kind
@@ -181,7 +181,7 @@ impl CachedPlan {
                 return None;
             }
             *target_shards =
-                vec![sharding.rule.shard(core::slice::from_ref(filter_literal), shards)];
+                vec![sharding.rule.shard(core::slice::from_ref(filter_literal), shard_count)];
         }
         Some(())
     }

@@ -41,7 +41,7 @@ impl RecursionState {
     /// were already seen from the argument, which is the next iteration's input.
     pub(super) fn add_iteration(
         &mut self,
-        rows: &mut Vec<Row>,
+        iteration_rows: &mut Vec<Row>,
         union_all: bool,
         meter: &ResourceMeter,
     ) -> SqlResult<()> {
@@ -57,12 +57,12 @@ impl RecursionState {
                 .hint("add a termination condition, or use UNION instead of UNION ALL"));
         }
         if !union_all {
-            rows.retain(|row| {
+            iteration_rows.retain(|row| {
                 let (_, is_new) = self.seen.intern(row);
                 is_new
             });
         }
-        self.rows.extend(rows.iter().cloned());
+        self.rows.extend(iteration_rows.iter().cloned());
         Ok(())
     }
 }

@@ -169,8 +169,8 @@ impl RowLocker {
     pub(super) fn recheck_query(&self) -> Box<QueryExecution> {
         self.recheck_query.clone()
     }
-    /// The IDs of the rows that await a recheck, grouped by table.
 
+    /// The IDs of the rows that await a recheck, grouped by table.
     fn recheck_rows(&self) -> RecheckRows {
         let rows = |(target_index, target): (usize, &RowLockTarget)| {
             let row_ids =

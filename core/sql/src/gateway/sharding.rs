@@ -62,7 +62,9 @@ impl Gateway {
                 ];
                 Sharding::by_column(key_column, ShardingRule::List(lists))
             }
-            DefaultSharding::Reference => Sharding::by_column(/* unused column */ 0, ShardingRule::Reference),
+            DefaultSharding::Reference => {
+                Sharding::by_column(/* unused column */ 0, ShardingRule::Reference)
+            }
         })
     }
 
@@ -118,7 +120,10 @@ impl Gateway {
         }
         let rule = match (&clause.method, &*types) {
             (ShardMethod::Reference, _) => {
-                return Ok(Sharding::by_column(/* unused column */ 0, ShardingRule::Reference));
+                return Ok(Sharding::by_column(
+                    /* unused column */ 0,
+                    ShardingRule::Reference,
+                ));
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
             (ShardMethod::Ring, _) => ShardingRule::ring(self.settings.shards),
@@ -156,13 +161,13 @@ impl Gateway {
             }
             (ShardMethod::ColocateWith(name), _) => {
                 let colocated_table = self.resolve_table(name)?;
-                let Sharding { columns: key, rule } = &colocated_table.sharding;
+                let Sharding { columns: colocated_key, rule } = &colocated_table.sharding;
                 let is_compatible = |(position, data_type): (&usize, &Type)| {
                     colocated_table.columns[*position].data_type.has_same_representation(*data_type)
                 };
                 if *rule == ShardingRule::Reference
-                    || key.len() != types.len()
-                    || !key.iter().zip(&types).all(is_compatible)
+                    || colocated_key.len() != types.len()
+                    || !colocated_key.iter().zip(&types).all(is_compatible)
                 {
                     return reject(&format!(
                         "shard key does not match {} of table \"{}\"",

@@ -117,8 +117,8 @@ impl SsiTracker {
         let txn = || SsiTxn { snapshot: snapshot.clone(), read_only, ..SsiTxn::default() };
         self.0.entry(txn_id).or_insert_with(txn);
     }
-    /// Returns the uncommitted transactions that are allowed to write, even if they have not yet.
 
+    /// Returns the uncommitted transactions that are allowed to write, even if they have not yet.
     pub(super) fn active_writers(&self) -> Vec<TxnId> {
         self.0
             .iter()
@@ -236,8 +236,11 @@ impl SsiTracker {
                     let commits_after_out = in_txn.commit_seq.is_none_or(|it| it >= out_commit);
                     // A read-only transaction is safe unless `out_txn` committed before its
                     // snapshot.
-                    let committed_without_writes = in_txn.commit_seq.is_some() && in_txn.writes.is_empty();
-                    if !commits_after_out || committed_without_writes && !in_txn.snapshot.sees(out_commit) {
+                    let committed_without_writes =
+                        in_txn.commit_seq.is_some() && in_txn.writes.is_empty();
+                    if !commits_after_out
+                        || committed_without_writes && !in_txn.snapshot.sees(out_commit)
+                    {
                         continue;
                     }
                     if is_abortable(out_txn) {

@@ -423,17 +423,15 @@ impl TransactionManager {
         let position = self.committing.iter().position(|it| it.txn_id == txn_id);
         let commit = position.map(|position| self.committing.remove(position).commit_seq);
         if let Some(commit) = commit {
-            let (out_commits, current_snapshot) =
+            let (out_conflict_commits, current_snapshot) =
                 (self.ssi.out_conflict_commits(txn_id), self.current_snapshot());
             self.ssi.commit(txn_id, commit);
             // A waiting DEFERRABLE snapshot is unsafe if it misses this transaction but sees one
             // that must serialize after it (an out-conflict). It then starts over with a new one.
             for other in self.open.values_mut().filter(|it| it.awaited_writers.contains(&txn_id)) {
-                if other
-                    .snapshot
-                    .as_ref()
-                    .is_some_and(|snapshot| out_commits.iter().any(|seq| snapshot.sees(*seq)))
-                {
+                if other.snapshot.as_ref().is_some_and(|snapshot| {
+                    out_conflict_commits.iter().any(|seq| snapshot.sees(*seq))
+                }) {
                     (other.snapshot, other.awaited_writers) =
                         (Some(current_snapshot.clone()), self.ssi.active_writers());
                 }

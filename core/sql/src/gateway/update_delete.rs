@@ -17,9 +17,9 @@ use alloc::vec::Vec;
 fn dedup_target_rows(
     plan: LogicalPlan,
     row_id_column: ColumnId,
-    is_only_source: bool,
+    has_no_joins: bool,
 ) -> LogicalPlan {
-    if is_only_source {
+    if has_no_joins {
         return plan;
     }
     LogicalPlan {
@@ -57,8 +57,8 @@ impl Gateway {
         // The input has the table's columns, then the row ID, then the columns joined by FROM.
         let row_id_position = table.columns.len();
         plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
-    // The output has the old row, its row ID and the assigned values, then any joined columns for
-    // RETURNING.
+        // The output has the old row, its row ID and the assigned values, then any joined columns for
+        // RETURNING.
         let mut columns = input_columns[..=row_id_position].to_vec();
         let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
         let mut positions = Vec::with_capacity(update.assignments.len());

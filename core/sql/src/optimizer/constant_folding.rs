@@ -22,7 +22,9 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
     if !is_constant {
         return expr;
     }
-    match compile_scalar(&expr, /* columns */ &[]).and_then(|compiled| evaluate_constant(&compiled, dialect)) {
+    match compile_scalar(&expr, /* columns */ &[])
+        .and_then(|compiled| evaluate_constant(&compiled, dialect))
+    {
         // Keep the cast: the literal would have a different integer type.
         Ok(Value::Integer(number))
             if matches!(expr, Expr::Cast(_, data_type) if data_type.is_integer() && data_type != Type::of_integer_literal(number))

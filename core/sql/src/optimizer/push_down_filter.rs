@@ -224,28 +224,29 @@ fn push_into_lateral(
 
 /// Whether `condition` cannot be true when all `columns` are NULL.
 fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
-    fn is_null(expr: &PlanExpr, columns: &ColumnSet) -> bool {
+    fn is_forced_null(expr: &PlanExpr, columns: &ColumnSet) -> bool {
         match expr {
             Expr::Column(id) => columns.contains(*id),
             Expr::Negate(operand) | Expr::Cast(operand, _) | Expr::Coerce(operand, _) => {
-                is_null(operand, columns)
+                is_forced_null(operand, columns)
             }
             // A chain of binary operators, such as `a + b - c`.
             Expr::Chain { first, rest } => {
-                is_null(first, columns) || rest.iter().any(|(_, it)| is_null(it, columns))
+                is_forced_null(first, columns)
+                    || rest.iter().any(|(_, it)| is_forced_null(it, columns))
             }
             _ => false,
         }
     }
     match condition {
         Expr::Compare(_, operands) => {
-            is_null(&operands.0, columns) || is_null(&operands.1, columns)
+            is_forced_null(&operands.0, columns) || is_forced_null(&operands.1, columns)
         }
         // For BETWEEN and LIKE, the first operand is the value being tested.
-        Expr::Between { operands, negated: false } => is_null(&operands.0, columns),
-        Expr::In { operand, list, .. } => !list.is_empty() && is_null(operand, columns),
-        Expr::IsNull { operand, negated: true } => is_null(operand, columns),
-        Expr::Like(operands, _) => is_null(&operands.0, columns),
+        Expr::Between { operands, negated: false } => is_forced_null(&operands.0, columns),
+        Expr::In { operand, list, .. } => !list.is_empty() && is_forced_null(operand, columns),
+        Expr::IsNull { operand, negated: true } => is_forced_null(operand, columns),
+        Expr::Like(operands, _) => is_forced_null(&operands.0, columns),
         Expr::And(terms) => terms.iter().any(|it| rejects_nulls(it, columns)),
         Expr::Or(terms) => terms.iter().all(|it| rejects_nulls(it, columns)),
         _ => false,
@@ -286,10 +287,10 @@ fn substitute_columns(
         let needs_rewrite = definitions.clone().any(|(id, expr)| **expr != Expr::Column(*id));
         // Inlining a definition with a subquery would run that subquery twice. A predicate with a
         // subquery of its own is retained too, because substitution does not reach into it.
-        let is_expensive = definitions.any(|(_, expr)| has_subquery(expr));
+        let inlines_subquery = definitions.any(|(_, expr)| has_subquery(expr));
         if !needs_rewrite {
             pushed.push(condition);
-        } else if is_expensive || has_subquery(&condition) {
+        } else if inlines_subquery || has_subquery(&condition) {
             retained.push(condition);
         } else {
             match condition.rewrite(&mut ColumnSubstitution(substitutions)) {

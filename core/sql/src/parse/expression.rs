@@ -326,7 +326,7 @@ impl Parser<'_> {
     ) -> SqlResult<Expr> {
         let (start, new_chain_child_height) = (left.span, left.height.max(right.height));
         let Expr { kind, span, height: left_height } = left;
-        let chain_height = left_height.max(right.height + 1);
+        let extended_chain_height = left_height.max(right.height + 1);
         let kind = match (operator, kind) {
             (Operator::And, ExprKind::And(mut operands)) if continues_chain => {
                 operands.push(right);
@@ -351,7 +351,7 @@ impl Parser<'_> {
             }
         };
         // `make_expr` takes the height of the tallest child.
-        self.make_expr(kind, start, chain_height - 1)
+        self.make_expr(kind, start, extended_chain_height - 1)
     }
 
     fn parse_is(&mut self, left: Expr) -> SqlResult<Expr> {

@@ -375,7 +375,9 @@ impl Parser<'_> {
             return self.parse_precision_and_scale(span);
         }
         if self.eat_symbol("(") {
-            self.parse_comma_separated(|parser| parser.parse_number(/* negative */ false, span))?;
+            self.parse_comma_separated(|parser| {
+                parser.parse_number(/* negative */ false, span)
+            })?;
             self.expect_symbol(")")?;
         }
         Ok(data_type)

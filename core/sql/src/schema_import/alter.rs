@@ -119,8 +119,8 @@ impl SchemaImporter {
             // names it by its first three words.
             let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
             let keywords: alloc::vec::Vec<String> = keywords.collect();
-            let changes_columns = action_start.at(&["drop"]) || action_start.at(&["rename"]);
-            let reason = if changes_columns {
+            let is_drop_or_rename = action_start.at(&["drop"]) || action_start.at(&["rename"]);
+            let reason = if is_drop_or_rename {
                 "DROP and RENAME are not supported; the original definition is kept"
             } else {
                 IGNORED_REASON
@@ -154,8 +154,8 @@ impl SchemaImporter {
     }
 
     /// Sets the distribution from Citus or a Vitess VSchema, overriding PARTITION BY.
-    pub(super) fn set_distribution(&mut self, index: usize, distribution: TableDistribution) {
-        self.drafts[index].distribution = distribution;
-        self.drafts[index].partitions.clear();
+    pub(super) fn set_distribution(&mut self, draft_index: usize, distribution: TableDistribution) {
+        self.drafts[draft_index].distribution = distribution;
+        self.drafts[draft_index].partitions.clear();
     }
 }

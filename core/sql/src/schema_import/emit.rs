@@ -86,14 +86,14 @@ impl SchemaImporter {
     /// failing constraints, then without SHARD BY. Returns `None` if that fails too.
     fn emit_table(&mut self, position: usize, cluster: &mut Cluster) -> Option<String> {
         let mut draft = self.drafts[position].clone();
-        let mut lines: Vec<String> = Vec::new();
+        let mut definitions: Vec<String> = Vec::new();
         for column in &draft.columns {
-            lines.push(self.emit_column(&draft, column));
+            definitions.push(self.emit_column(&draft, column));
         }
         // `emit_column` declares a single-column primary key inline.
         for key in draft.unique_keys.iter().filter(|it| it.columns.len() > 1 || !it.primary) {
             let keyword = if key.primary { "primary key" } else { "unique" };
-            lines.push(format!("{keyword} ({})", identifier_list(&key.columns)));
+            definitions.push(format!("{keyword} ({})", identifier_list(&key.columns)));
         }
         let mut constraints = self.emit_checks(&draft);
         for foreign_key in core::mem::take(&mut draft.foreign_keys) {
@@ -114,7 +114,7 @@ impl SchemaImporter {
         let shard_by = self.emit_shard_by(&draft);
         let quoted_name = quote_identifier(&draft.name);
         let create_table_sql = |constraints: &[OptionalConstraint], shard_by: &str| {
-            let elements = lines.iter().chain(constraints.iter().map(|it| &it.sql));
+            let elements = definitions.iter().chain(constraints.iter().map(|it| &it.sql));
             let elements: Vec<&str> = elements.map(String::as_str).collect();
             format!("create table {quoted_name} (\n  {}\n){shard_by};\n", elements.join(",\n  "))
         };

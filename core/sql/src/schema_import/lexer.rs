@@ -108,9 +108,19 @@ impl<'t> Lexer<'t> {
             // PostgreSQL's `E'...'` strings always use backslash escapes.
             'e' | 'E' if rest[1..].starts_with('\'') => {
                 self.pos += 1;
-                return self.scan_quoted('\'', TokenKind::StringLiteral, /* backslash_escapes */ true);
+                return self.scan_quoted(
+                    '\'',
+                    TokenKind::StringLiteral,
+                    /* backslash_escapes */ true,
+                );
             }
-            '"' | '`' => return self.scan_quoted(first, TokenKind::QuotedIdent, /* backslash_escapes */ false),
+            '"' | '`' => {
+                return self.scan_quoted(
+                    first,
+                    TokenKind::QuotedIdent,
+                    /* backslash_escapes */ false,
+                );
+            }
             '$' if self.scan_dollar_quoted() => return,
             '0'..='9' => {
                 let is_token_char = |it: char| it.is_ascii_alphanumeric() || it == '.';
@@ -146,8 +156,8 @@ impl<'t> Lexer<'t> {
     }
 
     /// Skips the delimiter and, after COPY FROM stdin, the data up to its end marker `\.`.
-    fn finish_statement(&mut self, length: usize) {
-        self.skip(length);
+    fn finish_statement(&mut self, delimiter_length: usize) {
+        self.skip(delimiter_length);
         let preceding_tokens = self.tokens.iter().rev().skip(1).map(|it| it.text.as_str());
         if preceding_tokens.take(2).eq(["stdin", "from"]) {
             self.skip(self.length_through("\n\\."));

@@ -263,12 +263,13 @@ impl SchemaImporter {
         // Skip DROP and the object type.
         reader.next();
         reader.next();
-        let Some(path) = reader.qualified_name() else { return true };
+        let Some(target) = reader.qualified_name() else { return true };
         let creates_target = |tokens: &[Token]| {
-            TokenReader::new(tokens).at(&["create"]) && tokens.iter().any(|it| it.text == path.name)
+            TokenReader::new(tokens).at(&["create"])
+                && tokens.iter().any(|it| it.text == target.name)
         };
-        self.draft_index(&path).is_some()
-            || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == path.name)
+        self.draft_index(&target).is_some()
+            || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == target.name)
             || self.deferred.iter().any(|it| creates_target(&it.tokens))
     }
 
@@ -281,7 +282,7 @@ impl SchemaImporter {
     /// - any ALTER TABLE of a table that already has a deferred one.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
-        let follows_query_or_dml = || self.deferred.iter().any(|it| it.view_name.is_none());
+        let follows_deferred_statement = || self.deferred.iter().any(|it| it.view_name.is_none());
         let is_order_dependent = if reader.eat(&["create", "table"]) {
             reader.eat(&["if", "not", "exists"]);
             reader.qualified_name().is_some() && reader.at(&["as"])
@@ -294,10 +295,10 @@ impl SchemaImporter {
                 return true;
             }
             let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
-            native_actions.iter().any(|it| action.at(it)) && follows_query_or_dml()
+            native_actions.iter().any(|it| action.at(it)) && follows_deferred_statement()
         } else {
             (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
-                && follows_query_or_dml()
+                && follows_deferred_statement()
         };
         // A deferred statement must parse once it is translated into this engine's SQL.
         is_order_dependent && parse(&self.translate(statement), Dialect::Postgres).is_ok()
@@ -360,7 +361,7 @@ impl SchemaImporter {
         let word = |text: &str| Token { kind: TokenKind::Word, text: text.into(), line };
         let mut tokens = alloc::vec![word("create"), word("view")];
         let mut rest = reader;
-        let Some(path) = rest.qualified_name() else { return };
+        let Some(view_name) = rest.qualified_name() else { return };
         // Strip a trailing WITH NO DATA or WITH CHECK OPTION.
         while rest.skip_to(&["with"]) && !rest.at(&["with", "no"]) && !rest.at(&["with", "check"]) {
             rest.next();
@@ -368,20 +369,21 @@ impl SchemaImporter {
         tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
         // `mysqldump` first defines each view as a placeholder view or table, which this definition
         // replaces.
-        self.drafts.retain(|it| it.source_name != path);
-        self.deferred.retain(|it| it.view_name.as_ref() != Some(&path));
-        self.deferred.push(DeferredStatement { view_name: Some(path), line, tokens });
+        self.drafts.retain(|it| it.source_name != view_name);
+        self.deferred.retain(|it| it.view_name.as_ref() != Some(&view_name));
+        self.deferred.push(DeferredStatement { view_name: Some(view_name), line, tokens });
     }
 
-    fn find_draft_mut(&mut self, path: &QualifiedName) -> Option<&mut TableDraft> {
-        let i = self.draft_index(path)?;
+    fn find_draft_mut(&mut self, table_name: &QualifiedName) -> Option<&mut TableDraft> {
+        let i = self.draft_index(table_name)?;
         self.drafts.get_mut(i)
     }
 
-    fn draft_index(&self, path: &QualifiedName) -> Option<usize> {
-        let has_name = |it: &TableDraft| it.source_name.name == path.name;
+    fn draft_index(&self, table_name: &QualifiedName) -> Option<usize> {
+        let has_name = |it: &TableDraft| it.source_name.name == table_name.name;
         let exact = self.drafts.iter().position(|it| {
-            has_name(it) && (path.schema.is_none() || it.source_name.schema == path.schema)
+            has_name(it)
+                && (table_name.schema.is_none() || it.source_name.schema == table_name.schema)
         });
         exact.or_else(|| self.drafts.iter().position(has_name))
     }

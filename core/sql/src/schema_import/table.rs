@@ -16,7 +16,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 /// Keywords that start a column option, and so end the previous one, such as a DEFAULT expression.
-const DEFAULT_TERMINATORS: [&str; 14] = [
+const COLUMN_OPTION_KEYWORDS: [&str; 14] = [
     "not",
     "null",
     "primary",
@@ -67,7 +67,7 @@ pub(super) fn is_other_dialect_keyword(word: &str) -> bool {
 /// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a
 /// column named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a
 /// number.
-fn at_index_definition(reader: TokenReader<'_>) -> bool {
+fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     // Skip the keyword, and then the index name or column type, if there is one.
     rest.next();
@@ -171,11 +171,11 @@ impl SchemaImporter {
                 &object,
                 &format!("{} indexes are not supported", index_type.to_uppercase()),
             );
-        } else if reader.at(&["family"]) && at_index_definition(reader) {
+        } else if reader.at(&["family"]) && at_index_or_family_definition(reader) {
             // CockroachDB column families are ignored.
         } else if reader.at(&["unique"]) || reader.at(&["key"]) || reader.at(&["index"]) {
             let unique = reader.at(&["unique"]);
-            if !unique && !at_index_definition(reader) {
+            if !unique && !at_index_or_family_definition(reader) {
                 self.read_column(draft, reader);
                 return;
             }
@@ -284,7 +284,7 @@ impl SchemaImporter {
             } else if reader.eat(&["not", "null"]) {
                 column.not_null = true;
             } else if reader.eat(&["default"]) {
-                column.default = Some(reader.take_until(&DEFAULT_TERMINATORS).into());
+                column.default = Some(reader.take_until(&COLUMN_OPTION_KEYWORDS).into());
             } else if reader.eat(&["primary", "key"]) {
                 draft.unique_keys.push(UniqueKeyDraft { columns: key_columns(), primary: true });
             } else if reader.eat(&["unique"]) {
@@ -302,7 +302,7 @@ impl SchemaImporter {
                 reader.eat_any(&["stored", "virtual"]);
                 self.warn(line, &object, "generated column imported as a regular column");
             } else if reader.eat(&["on", "update"]) {
-                reader.take_until(&DEFAULT_TERMINATORS);
+                reader.take_until(&COLUMN_OPTION_KEYWORDS);
                 self.warn(line, &object, "ON UPDATE is not supported on columns");
             } else if reader.eat(&["comment"]) || reader.eat(&["collate"]) {
                 // Skip the collation's name or the comment's string.
@@ -320,7 +320,7 @@ impl SchemaImporter {
                     &format!("unrecognized column option {}", token.text.to_uppercase()),
                 );
                 reader.next();
-                reader.take_until(&DEFAULT_TERMINATORS);
+                reader.take_until(&COLUMN_OPTION_KEYWORDS);
             }
         }
         draft.columns.push(column);

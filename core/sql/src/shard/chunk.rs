@@ -96,8 +96,8 @@ impl ChunkCache {
             Rc::make_mut(chunk).materialize(columns);
         }
     }
-    /// Builds chunks for the rows before, between and after the chunks that are still valid.
 
+    /// Builds chunks for the rows before, between and after the chunks that are still valid.
     fn fill_gaps(&mut self, rows: &BTreeMap<i64, Row>) {
         if rows.len() < MIN_TABLE_ROWS {
             return;

@@ -62,7 +62,7 @@ pub(super) struct MvccState {
     /// All transactions with lower IDs have finished.
     min_active_txn: TxnId,
     /// Committed transactions at or above `min_active_txn`.
-    finished: Vec<TxnId>,
+    recently_committed: Vec<TxnId>,
 }
 
 impl Snapshot {
@@ -81,12 +81,12 @@ impl MvccState {
         self.min_active_txn = self.min_active_txn.max(watermark.min_active_txn);
         let min_active_txn = self.min_active_txn;
         self.active.retain(|txn| txn.txn_id >= min_active_txn);
-        self.finished.retain(|txn_id| *txn_id >= min_active_txn);
+        self.recently_committed.retain(|txn_id| *txn_id >= min_active_txn);
         self.undo_log.retain(|undo| undo.commit_seq > watermark.commit_horizon);
     }
 
     fn is_finished(&self, txn_id: TxnId) -> bool {
-        txn_id < self.min_active_txn || self.finished.contains(&txn_id)
+        txn_id < self.min_active_txn || self.recently_committed.contains(&txn_id)
     }
 
     /// Returns the intents of the sorted `write_ids`. Fails if a restart lost any.
@@ -338,7 +338,7 @@ impl ShardStore {
                 });
                 self.transactions.undo_log.extend(before_images);
             }
-            self.transactions.finished.push(txn_id);
+            self.transactions.recently_committed.push(txn_id);
         }
         self.transactions.collect_garbage(watermark);
         Ok(())

@@ -100,7 +100,8 @@ impl ShardStore {
                 response
             }
             ShardRequest::Probe { table, index, keys } => {
-                self.probe_index(table, (*index, keys), /* overlays */ None).map(ShardResponse::Rows)
+                self.probe_index(table, (*index, keys), /* overlays */ None)
+                    .map(ShardResponse::Rows)
             }
             ShardRequest::Write { table, deleted, inserted } => self
                 .require_partition_mut(table)
@@ -182,10 +183,16 @@ impl ShardStore {
         };
         let mut found = Vec::new();
         for key in keys {
-            partition.scan_index(index, key, /* low */ None, /* high */ None, &mut |row| {
-                found.push(Rc::clone(row));
-                Ok(RowFlow::Continue)
-            })?;
+            partition.scan_index(
+                index,
+                key,
+                /* low */ None,
+                /* high */ None,
+                &mut |row| {
+                    found.push(Rc::clone(row));
+                    Ok(RowFlow::Continue)
+                },
+            )?;
         }
         Ok(found)
     }

@@ -19,7 +19,7 @@ fn run_with_table(sql: &str) -> String {
 }
 
 #[test]
-fn string_literals_are_coerced() {
+fn string_literals_and_using_columns_are_coerced() {
     for (sql, expected) in [
         ("select '2020-01-02' in (select d from t), '5' not in (select id from t)", "t f"),
         ("select d from t except select '2020-01-02'", "2020-01-09"),

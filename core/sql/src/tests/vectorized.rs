@@ -190,17 +190,17 @@ fn vectorized_matches_row_execution() {
         let mut clusters = [Cluster::new(settings), Cluster::new(settings)];
         clusters[1].disable_vectorization();
         // Runs SQL on both clusters, compares the outcomes, and returns whether it failed.
-        let mut run = |text: &str| {
+        let mut run_and_compare = |text: &str| {
             let [vectorized, row_mode] = clusters.each_mut().map(|it| it.run(text));
             // Compare debug output, which distinguishes 1.0 from 1.00.
             assert_eq!(format!("{vectorized:?}"), format!("{row_mode:?}"), "{text}");
             assert_eq!(clusters[0].rows_processed, clusters[1].rows_processed, "{text}");
             vectorized.is_err()
         };
-        run(TABLES);
+        run_and_compare(TABLES);
         // IDs are multiples of 3, which leaves gaps for the later inserts.
         let t_rows: Vec<String> = (0..rows).map(|id| random_row(&mut rng, 3 * id)).collect();
-        run(&format!("INSERT INTO t VALUES {}", t_rows.join(", ")));
+        run_and_compare(&format!("INSERT INTO t VALUES {}", t_rows.join(", ")));
         let u_rows = (0..900).map(|id| {
             let date =
                 if id % 11 == 0 { "NULL".into() } else { format!("'2024-01-{}'", 1 + id % 28) };
@@ -212,17 +212,20 @@ fn vectorized_matches_row_execution() {
                 id % 2 * 5
             )
         });
-        run(&format!("INSERT INTO u VALUES {}", u_rows.collect::<Vec<_>>().join(", ")));
+        run_and_compare(&format!("INSERT INTO u VALUES {}", u_rows.collect::<Vec<_>>().join(", ")));
         for round in 0..rounds {
-            failed_queries += u32::from(run(&random_query(&mut rng)));
+            failed_queries += u32::from(run_and_compare(&random_query(&mut rng)));
             let id = rng.below(3 * rows + 50);
             // Interleave writes, and sometimes an open transaction, with the queries.
             match round % 12 {
-                3 => run(&format!("UPDATE t SET a = a + 1 WHERE id BETWEEN {id} AND {}", id + 9)),
-                6 => run(&format!("DELETE FROM t WHERE id = {id}")),
-                8 if round % 5 == 0 => run("BEGIN; UPDATE t SET c = 'x' WHERE a = 7"),
-                10 => run("COMMIT"),
-                9 => run(&format!(
+                3 => run_and_compare(&format!(
+                    "UPDATE t SET a = a + 1 WHERE id BETWEEN {id} AND {}",
+                    id + 9
+                )),
+                6 => run_and_compare(&format!("DELETE FROM t WHERE id = {id}")),
+                8 if round % 5 == 0 => run_and_compare("BEGIN; UPDATE t SET c = 'x' WHERE a = 7"),
+                10 => run_and_compare("COMMIT"),
+                9 => run_and_compare(&format!(
                     "INSERT INTO t VALUES {} ON CONFLICT DO NOTHING",
                     random_row(&mut rng, id)
                 )),

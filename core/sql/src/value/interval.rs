@@ -111,14 +111,17 @@ impl Interval {
             return None;
         }
         let whole: i64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
-        let millionths = parse_fraction(fraction)?;
+        let fraction_millionths = parse_fraction(fraction)?;
         let unit = unit.to_ascii_lowercase();
         // Each closure converts a unit that equals `multiplier` months, days or microseconds.
         let months = |multiplier: i64| {
             // Fractional years round to whole months; fractional months spill into days.
-            let extra_months =
-                if multiplier == 1 { 0 } else { (millionths * multiplier + MILLION / 2) / MILLION };
-            let day_millionths = if multiplier == 1 { millionths * 30 } else { 0 };
+            let extra_months = if multiplier == 1 {
+                0
+            } else {
+                (fraction_millionths * multiplier + MILLION / 2) / MILLION
+            };
+            let day_millionths = if multiplier == 1 { fraction_millionths * 30 } else { 0 };
             let interval = Self::from_parts(
                 whole.checked_mul(multiplier)?.checked_add(extra_months)?,
                 day_millionths / MILLION,
@@ -127,13 +130,13 @@ impl Interval {
             Some(Self { micros: day_millionths % MILLION * (MICROS_PER_DAY / MILLION), ..interval })
         };
         let days = |multiplier: i64| {
-            let day_millionths = millionths * multiplier;
+            let day_millionths = fraction_millionths * multiplier;
             let days = whole.checked_mul(multiplier)?.checked_add(day_millionths / MILLION)?;
             Self::from_parts(0, days, day_millionths % MILLION * (MICROS_PER_DAY / MILLION))
         };
         let micros = |multiplier: i64| {
-            let fraction_micros =
-                (i128::from(millionths) * i128::from(multiplier) / i128::from(MILLION)) as i64;
+            let fraction_micros = (i128::from(fraction_millionths) * i128::from(multiplier)
+                / i128::from(MILLION)) as i64;
             Self::from_parts(0, 0, whole.checked_mul(multiplier)?.checked_add(fraction_micros)?)
         };
         match unit.as_str() {

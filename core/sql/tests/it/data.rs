@@ -50,7 +50,7 @@ fn generators_follow_their_distributions() {
 }
 
 #[test]
-fn approx_count_distinct_is_accurate_on_any_layout() {
+fn approx_count_distinct_is_accurate_for_any_shard_count() {
     for count in [0_u32, 1, 40, 3_000, 20_000] {
         let table = format!(
             "create table t as select i, 'v' || i / 2 as v from generate_series(0, 2 * {count} - 1) as i"

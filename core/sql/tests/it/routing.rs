@@ -126,7 +126,9 @@ fn disabling_scatter_affects_only_that_session() {
         ["table users", "delete from users where age = 1", "select (select max(age) from users)"]
     {
         assert_eq!(shop.run(text).expect_err(text).message, SCATTER_DISABLED_MESSAGE);
-        assert!(matches!(start(&mut shop, /* session */ 1, text), Progress::Done(Ok(it)) if it.traffic.scatters));
+        assert!(
+            matches!(start(&mut shop, /* session */ 1, text), Progress::Done(Ok(it)) if it.traffic.scatters)
+        );
     }
     // With a global index, a delete by age no longer counts as a scatter.
     reply(

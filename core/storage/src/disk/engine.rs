@@ -120,7 +120,7 @@ pub struct StorageBugs {
     /// The WAL is truncated before its data is flushed.
     pub early_wal_truncation: bool,
     /// MVCC garbage collection drops versions that an open snapshot still reads.
-    pub early_gc: bool,
+    pub gc_ignores_snapshots: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

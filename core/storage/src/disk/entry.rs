@@ -3,7 +3,7 @@
 pub type Key = u64;
 
 /// On-disk size of a key with its sequence number and value length.
-pub const KEY_BYTES: u32 = 24;
+pub const ENTRY_HEADER_BYTES: u32 = 24;
 
 /// A value or tombstone. The sequence number stands in for the value's contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -18,7 +18,7 @@ pub struct Entry {
 impl Entry {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        u64::from(KEY_BYTES) + u64::from(self.value_len.unwrap_or(0))
+        u64::from(ENTRY_HEADER_BYTES) + u64::from(self.value_len.unwrap_or(0))
     }
 }
 

@@ -33,7 +33,7 @@ impl Task {
 #[derive(Clone, Debug, Default)]
 pub struct PendingReads {
     /// By read ID: the block being read and the tasks waiting for it.
-    tasks: BTreeMap<u32, (BlockAddr, Vec<Task>)>,
+    in_flight: BTreeMap<u32, (BlockAddr, Vec<Task>)>,
     last_read_id: u32,
 }
 
@@ -52,16 +52,17 @@ impl PendingReads {
         reads: &mut Vec<BlockRead>,
     ) {
         task.cost.blocks_read += 1;
-        if let Some((_, tasks)) = self.tasks.values_mut().find(|(pending, _)| *pending == addr) {
+        if let Some((_, tasks)) = self.in_flight.values_mut().find(|(pending, _)| *pending == addr)
+        {
             tasks.push(task);
             return;
         }
         let id = self.next_read_id();
         reads.push(BlockRead { id, from: addr, count: 1, bytes });
-        self.tasks.insert(id, (addr, Vec::from([task])));
+        self.in_flight.insert(id, (addr, Vec::from([task])));
     }
 
     pub fn take(&mut self, id: u32) -> Option<(BlockAddr, Vec<Task>)> {
-        self.tasks.remove(&id)
+        self.in_flight.remove(&id)
     }
 }

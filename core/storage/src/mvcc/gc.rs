@@ -56,12 +56,12 @@ impl Mvcc {
         let version_count = entries.partition_point(|entry| decode(entry).key == key);
         let newest_is_tombstone = version_count > 0 && decode(&entries[0]).value_len.is_none();
         // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
-        let retained = usize::from(!newest_is_tombstone || version_count > 1);
+        let versions_to_keep = usize::from(!newest_is_tombstone || version_count > 1);
         // Sweep again if the scan may have missed versions, or if the tombstone was retained.
         if version_count == SWEEP_BATCH as usize || newest_is_tombstone && version_count > 1 {
             self.gc_pending.insert(key, ());
         }
-        for entry in entries[..version_count].iter().skip(retained) {
+        for entry in entries[..version_count].iter().skip(versions_to_keep) {
             *self.sweeps.entry(key).or_default() += 1;
             self.enqueue(StorageOp::Delete(entry.key), Task::GcDelete(key));
         }

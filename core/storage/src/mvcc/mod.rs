@@ -81,7 +81,7 @@ impl Mvcc {
     /// Recovers from an engine's contents; also returns each key's newest version.
     #[must_use]
     pub fn open(contents: &[Entry], bugs: StorageBugs) -> (Self, Vec<Entry>) {
-        let mut mvcc = Self { ignores_snapshots: bugs.early_gc, ..Self::default() };
+        let mut mvcc = Self { ignores_snapshots: bugs.gc_ignores_snapshots, ..Self::default() };
         let mut newest: Vec<Entry> = Vec::new();
         // A missing `value_len` means two things. In an engine entry, it marks a version that GC
         // removed. In a decoded version, it marks a user's delete. Versions of a key are adjacent,
@@ -161,11 +161,11 @@ impl Mvcc {
     pub fn on_read_complete(
         &mut self,
         engine: &mut DiskEngine,
-        id: u32,
+        block_read_id: u32,
         blocks: &[Block],
     ) -> EngineOutput {
         let mut engine_out = EngineOutput::default();
-        engine.on_read_complete(id, blocks, &mut engine_out);
+        engine.on_read_complete(block_read_id, blocks, &mut engine_out);
         self.run(engine, /* completed_batches */ 0, engine_out)
     }
 
@@ -229,8 +229,8 @@ impl Mvcc {
             out.changes.append(&mut engine_out.changes);
             out.reads.append(&mut engine_out.reads);
             out.events.append(&mut engine_out.events);
-            for (op_id, response, cost) in engine_out.responses.drain(..) {
-                self.on_response(op_id, &response, cost, &mut out);
+            for (engine_op_id, response, cost) in engine_out.responses.drain(..) {
+                self.on_response(engine_op_id, &response, cost, &mut out);
             }
             if completed_batches > 0 {
                 completed_batches -= 1;
@@ -240,8 +240,8 @@ impl Mvcc {
             if self.queued_ops.is_empty() {
                 self.collect_garbage();
             }
-            let Some((op_id, op)) = self.queued_ops.pop_front() else { break };
-            engine.submit(op_id, op, &mut engine_out);
+            let Some((engine_op_id, op)) = self.queued_ops.pop_front() else { break };
+            engine.submit(engine_op_id, op, &mut engine_out);
         }
         self.batch_counts_in_flight.extend((batches > 0).then_some(batches));
         out
@@ -249,14 +249,14 @@ impl Mvcc {
 
     fn on_response(
         &mut self,
-        op_id: u32,
+        engine_op_id: u32,
         response: &StorageResponse,
         cost: IoCost,
         out: &mut EngineOutput,
     ) {
         let entries =
             if let StorageResponse::Scanned(entries) = response { &entries[..] } else { &[] };
-        match self.tasks.remove(&op_id) {
+        match self.tasks.remove(&engine_op_id) {
             // A read may take several engine scans; `consume` returns `None` until it has its
             // result.
             Some(Task::Read(mut read)) => match read.consume(entries, cost) {

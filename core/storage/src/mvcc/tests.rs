@@ -70,7 +70,6 @@ impl Harness {
     }
 
     /// With no `timestamp`, a read sees the latest acknowledged write and a write is assigned one.
-
     fn submit(&mut self, op: StorageOp, timestamp: Option<Timestamp>) -> Result<(), MvccError> {
         let op_id = self.pending.keys().last().map_or(0, |last| last + 1);
         let out = self.mvcc.submit(&mut self.engine, op_id, op, timestamp)?;

@@ -42,7 +42,7 @@ fn search_matches_keyword_description_and_section() {
 }
 
 #[test]
-fn percentiles_document_their_error() {
+fn percentiles_document_their_rounding_error() {
     let description_of = |keyword: &str| {
         let mut entries = reference(LABS).into_iter().flat_map(|item| item.entries);
         entries
@@ -88,9 +88,10 @@ fn every_example_parses() {
                 let (_, diagnostics) = parse(LABS, &format!("{preamble}{}\n", entry.example));
                 diagnostics.into_iter().next().map(|item| item.message)
             };
-            let examples = LABS.keywords(|lab| lab.examples).map(|(_, line)| format!("{line}\n"));
+            let lab_preambles =
+                LABS.keywords(|lab| lab.examples).map(|(_, line)| format!("{line}\n"));
             let mut diagnostics: Vec<_> = PREAMBLES.iter().map(first_diagnostic).collect();
-            diagnostics.extend(examples.map(|preamble| first_diagnostic(&preamble.as_str())));
+            diagnostics.extend(lab_preambles.map(|preamble| first_diagnostic(&preamble.as_str())));
             if diagnostics.iter().all(Option::is_some) {
                 invalid_examples.push((entry.example, diagnostics));
             }

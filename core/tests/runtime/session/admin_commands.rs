@@ -72,7 +72,7 @@ fn leave_waits_for_crashed_node_unless_data_is_replicated() {
 #[test]
 fn move_treats_number_as_shard_id() {
     // The text of the configuration change that the move causes, up to the shard's name.
-    let moved_shard = |target: &str| {
+    let move_description = |target: &str| {
         let text =
             format!("shards 3 machines, 2 groups, 4 shards\nend 3s\nat 2s move {target} to g2\n");
         let session = run_to_end(&text);
@@ -82,9 +82,9 @@ fn move_treats_number_as_shard_id() {
             .filter(|event| event.kind == "configured")
             .find_map(|event| event.text.strip_suffix(" to g2").map(String::from))
     };
-    let [by_number, by_name] = [moved_shard("0"), moved_shard("s0")];
+    let [by_number, by_name] = [move_description("0"), move_description("s0")];
     assert!(by_number.as_ref().is_some_and(|message| message.ends_with("s0")), "{by_number:?}");
     assert_eq!(by_number, by_name);
     // Anything else is a key.
-    assert_ne!(moved_shard("\"user:7\""), None);
+    assert_ne!(move_description("\"user:7\""), None);
 }

@@ -58,7 +58,8 @@ fn partially_visible_batch_is_reported() {
     assert!(reason.contains("after c2's get x = 1 had completed at 3.0"), "{reason}");
     assert!(reason.contains("c1's put x 1 and put y 1 ? must be atomic"), "{reason}");
     assert!(reason.contains("on x, y have no valid linearization"), "{reason}");
-    let counterexample = session.history(0, None, COUNTEREXAMPLE_ONLY).expect("history should have been checked");
+    let counterexample =
+        session.history(0, None, COUNTEREXAMPLE_ONLY).expect("history should have been checked");
     assert_eq!(
         (counterexample.key.as_str(), counterexample.group_key_count, counterexample.keys),
         ("x, y", 2, 3)
@@ -72,8 +73,9 @@ fn partially_visible_batch_is_reported() {
     // A bar's `state` gives the keys' values after its operation in the linearization.
     let states: Vec<&str> = counterexample.bars.iter().map(|bar| bar.state.as_str()).collect();
     assert!(states.contains(&"x = 1, y = 1"), "{states:?}");
-    let unrelated_history =
-        session.history(0, Some("z"), COUNTEREXAMPLE_ONLY).expect("history should have been checked");
+    let unrelated_history = session
+        .history(0, Some("z"), COUNTEREXAMPLE_ONLY)
+        .expect("history should have been checked");
     assert_eq!((unrelated_history.group_key_count, unrelated_history.bars.len()), (1, 1));
 }
 
@@ -90,7 +92,10 @@ fn only_clusters_with_clients_have_histories() {
     let checked = session.checked_histories().expect("the run has ended");
     assert_eq!(checked.iter().map(|result| result.cluster).collect::<Vec<_>>(), [1]);
     assert!(session.history(1, None, ALL_OPERATIONS).is_some());
-    assert!(session.history(0, None, ALL_OPERATIONS).is_none() && session.history(2, None, ALL_OPERATIONS).is_none());
+    assert!(
+        session.history(0, None, ALL_OPERATIONS).is_none()
+            && session.history(2, None, ALL_OPERATIONS).is_none()
+    );
 }
 
 #[test]

@@ -413,18 +413,22 @@ fn crash_leader_picks_node_that_leads_most_groups() {
         // `playback_run` is the simulation at the time that was just sought.
         let world = &session.playback_run().world;
         // With several Raft groups, `leader_rank` is the number of groups that a node leads.
-        let leader_term = |node: u32| {
+        let groups_led = |node: u32| {
             world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_rank())
         };
-        let terms_before_crash: Vec<Option<u32>> =
-            (0..world.len() as u32).map(leader_term).collect();
+        let groups_led_before_crash: Vec<Option<u32>> =
+            (0..world.len() as u32).map(groups_led).collect();
         session.seek(session.end());
         let nodes = session.snapshot().nodes;
         let down = nodes
             .iter()
-            .zip(&terms_before_crash)
+            .zip(&groups_led_before_crash)
             .filter(|(node, _)| node.power == shardlab::sim::PowerState::Down);
-        let crashed_terms: Vec<_> = down.map(|(_, count)| *count).collect();
-        assert_eq!(crashed_terms, [terms_before_crash.iter().flatten().max().copied()], "{store}");
+        let groups_led_by_crashed: Vec<_> = down.map(|(_, count)| *count).collect();
+        assert_eq!(
+            groups_led_by_crashed,
+            [groups_led_before_crash.iter().flatten().max().copied()],
+            "{store}"
+        );
     }
 }

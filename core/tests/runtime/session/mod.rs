@@ -148,8 +148,8 @@ fn causal_chains_are_time_ordered() {
 /// Compares the session's trace with that of the scenario `text`, 50 events at a time.
 fn compare(session: &Session, text: &str) -> TraceDiffStatus {
     let mut comparison = TraceDiff::new(session, text);
-    let mut slices = (0..100_000).map(|_| comparison.step(session, 50));
-    slices
+    let mut statuses = (0..100_000).map(|_| comparison.step(session, 50));
+    statuses
         .find(|it| !matches!(it, TraceDiffStatus::InProgress(_)))
         .expect("comparison should finish")
 }

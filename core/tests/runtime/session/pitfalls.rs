@@ -134,9 +134,9 @@ fn near_miss_is_not_rounded_to_bound() {
 
 #[test]
 fn link_change_markers_describe_change() {
-    let text = "ring 3 nodes\nend 4s\nat 1s lose n1 -> n2 5%\nat 2s slow n3 10x\n\
+    let scenario = "ring 3 nodes\nend 4s\nat 1s lose n1 -> n2 5%\nat 2s slow n3 10x\n\
                 at 3s network latency 2ms..5ms, loss none\n";
-    let faults = run_to_end(text).lanes().faults;
+    let faults = run_to_end(scenario).lanes().faults;
     let actual: Vec<&str> = faults.iter().map(|marker| &*marker.text).collect();
     let expected = [
         "n1 to n2: 5 % loss",
@@ -256,7 +256,7 @@ fn metric_without_samples_is_untested() {
         "unavailable-time",
     ];
     for cluster in ["raft 3 nodes", "ring 3 nodes", "quorum 3 nodes, 3 replicas"] {
-        let mut untested = 0;
+        let mut untested_metric_count = 0;
         for (metric, _) in &Vec::from_iter(metrics(LABS)) {
             let text = format!(
                 "{cluster}\nend 2s\nexpect {metric} = 0\nexpect not {metric} = 0\n\
@@ -269,7 +269,7 @@ fn metric_without_samples_is_untested() {
                 && (is_read_metric(metric)
                     || client_metrics.contains(metric)
                     || key_metrics.contains(metric));
-            untested += u32::from(is_vacuous);
+            untested_metric_count += u32::from(is_vacuous);
             for verdict in actual {
                 assert_eq!(verdict.is_untested(), is_vacuous, "{text}: {verdict:?}");
                 assert_eq!(
@@ -280,7 +280,7 @@ fn metric_without_samples_is_untested() {
                 assert!(!is_vacuous || verdict.reason.contains("has no samples"), "{verdict:?}");
             }
         }
-        assert!(untested >= 15, "{cluster}: {untested}");
+        assert!(untested_metric_count >= 15, "{cluster}: {untested_metric_count}");
     }
     // Returns (holds, is untested).
     let check = |events: &str, assertion: &str| {

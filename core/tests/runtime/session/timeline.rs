@@ -47,9 +47,9 @@ fn headless_run_skips_checkpoints_but_seeks_identically() {
         (interactive.trace_hash(), interactive.final_metrics()),
         (headless.trace_hash(), headless.final_metrics())
     );
-    for time in [4_000_000, 1_500_000] {
-        interactive.seek(Time(time));
-        headless.seek(Time(time));
+    for micros in [4_000_000, 1_500_000] {
+        interactive.seek(Time(micros));
+        headless.seek(Time(micros));
         assert_eq!(
             interactive.playback_run().world.trace_hash(),
             headless.playback_run().world.trace_hash()

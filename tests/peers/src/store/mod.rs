@@ -95,23 +95,23 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
     let _ = std::fs::remove_dir_all(dir);
     std::fs::create_dir_all(dir).expect("failed to create the directory");
     let mut store = open(dir);
-    let mut newest = vec![None; OPERATIONS as usize];
+    let mut latest_seq_by_key = vec![None; OPERATIONS as usize];
     let mut rng = Rng::derive(/* seed */ 17, /* stream */ 1);
     let ((_, written_before), started) = (io_bytes(), cpu_seconds());
     // Each write's value encodes its sequence number, which lets the reads verify their results.
     for seq in 1..=OPERATIONS {
         let key = rng.below(u64::from(OPERATIONS)) as u32;
         store.put(key, seq);
-        newest[key as usize] = Some(seq);
+        latest_seq_by_key[key as usize] = Some(seq);
     }
     store.quiesce();
     let ((read_before, written_after), write_seconds) = (io_bytes(), cpu_seconds() - started);
-    let live_bytes = newest.iter().flatten().count() as f64 * ROW_BYTES;
+    let live_bytes = latest_seq_by_key.iter().flatten().count() as f64 * ROW_BYTES;
     let space_amplification = size(dir) as f64 / live_bytes;
     let started = cpu_seconds();
     for _ in 0..OPERATIONS {
         let key = rng.below(u64::from(OPERATIONS)) as u32;
-        assert_eq!(store.get(key), newest[key as usize], "a read of key {key}");
+        assert_eq!(store.get(key), latest_seq_by_key[key as usize], "a read of key {key}");
     }
     let read_seconds = cpu_seconds() - started;
     let ((read_after, _), to_micros_per_op) = (io_bytes(), 1e6 / f64::from(OPERATIONS));

@@ -291,8 +291,11 @@ impl QueryGenerator {
 
     fn numeric_expr(&mut self, columns: &[Column], depth: u32) -> String {
         if depth == 0 || self.percent_chance(50) {
-            let column =
-                if self.percent_chance(80) { self.choose_column(columns, /* is_text */ false) } else { None };
+            let column = if self.percent_chance(80) {
+                self.choose_column(columns, /* is_text */ false)
+            } else {
+                None
+            };
             return column.unwrap_or_else(|| self.integer_literal());
         }
         let depth = depth - 1;
@@ -316,7 +319,11 @@ impl QueryGenerator {
     }
 
     fn text_expr(&mut self, columns: &[Column]) -> String {
-        let column = if self.percent_chance(80) { self.choose_column(columns, /* is_text */ true) } else { None };
+        let column = if self.percent_chance(80) {
+            self.choose_column(columns, /* is_text */ true)
+        } else {
+            None
+        };
         let text = column.unwrap_or_else(|| self.text_literal());
         match self.random_below(10) {
             0 => format!("({text} || {})", self.text_literal()),

@@ -15,17 +15,14 @@ use shardlab_ui::views::event::EventList;
 use shardlab_ui::widgets::button::Button;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct ComparedBranch {
+pub struct SavedBranch {
     pub index: u32,
     pub name: String,
     pub text: String,
 }
 
 #[component]
-pub fn Branches(
-    player: Player,
-    compared_branch: RwSignal<Option<ComparedBranch>>,
-) -> impl IntoView {
+pub fn Branches(player: Player, compared_branch: RwSignal<Option<SavedBranch>>) -> impl IntoView {
     let list = player.watch_whole_run(Session::branches);
     view! {
         <div class="branches" data-role="branches">
@@ -38,7 +35,7 @@ pub fn Branches(
                         .into_iter()
                         .enumerate()
                         .map(|(index, (name, text))| {
-                            let branch = ComparedBranch { index: index as u32, name, text };
+                            let branch = SavedBranch { index: index as u32, name, text };
                             view! { <Branch player=player branch=branch compared_branch=compared_branch /> }
                         })
                         .collect_view()
@@ -51,8 +48,8 @@ pub fn Branches(
 #[component]
 fn Branch(
     player: Player,
-    branch: ComparedBranch,
-    compared_branch: RwSignal<Option<ComparedBranch>>,
+    branch: SavedBranch,
+    compared_branch: RwSignal<Option<SavedBranch>>,
 ) -> impl IntoView {
     let index = branch.index;
     let name = branch.name.clone();
@@ -127,7 +124,7 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
 
 /// A branch's stage (the drawing of its clusters), synchronized with the main player's clock.
 #[component]
-pub fn BranchStage(player: Player, branch: ComparedBranch) -> impl IntoView {
+pub fn BranchStage(player: Player, branch: SavedBranch) -> impl IntoView {
     let branch_player = player.open_with_same_files(&branch.text);
     Effect::new(move || branch_player.follow(player));
     branch_player.request_frames();

@@ -161,13 +161,17 @@ fn vnode_summary(variants: &[VariantResult], cluster_name: &str) -> Option<Strin
 }
 
 /// Describes how the cluster `name` scales with the parameter.
-fn scaling_summary(variants: &[VariantResult], name: &str, parameter: &str) -> Option<String> {
+fn scaling_summary(
+    variants: &[VariantResult],
+    cluster_name: &str,
+    parameter: &str,
+) -> Option<String> {
     if parameter == VNODES_PARAMETER {
-        return vnode_summary(variants, name);
+        return vnode_summary(variants, cluster_name);
     }
     let ("clients" | "nodes") = parameter else { return None };
     let point = |variant: &VariantResult| {
-        Some((variant.numeric_value?, variant.metric("throughput", name)?.value))
+        Some((variant.numeric_value?, variant.metric("throughput", cluster_name)?.value))
     };
     describe(&variants.iter().filter_map(point).collect::<Vec<_>>(), parameter)
 }

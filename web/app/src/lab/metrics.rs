@@ -99,7 +99,7 @@ pub fn compare_metrics(
     metrics: &[MetricView],
     cluster_names: &[String],
     profile: &ComparisonSpec,
-    expected: &[String],
+    metrics_in_expectations: &[String],
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
     let metrics = metrics.iter().filter_map(|entry| {
         let (keyword, formatted, millionths, description) =
@@ -112,7 +112,7 @@ pub fn compare_metrics(
             description,
         })
     });
-    compare_clusters(metrics, cluster_names.len(), profile, expected)
+    compare_clusters(metrics, cluster_names.len(), profile, metrics_in_expectations)
 }
 
 /// The index in `names` of the metric's cluster.
@@ -167,8 +167,14 @@ pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let primary_and_other_metrics = Memo::new(move |_| {
         let displayed_metrics = if shows_current.get() { current_metrics } else { final_metrics };
         compared_clusters.with(|names| {
-            let (mut primary, rest) = displayed_metrics
-                .with(|metrics| compare_metrics(metrics, names, profile.get(), /* metrics_in_expectations */ &[]));
+            let (mut primary, rest) = displayed_metrics.with(|metrics| {
+                compare_metrics(
+                    metrics,
+                    names,
+                    profile.get(),
+                    /* metrics_in_expectations */ &[],
+                )
+            });
             // A best or worst mark may be due to the seed. Reruns with other seeds can confirm it
             // only for final values, so current values get no marks.
             if shows_current.get() && variance.is_seed_dependent.get() {
@@ -340,19 +346,19 @@ pub fn series_names(labs: &'static Labs, session: &Session) -> Vec<String> {
 /// first cluster that an expectation names, else the first of all.
 #[must_use]
 pub fn default_series(labs: &'static Labs, session: &Session) -> String {
-    let (available, expected_cluster) =
+    let (available, expectation_cluster) =
         (available_series(labs, session), session.first_expectation_subject());
-    let find_series = |expected: &String| {
+    let find_series = |expectation_keyword: &String| {
         let series_of = |cluster| {
             available.iter().find(|(keyword, cluster_name)| {
-                keyword == expected && cluster_name.as_deref() == cluster
+                keyword == expectation_keyword && cluster_name.as_deref() == cluster
             })
         };
-        series_of(expected_cluster).or_else(|| series_of(None))
+        series_of(expectation_cluster).or_else(|| series_of(None))
     };
     let found = session.scenario().expected_metrics().iter().find_map(find_series);
     let found = found
-        .or_else(|| available.iter().find(|(_, cluster)| cluster.as_deref() == expected_cluster))
+        .or_else(|| available.iter().find(|(_, cluster)| cluster.as_deref() == expectation_cluster))
         .or(available.first());
     found
         .map(|(keyword, cluster_name)| MetricView::qualified_name(keyword, cluster_name.as_deref()))
@@ -363,22 +369,23 @@ pub fn default_series(labs: &'static Labs, session: &Session) -> String {
 fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
     let clusters = session.snapshot().clusters;
     let has_multiple_clusters = clusters.len() > 1;
-    let mut found: Vec<(&'static str, usize)> = Vec::new();
+    let mut keyword_cluster_pairs: Vec<(&'static str, usize)> = Vec::new();
     for lab_ui in labs.views {
         for cluster in (lab_ui.clusters)(session) {
-            found.extend(lab_ui.time_series.iter().map(|keyword| (*keyword, cluster)));
+            keyword_cluster_pairs
+                .extend(lab_ui.time_series.iter().map(|keyword| (*keyword, cluster)));
         }
     }
     // Group by metric, then by cluster.
     let mut keywords: Vec<&'static str> = Vec::new();
-    for (keyword, _) in &found {
+    for (keyword, _) in &keyword_cluster_pairs {
         if !keywords.contains(keyword) {
             keywords.push(keyword);
         }
     }
     let mut available = Vec::new();
     for keyword in keywords {
-        let mut indices: Vec<usize> = found
+        let mut indices: Vec<usize> = keyword_cluster_pairs
             .iter()
             .filter(|(existing, _)| *existing == keyword)
             .map(|(_, cluster)| *cluster)

@@ -237,25 +237,26 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         let (primary, cluster_names, expected_metrics) =
             (&primary.get(), &cluster_names.get(), &expected_metrics.get());
         // The scenario's expectations take precedence over the default summary.
-        let expected =
+        let expectation_summary =
             summary::summarize_metrics_in_expectations(primary, cluster_names, expected_metrics);
-        let (has_expected, has_overlay) = (!expected.is_empty(), overlay.with(Option::is_some));
+        let (has_expectation_summary, has_overlay) =
+            (!expectation_summary.is_empty(), overlay.with(Option::is_some));
         let input = SummaryInput {
             primary,
             cluster_names,
             expectation_metrics: expected_metrics,
-            has_expectation_summary: has_expected,
+            has_expectation_summary,
             has_overlay,
             has_expected_violation: expected_violation.get().is_some(),
         };
         if let Some(summary) = (profile.get().summarize)(&input) {
             return summary;
         }
-        if has_expected && !has_overlay {
+        if has_expectation_summary && !has_overlay {
             let expectation = expected_violation.get().map(|(expectation, _)| {
                 format!("As expected, this run violates “{expectation}”. ")
             });
-            return expectation.unwrap_or_default() + &expected;
+            return expectation.unwrap_or_default() + &expectation_summary;
         }
         // A scenario that expects a violation exists to demonstrate it, so lead with that.
         if let Some((expectation, reason)) =
@@ -263,7 +264,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         {
             return summary::summarize_violation(&expectation, &reason);
         }
-        let responses = current_latencies.with(|current| {
+        let cluster_stats = current_latencies.with(|current| {
             final_metrics.with(|final_metrics| request_stats_by_cluster(current, final_metrics))
         });
         // With too few responses for latency statistics, use the last caption, provided that all
@@ -271,7 +272,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         let last_caption =
             player.timeline_lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         let has_few_samples =
-            responses.iter().map(|stats| stats.completed + stats.failed).sum::<u64>()
+            cluster_stats.iter().map(|stats| stats.completed + stats.failed).sum::<u64>()
                 < summary::MIN_QUANTILE_SAMPLES;
         if let Some(caption) = last_caption
             .filter(|_| has_few_samples && all_passed.get() && overlay.with(Option::is_none))
@@ -279,10 +280,10 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             return caption;
         }
         // Clusters look alike before the first fault, so a partial comparison would mislead.
-        if !complete.get() && responses.len() > 1 {
+        if !complete.get() && cluster_stats.len() > 1 {
             return "Measuring…".to_owned();
         }
-        let summary = summary::summarize_requests(&responses);
+        let summary = summary::summarize_requests(&cluster_stats);
         overlay.with(|overlay| match overlay {
             Some(OverlayRun { summary: overlay_summary, name, .. })
                 if !overlay_summary.is_empty() =>
@@ -365,7 +366,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     // Warns when only a sample of the scenario's keys is loaded.
     let sampling_notice = player.watch_text(|session| session.scenario().sampling_notice());
     let is_parameter_sweep = player.watch_text(|session| session.scenario().vary.is_some());
-    let lab_indices = player.watch_text(move |session| {
+    let used_lab_indices = player.watch_text(move |session| {
         let has_clusters =
             |index: &usize| !(player.labs.views[*index].clusters)(session).is_empty();
         (0..player.labs.views.len()).filter(has_clusters).collect::<Vec<_>>()
@@ -427,7 +428,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                 <Show when=move || key_movement_plot.with(Option::is_some)>
                     <Chart player=player plot=Memo::new(move |_| key_movement_plot.get().unwrap_or_default()) />
                 </Show>
-                <For each=move || lab_indices.get() key=|index| *index children=move |index| untrack(|| (player.labs.views[index].charts)(player)) />
+                <For each=move || used_lab_indices.get() key=|index| *index children=move |index| untrack(|| (player.labs.views[index].charts)(player)) />
                 <Show when=move || has_enough_samples.get()><Chart player=player plot=rate time_axis=true /></Show>
                 <Show when=move || has_failures.get()><Chart player=player plot=failures time_axis=true /></Show>
                 <LoadHeatMap player=player revision=revision />

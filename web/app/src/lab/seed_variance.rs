@@ -52,8 +52,8 @@ impl SeedVariance {
         cluster_names: &[String],
     ) -> Vec<ComparedMetric> {
         for metric in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
-            let ranges: Vec<_> = self.runs.results.with(|seeds| {
-                let runs = if seeds.len() < SEED_COUNT as usize { &[] } else { &seeds[..] };
+            let ranges: Vec<_> = self.runs.results.with(|results| {
+                let runs = if results.len() < SEED_COUNT as usize { &[] } else { &results[..] };
                 let bounds = |[(min, _), _, (max, _)]: SeedRange<'_>| (min, max);
                 seed_ranges(metric, cluster_names, runs)
                     .into_iter()
@@ -92,19 +92,19 @@ pub fn RunSeedsButton(
     /// Explanation shown once there are results.
     explanation: &'static str,
 ) -> impl IntoView {
-    let seeds = variance.runs;
-    let start = move |()| seeds.start(variance.player, Variants::Seeds(SEED_COUNT));
-    let label = Memo::new(move |_| match seeds.total.get() {
+    let runs = variance.runs;
+    let start = move |()| runs.start(variance.player, Variants::Seeds(SEED_COUNT));
+    let label = Memo::new(move |_| match runs.total.get() {
         0 => format!("Check variance with {SEED_COUNT} seeds"),
-        total => format!("{} of {total} seeds", seeds.results.with(Vec::len)),
+        total => format!("{} of {total} seeds", runs.results.with(Vec::len)),
     });
     view! {
         <Show when=move || variance.is_seed_dependent.get()>
             <div class="button-row seed-variance">
-                <Button label=label class="small" data_role=role_name disabled=Memo::new(move |_| seeds.is_pending()) on_press=start />
-                <Show when=move || !seeds.results.with(Vec::is_empty)><span class="muted">{explanation}</span></Show>
+                <Button label=label class="small" data_role=role_name disabled=Memo::new(move |_| runs.is_pending()) on_press=start />
+                <Show when=move || !runs.results.with(Vec::is_empty)><span class="muted">{explanation}</span></Show>
             </div>
-            <WorkerBoundary worker=seeds.worker />
+            <WorkerBoundary worker=runs.worker />
         </Show>
     }
 }

@@ -49,15 +49,15 @@ pub fn Sheets(
 fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
     // The first column is the key, which every group stores. The first group is the unpartitioned
     // table and is not listed.
-    let key = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
+    let key_column = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
     let group = move |group: &ColumnGroupView| {
-        let names = [std::slice::from_ref(&key), &group.columns].concat().join(" ");
-        let rows = match (group.rows_per_page, group.pages_per_row) {
+        let names = [std::slice::from_ref(&key_column), &group.columns].concat().join(" ");
+        let page_density = match (group.rows_per_page, group.pages_per_row) {
             (0, pages) => format!("{pages} pages per row"),
             (rows, _) => format!("{rows} rows per page"),
         };
         let pages = unit::with_commas(group.pages);
-        view! { <li><code>{names}</code><span>{format!("{rows}, {pages} pages")}</span></li> }
+        view! { <li><code>{names}</code><span>{format!("{page_density}, {pages} pages")}</span></li> }
     };
     let (bytes_before, bytes_after) = layout.bytes_read;
     let summary = format!(
@@ -74,19 +74,19 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
                 .then(|| view! {
                     <Tables title="Bytes read"><table class="metrics">
                         <thead><tr><th scope="col">"Query"</th><th scope="col">"Before"</th><th scope="col">"After"</th></tr></thead>
-                        <tbody>{layout.queries.iter().map(query).collect_view()}</tbody>
+                        <tbody>{layout.queries.iter().map(query_row).collect_view()}</tbody>
                     </table></Tables>
                 })}
         </section>
     }
 }
 
-fn query(query: &QueryCostView) -> impl IntoView + use<> {
-    let scan_suffix = if query.is_full_scan { " of all rows" } else { "" };
+fn query_row(query_row: &QueryCostView) -> impl IntoView + use<> {
+    let scan_suffix = if query_row.is_full_scan { " of all rows" } else { "" };
     // The query's share of the workload is stored in millionths.
-    let share = unit::percent(f64::from(query.share) / 1e6);
-    let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
-    let (bytes_before, bytes_after) = query.bytes_read;
+    let share = unit::percent(f64::from(query_row.share) / 1e6);
+    let label = format!("{share} {}{scan_suffix}", query_row.columns.join(" "));
+    let (bytes_before, bytes_after) = query_row.bytes_read;
     view! {
         <tr><th scope="row">{label}</th><td>{format_bytes(bytes_before)}</td><td>{format_bytes(bytes_after)}</td></tr>
     }

@@ -62,7 +62,7 @@ pub fn Timeline(
     let lanes_element = NodeRef::<html::Div>::new();
     let size = use_element_size(lanes_element);
     // The data of the built-in lanes, whereas a `TimelineLane` draws a lab-specific one.
-    let lanes = player.timeline_lanes;
+    let lane_data = player.timeline_lanes;
     let end = player.watch_whole_run(|session| session.end().0);
     let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
     let metric_names = player.watch_text(move |session| series_names(player.labs, session));
@@ -130,7 +130,7 @@ pub fn Timeline(
         lab_specific_lanes(player.labs, session).map(title).collect::<Vec<String>>()
     });
     let failed_count =
-        move || lanes.with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
+        move || lane_data.with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
     view! {
         <section class="timeline" aria-label="Timeline" data-role="timeline" class:many=move || { lane_clusters.with(Vec::len) > 3 } style=("--term-lane-count", move || lane_clusters.with(Vec::len).to_string())>
             <ul class="lane-names" aria-hidden="true">
@@ -164,16 +164,16 @@ pub fn Timeline(
             <div class="lanes" node_ref=lanes_element on:wheel=zoom_on_wheel>
                 <Scrubber fraction=playhead_fraction time_label=time_label times_ms=now_and_end_ms on_scrub=scrub>
                     <Axis scale=scale />
-                    <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lanes.with(|lanes| lanes.faults.clone())) />
-                    <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(annotation_markers)) />
+                    <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lane_data.with(|lanes| lanes.faults.clone())) />
+                    <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lane_data.with(annotation_markers)) />
                     <For each=move || lane_clusters.get() key=|index| *index let:cluster>
                         {player.read(|session| lab_specific_lanes(player.labs, session).find(|(index, _)| *index == cluster)).map(|(_, lane)| {
                             untrack(|| (lane.view)(player, cluster, scale, computed_until))
                         })}
                     </For>
-                    <Operations scale=scale bucket_micros=Memo::new(move |_| lanes.with(|lanes| lanes.bucket_width.0)) bars=Memo::new(move |_| lanes.with(|lanes| lanes.operations.clone())) />
+                    <Operations scale=scale bucket_micros=Memo::new(move |_| lane_data.with(|lanes| lanes.bucket_width.0)) bars=Memo::new(move |_| lane_data.with(|lanes| lanes.operations.clone())) />
                     <div class="lane lane-series"><SeriesChart series=series scale=scale height=SERIES_HEIGHT /></div>
-                    <VerdictMarks player=player scale=scale lanes=lanes />
+                    <VerdictMarks player=player scale=scale lanes=lane_data />
                     <div
                         class="unknown"
                         aria-hidden="true"

@@ -109,13 +109,13 @@ impl AdvisorState {
 
     fn fail(self, text: String) {
         self.status.set(String::new());
-        self.analysis.set(Err(crate::sentence(&text)));
+        self.analysis.set(Err(crate::format_as_sentence(&text)));
     }
 
     /// Reports invalid queries, keeping the analysis of the last valid ones.
     fn reject_queries(self, text: String) {
         self.status.set(String::new());
-        self.query_error.set(crate::sentence(&text));
+        self.query_error.set(crate::format_as_sentence(&text));
     }
 
     fn load_example(self) {
@@ -324,7 +324,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
         );
     };
     let number_field = move |label: &'static str,
-                             role: &'static str,
+                             data_role: &'static str,
                              target: RwSignal<u32>,
                              slider_max: u32| {
         let on_input = move |event: Event| {
@@ -339,7 +339,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
             <div class="advisor-number">
                 <label>
                     {label}
-                    <input class="field" type="number" min="1" max="1000" data-role=role prop:value=move || target.get().to_string() on:input=on_input />
+                    <input class="field" type="number" min="1" max="1000" data-role=data_role prop:value=move || target.get().to_string() on:input=on_input />
                 </label>
                 <input type="range" min="1" max=slider_max aria-label=label prop:value=move || target.get().to_string() on:input=on_input />
             </div>
@@ -512,13 +512,13 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     let links: Vec<Option<String>> = ranked
         .iter()
         .zip(&table_rows)
-        .map(|(candidate, line)| {
+        .map(|(candidate, cells)| {
             (candidate.key.columns.len() == 1 && !candidate.key.by_range).then(|| {
                 format!(
                     "#{}",
                     encode_link(&placement_scenario(
                         &table,
-                        &line[0],
+                        &cells[0],
                         (workload.nodes, workload.target_nodes)
                     ))
                 )

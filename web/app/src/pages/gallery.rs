@@ -91,7 +91,7 @@ fn Catalog(
     };
     let has_matches = move |theme: usize| counts.with(|counts| counts[theme] > 0);
     let match_count = move || counts.with(|counts| counts.iter().sum::<usize>());
-    let count_label = move || match match_count() {
+    let match_count_label = move || match match_count() {
         0 => "No matching scenarios. ".to_owned(),
         match_count if match_count == total => format!("{total} scenarios"),
         match_count => format!("{match_count} of {total} scenarios"),
@@ -141,7 +141,7 @@ fn Catalog(
                     <option value="">"Any length"</option>
                     {scenarios::DURATION_FILTERS.iter().map(|(seconds, text)| view! { <option value=seconds.to_string()>{*text}</option> }).collect_view()}
                 </select>
-                <span class="muted" role="status" data-role="gallery-count">{count_label}</span>
+                <span class="muted" role="status" data-role="gallery-count">{match_count_label}</span>
             </form>
             <nav class="topics" aria-label="Themes" data-role="topics">
                 {themes

@@ -149,7 +149,7 @@ pub fn Hero(
                     <HeroMetric name="Data loss" value=Memo::new(move |_| count_metric(totals.get().lost)) color_class="fault" />
                 </dl>
                 <p class="hero-clock muted">
-                    <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle()>
+                    <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle_playback()>
                         {move || if player.playing.get() { "Pause" } else { "Play" }}
                     </button>
                     " at "

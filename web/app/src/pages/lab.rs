@@ -16,15 +16,15 @@ use wasm_bindgen::JsCast;
 
 use super::scenarios;
 use super::shortcuts::{self, PageCommand};
-use crate::lab::branches::{BranchStage, Branches, ComparedBranch};
+use crate::lab::branches::{BranchStage, Branches, SavedBranch};
 use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
 use crate::lab::metrics::{Metrics, default_series};
+use crate::lab::playback_controls::{PlaybackControls, RunUntil};
 use crate::lab::results::Results;
 use crate::lab::seed_variance::SeedVariance;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
 use crate::lab::timeline::Timeline;
-use crate::lab::transport::{PlaybackControls, RunUntil};
 use crate::panels::caption::{Caption, CaptionSteps};
 use crate::panels::files::{KeyImportPanel, MissingFilePrompt};
 use crate::panels::history::HistoryView;
@@ -90,7 +90,7 @@ pub fn Lab(
     let is_log_tab = Memo::new(move |_| tab.get() == "log");
     let mode = player.stage_mode;
     let toggle_mode = move |to: StageMode| mode.set(to.toggled(mode.get_untracked()));
-    let compared_branch = RwSignal::new(None::<ComparedBranch>);
+    let compared_branch = RwSignal::new(None::<SavedBranch>);
     let variance = SeedVariance::new(player);
     let selected_series =
         RwSignal::new(player.read(|session| default_series(player.labs, session)));
@@ -211,8 +211,8 @@ pub fn Lab(
     });
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
-        let mut stores = session.scenario().key_holding_clusters();
-        stores.any(|spec| spec.lab_spec.lab().has_machines)
+        let mut clusters = session.scenario().key_holding_clusters();
+        clusters.any(|spec| spec.lab_spec.lab().has_machines)
     });
     let has_captions = player.watch_text(Session::has_captions);
     let panel_view = move |panel: &'static Panel| {
@@ -291,7 +291,7 @@ pub fn Lab(
                         view! {
                             <div class="stages" class:two=move || compared_branch.with(Option::is_some)>
                                 <Deferred><Stage player=player /></Deferred>
-                                <For each=move || compared_branch.get() key=ComparedBranch::clone let:branch>
+                                <For each=move || compared_branch.get() key=SavedBranch::clone let:branch>
                                     <BranchStage player=player branch=branch />
                                 </For>
                             </div>

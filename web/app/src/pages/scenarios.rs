@@ -51,8 +51,8 @@ const THEMES: [(&str, &[&str]); 22] = [
     (HISTORY_THEME, &["linearizable"]),
     ("Planted bugs", &["bug"]),
 ];
-/// The theme of scenarios that check histories of client operations for linearizability.
 
+/// The theme of scenarios that check histories of client operations for linearizability.
 pub const HISTORY_THEME: &str = "Client histories";
 
 /// An ordered sequence of scenarios for one goal.
@@ -238,7 +238,8 @@ impl GalleryFilter {
         let haystack = [header.title, header.summary, header.tags, header.name, theme]
             .join(" ")
             .to_lowercase();
-        let replace_phrase = |query: String, (phrase, synonym): &(&str, &str)| query.replace(phrase, synonym);
+        let replace_phrase =
+            |query: String, (phrase, synonym): &(&str, &str)| query.replace(phrase, synonym);
         let query = PHRASE_SYNONYMS.iter().fold(self.query.to_lowercase(), replace_phrase);
         let mut query = query
             .split([' ', '?', ',', '→'])

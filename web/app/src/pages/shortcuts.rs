@@ -100,7 +100,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
     // Start from the target of any unfinished seek, so that repeated key presses add up.
     let now = player.read(|session| session.seek_target().0);
     match key.as_str() {
-        " " | "k" | "K" => player.toggle(),
+        " " | "k" | "K" => player.toggle_playback(),
         "." => player.step_event(),
         "," => player.step_back(),
         ">" | "<" => {

@@ -119,7 +119,7 @@ impl KeyImport {
                 csv::push_row(&mut column_csv, [&selector]);
             }
             let (mut offset, mut key_count, mut non_utf8_count) = (0.0, 0_usize, 0_usize);
-            let mut column = None;
+            let mut column_reader = None;
             while offset < file.size() && key_count < MAX_FILE_KEYS {
                 let Some(chunk) = read_chunk(&file, offset, offset + CHUNK_BYTES).await else {
                     return self.report(
@@ -132,12 +132,12 @@ impl KeyImport {
                     return;
                 }
                 offset += CHUNK_BYTES;
-                let column =
-                    column.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
+                let column_reader =
+                    column_reader.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
                 let mut rest = &chunk[..];
                 while key_count < MAX_FILE_KEYS
-                    && let Some(cell) =
-                        column.next(&mut rest, /* is_last_chunk */ offset >= file.size())
+                    && let Some(cell) = column_reader
+                        .next(&mut rest, /* is_last_chunk */ offset >= file.size())
                 {
                     non_utf8_count += usize::from(std::str::from_utf8(cell).is_err());
                     csv::push_row(
@@ -146,7 +146,7 @@ impl KeyImport {
                     );
                     key_count += 1;
                 }
-                if column.pending_bytes() as f64 > CHUNK_BYTES {
+                if column_reader.pending_bytes() as f64 > CHUNK_BYTES {
                     return self.report(
                         NoticeLevel::Error,
                         format!(
@@ -179,7 +179,8 @@ impl KeyImport {
                     unit::with_commas(non_utf8_count as u64)
                 );
             }
-            let multiline_row = column.as_ref().and_then(csv::ColumnReader::first_multiline_row);
+            let multiline_row =
+                column_reader.as_ref().and_then(csv::ColumnReader::first_multiline_row);
             if let Some(row) = multiline_row {
                 text = format!(
                     "A field in row {row} spans several lines. If this is unintended, a closing \
@@ -213,9 +214,9 @@ impl KeyImport {
 /// Attaches a file to the session, which restarts the run, and restores the playback position.
 fn attach_file(player: Player, name: &str, bytes: &[u8]) {
     player.mutate(|session| {
-        let now = session.seek_target();
+        let playback_time = session.seek_target();
         session.add_file(name, bytes);
-        session.seek(now);
+        session.seek(playback_time);
     });
     // The source is unchanged, but everything derived from it is stale.
     player.text.notify();

@@ -5,8 +5,8 @@ use web_sys::Event;
 
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::KeyLookupView;
-/// `player` controls the playback of the simulation and gives access to its current state.
 
+/// `player` controls the playback of the simulation and gives access to its current state.
 #[component]
 pub fn KeyLookup(player: Player) -> impl IntoView {
     let lookups = Memo::new(move |_| {

@@ -32,11 +32,11 @@ fn targets(session: &Session) -> FaultTargets {
 pub fn Nemesis(player: Player) -> impl IntoView {
     // `watch_text` memoizes a query until the scenario text changes.
     let targets = player.watch_text(targets);
-    let configured = player.watch_text(Session::nemesis_faults);
+    let configured_faults = player.watch_text(Session::nemesis_faults);
     // An option's value is an index into `FAULT_MIXES`, `CUSTOM_MIX`, or empty for no nemesis.
     let selected_value = Memo::new(move |_| {
         let has_consensus_group = targets.get().has_consensus_group;
-        match configured.get() {
+        match configured_faults.get() {
             None => String::new(),
             Some(configured) => {
                 // A preset has additional fault keywords if there is a consensus group.
@@ -53,8 +53,9 @@ pub fn Nemesis(player: Player) -> impl IntoView {
         if value == CUSTOM_MIX {
             return;
         }
-        let text = mix.map(|mix| fault_keywords(mix, targets.get_untracked().has_consensus_group));
-        player.apply_edit(&Edit::Nemesis(text.as_deref()));
+        let faults =
+            mix.map(|mix| fault_keywords(mix, targets.get_untracked().has_consensus_group));
+        player.apply_edit(&Edit::Nemesis(faults.as_deref()));
     };
     let description = move || {
         if !targets.get().has_nodes {

@@ -58,14 +58,15 @@ pub fn Script(player: Player) -> impl IntoView {
                 .collect::<Vec<_>>()
         })
     });
-    let current = player.watch(|session| session.current_line().map(|line| line as usize));
+    let last_executed_line =
+        player.watch(|session| session.current_line().map(|line| line as usize));
     view! {
         <Editor
             text=player.text
             compute_highlights=highlights
             diagnostics=diagnostics
             compute_completions=completions
-            current_line=current
+            current_line=last_executed_line
             max_bytes=MAX_SOURCE_BYTES
             on_edit=move |text: String| player.replace_scenario(&text)
             on_undo=move |is_undo: bool| if is_undo { player.undo() } else { player.redo() }

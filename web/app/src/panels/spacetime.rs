@@ -66,9 +66,9 @@ struct Diagram {
 /// Builds the diagram from the events just before the playhead.
 fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
     let now = session.now().0;
-    let end = session.seq_after(Time(now));
-    let first = end.saturating_sub(LOOKBACK_EVENTS);
-    let events = session.events(first, end - first);
+    let end_seq = session.seq_after(Time(now));
+    let first_seq = end_seq.saturating_sub(LOOKBACK_EVENTS);
+    let events = session.events(first_seq, end_seq - first_seq);
     // Events are sorted by sequence number.
     let by_seq = |seq: u32| {
         events.binary_search_by_key(&seq, |event| event.seq).ok().map(|index| &events[index])
@@ -165,9 +165,9 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
 
 #[component]
 pub fn SpaceTime(player: Player) -> impl IntoView {
-    let node = NodeRef::<html::Div>::new();
+    let container = NodeRef::<html::Div>::new();
     // Width and height in pixels.
-    let size = use_element_size(node);
+    let size = use_element_size(container);
     let diagram = Memo::new(move |_| {
         // Rebuild a few times per second during playback, not on every frame.
         player.coarse_revision.track();
@@ -216,7 +216,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
         }
     };
     view! {
-        <div class="spacetime" node_ref=node data-role="spacetime" tabindex="0" role="application"
+        <div class="spacetime" node_ref=container data-role="spacetime" tabindex="0" role="application"
             aria-label="Messages. Use the up and down arrows to select one." on:keydown=on_keydown>
             <p class="spacetime-shortcuts" role="status">
                 {move || diagram.with(selected_message).map_or_else(|| "↑ ↓ select a message".to_owned(), |arrow| arrow.text)}

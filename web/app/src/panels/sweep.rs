@@ -109,7 +109,7 @@ fn outcome(report: &SeedReport) -> SeedStatus {
 
 /// A sentence describing the scenario error or truncation that left a run undecided.
 fn undecided_reason(report: &SeedReport) -> Option<String> {
-    report.error.as_deref().or(report.truncated.as_deref()).map(crate::sentence)
+    report.error.as_deref().or(report.truncated.as_deref()).map(crate::format_as_sentence)
 }
 
 fn describe_seed(report: &SeedReport) -> String {

@@ -81,7 +81,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
             .map(|(index, verdict)| (verdict, untested_notice(&session.untested_conjuncts(index))));
         all.collect::<Vec<_>>()
     });
-    let truncated =
+    let truncation_message =
         player.watch_whole_run(|session| session.truncation().map(|truncated| truncated.message()));
     let error_count = player.watch_text(|session| {
         session.diagnostics().iter().filter(|diagnostic| !diagnostic.is_warning).count()
@@ -105,7 +105,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
         {move || errors_notice(error_count.get()).map(|text| view! {
             <p class="verdict-errors" data-role="verdict-errors">{text}</p>
         })}
-        {move || truncated.get().map(|text| view! {
+        {move || truncation_message.get().map(|text| view! {
             <p class="verdict-errors" data-role="run-truncated">{text}</p>
         })}
         <ul class="verdicts" data-role="verdicts">

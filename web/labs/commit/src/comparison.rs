@@ -26,11 +26,11 @@ pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
 /// `expect` statements, or the scenario expects an invariant violation. An expectation about
 /// `inconsistent-time` always keeps the ranking, which reports that metric.
 fn summarize(input: &SummaryInput<'_>) -> Option<String> {
-    let compares_protocols =
+    let has_inconsistency_expectation =
         input.expectation_metrics.iter().any(|name| name == "inconsistent-time");
     let has_other_finding = input.cluster_names.len() > 1
         && (input.has_expectation_summary || input.has_expected_violation);
-    (compares_protocols || !has_other_finding)
+    (has_inconsistency_expectation || !has_other_finding)
         .then(|| summarize_transfers(input.primary, input.cluster_names))
 }
 
@@ -41,13 +41,14 @@ fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> 
     let formatted =
         |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
     let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
-    let measured = || (0..cluster_names.len()).filter(|index| value("p99", *index) > 0);
-    let fastest = measured().min_by_key(|index| value("p99", *index));
+    let clusters_with_latency =
+        || (0..cluster_names.len()).filter(|index| value("p99", *index) > 0);
+    let fastest = clusters_with_latency().min_by_key(|index| value("p99", *index));
     let fastest_consistent =
-        measured().filter(is_consistent).min_by_key(|index| value("p99", *index));
+        clusters_with_latency().filter(is_consistent).min_by_key(|index| value("p99", *index));
     let mut sentences = Vec::new();
     if let Some(index) = fastest_consistent {
-        let qualifier = if measured().all(|index| is_consistent(&index)) {
+        let qualifier = if clusters_with_latency().all(|index| is_consistent(&index)) {
             " protocol"
         } else {
             " consistent protocol"

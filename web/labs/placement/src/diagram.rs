@@ -98,14 +98,14 @@ fn ring_diagram(
     let slices = ring::token_slices(&tokens);
     let path_count = if merge_by_hue { MERGED_RING_HUES } else { placement.nodes.len() };
     let mut arcs = vec![String::new(); path_count];
-    let mut start = slices.first().map_or(0.0, |slice| slice.start);
+    let mut undrawn_start = slices.first().map_or(0.0, |slice| slice.start);
     for slice in &slices {
         // With many nodes, skip slices until they add up to a pixel, then draw them as one sector
         // in the hue of the last.
-        if merge_by_hue && (0.0..1.0).contains(&((slice.end - start) * radius)) {
+        if merge_by_hue && (0.0..1.0).contains(&((slice.end - undrawn_start) * radius)) {
             continue;
         }
-        let start = std::mem::replace(&mut start, slice.end);
+        let start = std::mem::replace(&mut undrawn_start, slice.end);
         ring::push_sector(
             &mut arcs[slice.owner % path_count],
             center,
@@ -121,9 +121,9 @@ fn ring_diagram(
         if show_density { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
     let inner_radius = radius - band_width / 2.0;
     let dots = if !stage_state.is_thumbnail && (!show_density || geometry.zoom > 1.0) {
-        stage_state
-            .player
-            .read(|session| view_model::sample_keys(session, cluster, sample_count.min(MAX_SAMPLED_KEYS)))
+        stage_state.player.read(|session| {
+            view_model::sample_keys(session, cluster, sample_count.min(MAX_SAMPLED_KEYS))
+        })
     } else {
         Vec::new()
     };
@@ -413,10 +413,12 @@ fn range_bars(
         let title =
             format!("from {start}: {} keys on {name}", unit::with_commas(u64::from(range.keys)));
         let path = rects_path(&[*bar], /* include */ |_| true);
-        let (count, max_chars) = (start.chars().count(), (bar.width / KEY_CHAR_WIDTH) as usize);
+        let (start_chars, max_chars) =
+            (start.chars().count(), (bar.width / KEY_CHAR_WIDTH) as usize);
         let tail: String =
-            start.chars().skip(count.saturating_sub(max_chars.saturating_sub(1))).collect();
-        let short_start = if count > max_chars { format!("…{tail}") } else { start.to_owned() };
+            start.chars().skip(start_chars.saturating_sub(max_chars.saturating_sub(1))).collect();
+        let short_start =
+            if start_chars > max_chars { format!("…{tail}") } else { start.to_owned() };
         let label_y = bar.y + bar.height + 12.0;
         view! {
             <g data-role="range" data-start=range.start.clone()>

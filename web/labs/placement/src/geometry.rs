@@ -70,7 +70,7 @@ impl Geometry {
             width: (frame.width - 32.0).max(20.0),
             height: (frame.height - top_margin - bottom_margin).max(20.0),
         };
-        let count = placement.nodes.len();
+        let node_count = placement.nodes.len();
         let mut geometry = Self {
             frame,
             diagram: DiagramKind::Bars,
@@ -82,7 +82,7 @@ impl Geometry {
             zoom: 1.0,
         };
         if !placement.points.is_empty() {
-            let drawn_nodes = if count > MAX_RING_NODES { 0 } else { count };
+            let drawn_nodes = if node_count > MAX_RING_NODES { 0 } else { node_count };
             // With one token per node, draw each node at its token. Otherwise space them evenly.
             let mut angles = ring::even_angles(drawn_nodes);
             if placement.points.len() == drawn_nodes {
@@ -162,7 +162,7 @@ impl Geometry {
 
 #[must_use]
 pub fn index_of(placement: &AnalysisView, node: NodeId) -> Option<usize> {
-    placement.nodes.iter().position(|load| load.node == node)
+    placement.nodes.iter().position(|candidate| candidate.node == node)
 }
 
 /// The node's color, as a CSS variable reference.

@@ -57,7 +57,9 @@ pub(super) fn highlight(
             let cell_index = location.position as usize / stride;
             let rows = placement.slot_owners.len().div_ceil(*stride).div_ceil(*columns).max(1);
             Some(Point::new(
-                frame.x + (cell_index % columns) as f64 * frame.width / *columns as f64 + SLOT_MARKER_INSET_PX,
+                frame.x
+                    + (cell_index % columns) as f64 * frame.width / *columns as f64
+                    + SLOT_MARKER_INSET_PX,
                 frame.y + ((cell_index / columns) as f64 + 0.5) * frame.height / rows as f64,
             ))
         }

@@ -168,8 +168,8 @@ impl StageState {
 
     /// Whether a placement has too many nodes to draw individually.
     fn has_too_many_nodes(self, placement: &AnalysisView) -> bool {
-        let placements = placements(self.player).with_untracked(Vec::len).max(1);
-        placement.nodes.len() > MAX_NODES_PER_PLACEMENT.min(MAX_NODES_PER_STAGE / placements)
+        let placement_count = placements(self.player).with_untracked(Vec::len).max(1);
+        placement.nodes.len() > MAX_NODES_PER_PLACEMENT.min(MAX_NODES_PER_STAGE / placement_count)
     }
 }
 
@@ -334,7 +334,7 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
     // `fan_out` is the number of nodes per range query, in thousandths.
     let fan_out = unit::significant(f64::from(placement.fan_out) / 1e3);
     let bytes = unit::bytes(placement.routing_bytes as f64);
-    let cost_lines = [
+    let cost_line_variants = [
         format!("{load} · {fan_out} nodes per range query · {bytes}"),
         format!("{load} · {fan_out} nodes/scan · {bytes} memory"),
         format!("{load} · {fan_out} nodes/scan"),
@@ -342,7 +342,7 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
     ];
     let last_change = &placement.change;
     // `spread` is the coefficient of variation of the node loads.
-    let change_lines = [
+    let change_line_variants = [
         format!("variation {} · {last_change}", placement.spread.format()),
         last_change.to_owned(),
     ];
@@ -352,8 +352,8 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         <path class="placement-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
         <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="placement-moved"
             data-moved=placement.total_moved data-expected=placement.total_expected>{caption}</text>
-        {svg_label("ring-subtitle", x, y - 25.0, truncate_to_width(longest_fitting(&cost_lines, geometry.frame.width), geometry.frame.width))}
-        {svg_label("ring-subtitle", x, y - 9.0, truncate_to_width(longest_fitting(&change_lines, geometry.frame.width), geometry.frame.width))}
+        {svg_label("ring-subtitle", x, y - 25.0, truncate_to_width(longest_fitting(&cost_line_variants, geometry.frame.width), geometry.frame.width))}
+        {svg_label("ring-subtitle", x, y - 9.0, truncate_to_width(longest_fitting(&change_line_variants, geometry.frame.width), geometry.frame.width))}
     }
 }
 

@@ -91,8 +91,8 @@ fn NodeMark(
         Memo::new(move |_| player.is_selected(&appearance.with(NodeAppearance::selection)));
     let class = move || {
         let selected_class = if selected.get() { " selected" } else { "" };
-        let moved_class = if appearance.read().highlighted { " moved" } else { "" };
-        format!("node placement-node{selected_class}{moved_class}")
+        let highlight_class = if appearance.read().highlighted { " moved" } else { "" };
+        format!("node placement-node{selected_class}{highlight_class}")
     };
     let hue = move || appearance.read().hue.clone();
     let shape = redraw(layout, move |placement, geometry| {
@@ -105,7 +105,7 @@ fn NodeMark(
         return Either::Left(view! { <g class=class style=("--hue", hue)>{shape}</g> });
     }
     // A selected node encodes as its qualified name.
-    let encoded_selection = move || appearance.with(NodeAppearance::selection).encode();
+    let node_label = move || appearance.with(NodeAppearance::selection).encode();
     let select_node = move |extend_selection| {
         player.toggle_selection(
             appearance.with_untracked(NodeAppearance::selection),
@@ -132,7 +132,7 @@ fn NodeMark(
         <g
             class=class
             data-role="placement-node"
-            data-node=encoded_selection
+            data-node=node_label
             role="button"
             tabindex="0"
             aria-pressed=move || selected.get().to_string()
@@ -143,7 +143,7 @@ fn NodeMark(
             on:pointermove=move |event| drag_controller.move_to(&event)
             on:pointerup=move |_| drag_controller.release(player)
         >
-            <title>{move || format!("{}, {}", encoded_selection(), appearance.read().summary)}</title>
+            <title>{move || format!("{}, {}", node_label(), appearance.read().summary)}</title>
             {shape}
         </g>
     })

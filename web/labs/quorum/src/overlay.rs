@@ -41,7 +41,8 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
                 // Each node is drawn as a circle, given as (center, radius).
                 let (from, from_radius) = *layout.node_circles.get(&hint.holder.0)?;
                 let (to, to_radius) = *layout.node_circles.get(&hint.target.0)?;
-                let path = Chord::between(from, from_radius, to, to_radius, /* right_offset */ 0.0);
+                let path =
+                    Chord::between(from, from_radius, to, to_radius, /* right_offset */ 0.0);
                 // A negative bend curves the line toward the ring's center.
                 let path = path.curved_path(layout.geometry.center, -0.3);
                 // The label sits near the holder, pulled inward to follow the curve.
@@ -71,10 +72,12 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
             let line = |(rank, node): (usize, u32)| {
                 let (node_center, radius) = *layout.node_circles.get(&node)?;
                 let (key_radius, right_offset, outward_bend) = (4.0, 0.0, 0.2);
-                let path = Chord::between(key_position, key_radius, node_center, radius, right_offset)
-                    .curved_path(layout.geometry.center, outward_bend);
-                let label = key_position.lerp(node_center, 0.5).lerp(layout.geometry.center, 0.12);
-                Some((path, label, rank))
+                let path =
+                    Chord::between(key_position, key_radius, node_center, radius, right_offset)
+                        .curved_path(layout.geometry.center, outward_bend);
+                let label_position =
+                    key_position.lerp(node_center, 0.5).lerp(layout.geometry.center, 0.12);
+                Some((path, label_position, rank))
             };
             let lines = (1..).zip(replicas).filter_map(line).collect();
             Some(PreferenceLines { key, key_position, lines })

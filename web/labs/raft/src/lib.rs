@@ -154,12 +154,12 @@ pub fn GroupView(
         Some(name) => format!("{name} · raft"),
         None => "raft".to_owned(),
     });
-    let is_compact = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
+    let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
     // The (x, y) of the drawing's top center. A short frame has no status line under the title.
     let title_anchor =
         Memo::new(move |_| layout.with(|layout| (layout.geometry.center.x, layout.geometry.top)));
     let title_y =
-        Memo::new(move |_| title_anchor.get().1 - if is_compact.get() { 8.0 } else { 28.0 });
+        Memo::new(move |_| title_anchor.get().1 - if is_short.get() { 8.0 } else { 28.0 });
     let x = move || format_px(title_anchor.get().0);
     view! {
         <g class="group" data-role="group" data-cluster=move || name.get()>
@@ -167,7 +167,7 @@ pub fn GroupView(
                 <text class="ring-title" x=x y=move || format_px(title_y.get()) text-anchor="middle">
                     {move || title.get()}
                 </text>
-                <text class="ring-subtitle" display=move || is_compact.get().then_some("none") x=x y=move || format_px(title_anchor.get().1 - 10.0) text-anchor="middle" data-role="group-state">
+                <text class="ring-subtitle" display=move || is_short.get().then_some("none") x=x y=move || format_px(title_anchor.get().1 - 10.0) text-anchor="middle" data-role="group-state">
                     {move || status_text.get()}
                 </text>
             </Show>

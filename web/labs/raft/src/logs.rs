@@ -88,7 +88,11 @@ pub fn Logs(
         let CellPosition { node_id: id, index } = hovered.get()?;
         replicas(player).with(|replicas| {
             let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-            let row = replica_log(replica, leader_or_most_recent_replica(replicas, cluster), /* first_index */ index);
+            let row = replica_log(
+                replica,
+                leader_or_most_recent_replica(replicas, cluster),
+                /* first_index */ index,
+            );
             let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
             Some(format!("{}: {}", replica.name, cell.description))
         })

@@ -16,7 +16,7 @@ use super::labels;
 #[component]
 pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
     let stores = player.watch(view_model::stores);
-    let keys = Memo::new(move |_| {
+    let store_epochs = Memo::new(move |_| {
         let stores = stores.read();
         let keys = stores.iter().enumerate().flat_map(|(index, store)| {
             store.configurations.iter().map(move |it| (index, it.epoch))
@@ -26,7 +26,7 @@ pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
     view! {
         {move || labels::compare_strategies(&stores.read()).map(|text| view! { <p data-role="shards-best">{text}</p> })}
         <ol id="configurations" tabindex="-1" class="configurations" data-role="configurations">
-            <For each=move || keys.get() key=|key| *key let((store, epoch))>
+            <For each=move || store_epochs.get() key=|key| *key let((store, epoch))>
                 <Configuration player stores store epoch />
             </For>
         </ol>

@@ -153,9 +153,12 @@ pub fn machine(machine: &ShardMachineView) -> String {
 
 #[must_use]
 pub fn migration_summary(migration: &MigrationView) -> String {
-    let (keys, bytes) = migration.size;
-    let size =
-        format!("{}, {}", unit::format_value(keys as f64, "keys"), unit::bytes(bytes as f64));
+    let (keys, bytes_copied) = migration.size;
+    let size = format!(
+        "{}, {}",
+        unit::format_value(keys as f64, "keys"),
+        unit::bytes(bytes_copied as f64)
+    );
     let (checksum_matched, mismatches) = migration.verified;
     let size = match (checksum_matched, mismatches) {
         (false, 0) => size,
@@ -163,7 +166,7 @@ pub fn migration_summary(migration: &MigrationView) -> String {
         (false, _) => format!("checksum mismatch; {size}"),
         (true, mismatches) => format!("{size}, verified on attempt {}", mismatches + 1),
     };
-    match (migration.state, migration.is_unavailable, bytes) {
+    match (migration.state, migration.is_unavailable, bytes_copied) {
         (MigrationStatus::Finished, ..) => size,
         (MigrationStatus::Cancelled, ..) => "cancelled".to_owned(),
         (_, _, 0) => "not started".to_owned(),
@@ -239,7 +242,8 @@ pub fn key_waits_summary(migration: &MigrationView) -> String {
 /// The longest time that a migration made a key unavailable, in microseconds. Counts only the
 /// migrations whose target has started serving.
 fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
-    let moves = store.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
+    let moves =
+        store.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.target_started_serving);
     let unavailability = moves.map(|migration| {
         let (_, longest_key_wait) = migration.waits;
         migration.downtime.max(longest_key_wait).0

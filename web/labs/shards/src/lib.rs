@@ -152,11 +152,11 @@ fn toolbar(player: Player, cluster: usize, store: &ShardedStoreView) -> impl Int
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         player.inject_statement(&format!("join {name}"));
     };
-    let (toggle_migration_limit, label) = labels::throttle_toggle(store);
+    let (toggle_throttle_statement, label) = labels::throttle_toggle(store);
     view! {
         <div class="button-row">
             <button type="button" class="button small" data-role="add-machine" on:click=add_machine>"Add machine and group"</button>
-            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject_statement(&toggle_migration_limit)>{label}</button>
+            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject_statement(&toggle_throttle_statement)>{label}</button>
         </div>
     }
 }
@@ -200,7 +200,7 @@ impl GroupAction {
         group: &str,
         selected_shard: SelectedShard,
     ) -> impl IntoView + use<> {
-        let (role, text, label) = match &self.shard {
+        let (data_role, text, accessible_label) = match &self.shard {
             Some(shard) => ("move-shard", format!("Move {shard} here"), None),
             None => ("group-leave", "Remove".to_owned(), Some(format!("Remove {group}"))),
         };
@@ -210,7 +210,7 @@ impl GroupAction {
             }
             player.inject_statement(&self.command);
         };
-        view! { <button type="button" class="button small" data-role=role aria-label=label on:click=on_click>{text}</button> }
+        view! { <button type="button" class="button small" data-role=data_role aria-label=accessible_label on:click=on_click>{text}</button> }
     }
 }
 
@@ -304,8 +304,8 @@ fn machine(player: Player, machine: &ShardMachineView) -> impl IntoView + use<> 
     });
     // Draining moves all replicas off a machine. `is_marked_for_drain` is `None` if the cluster
     // does not support moving replicas, in which case there is no button.
-    let drain = machine.is_marked_for_drain.map(|is_drained| {
-        let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
+    let drain = machine.is_marked_for_drain.map(|is_marked| {
+        let (command, label) = if is_marked { ("undrain", "Undrain") } else { ("drain", "Drain") };
         let (command, accessible_label) = (format!("{command} {}", machine.name), format!("{label} {}", machine.name));
         view! { <button type="button" class="button small" data-role="drain" aria-label=accessible_label on:click=move |_| player.inject_statement(&command)>{label}</button> }
     });

@@ -6,13 +6,13 @@
 //! A gauge's samples and threshold are raw integers; its `to_number` adds the unit for display.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE, alerts};
+use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE_INDEX, alerts};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 
-const MAX_ALERTS: usize = 8;
+const MAX_ALERTS_SHOWN: usize = 8;
 
 #[component]
 pub(crate) fn Monitor(player: Player) -> impl IntoView {
@@ -47,7 +47,7 @@ fn gauge_rows(samples: &[GaugeSample]) -> impl IntoView + use<> {
     let last = samples.last().copied().unwrap_or_default();
     let rows = GAUGES.iter().enumerate().map(|(gauge_index, gauge)| {
         let alert_condition = match gauge_index {
-            MIGRATION_RATE => "alerts if unthrottled under heavy client traffic".to_owned(),
+            MIGRATION_RATE_INDEX => "alerts if unthrottled under heavy client traffic".to_owned(),
             _ => format!("alerts above {}", (gauge.to_number)(gauge.threshold).format()),
         };
         let value = (gauge.to_number)(last.values[gauge_index]).format();
@@ -63,7 +63,7 @@ fn gauge_rows(samples: &[GaugeSample]) -> impl IntoView + use<> {
 }
 
 fn alert_items(player: Player, samples: &[GaugeSample]) -> impl IntoView + use<> {
-    let items = alerts(samples).into_iter().rev().take(MAX_ALERTS).map(|alert| {
+    let items = alerts(samples).into_iter().rev().take(MAX_ALERTS_SHOWN).map(|alert| {
         let at_micros = alert.at.0;
         let seek = move |_| {
             player.pause();

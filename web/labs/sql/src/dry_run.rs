@@ -28,7 +28,7 @@ const DRY_RUN_UNAVAILABLE: &str = "This statement is slow, and the dry run could
 const BLOCKS_PAGE: &str = "Running it here will block the page";
 const MAX_SUMMARY_CHARS: f64 = 200.0;
 
-fn describe(response: DryRunResponse) -> Option<String> {
+fn describe_outcome(response: DryRunResponse) -> Option<String> {
     let time = unit::time(response.elapsed_ms * 1000.0);
     let cost = format!("{time} and {} rows", unit::count(response.rows as f64));
     let truncate = |text: String| unit::truncate(text, MAX_SUMMARY_CHARS);
@@ -108,7 +108,7 @@ pub fn panel(
             Some(format!("{DRY_RUN_UNAVAILABLE} {BLOCKS_PAGE}."))
         } else {
             let cancelled = || format!("Cancelled. {BLOCKS_PAGE} until it finishes.");
-            Some(latest.get().and_then(describe).unwrap_or_else(cancelled))
+            Some(latest.get().and_then(describe_outcome).unwrap_or_else(cancelled))
         }
     });
     let halted_at = player.halted_at.get_untracked().filter(|_| statement.is_none());

@@ -27,7 +27,7 @@ const EXTENSION_MICROS: u64 = 10_000_000;
 /// Dry-runs the SQL on a copy of the shards and returns whether it would block the page. An SQL
 /// error is returned only for a schema dump, so that none of its statements run. Other SQL is run
 /// anyway and reports its error as its result.
-fn is_slow(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
+fn dry_run_exceeds_budget(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
     EXECUTION_BUDGET.begin();
     let error = player.read(|session| {
         view_model::dry_run(session, &submission.client, &submission.text, &EXECUTION_BUDGET)
@@ -136,7 +136,7 @@ pub(crate) fn QueryForm(
                 // The result appears below the editor.
                 textarea.scroll_into_view();
                 let submission = SqlSubmission { client, text, statement_count };
-                match is_slow(player, &submission) {
+                match dry_run_exceeds_budget(player, &submission) {
                     Ok(false) => execute(submission),
                     Ok(true) => awaiting_confirmation.set(Some(submission)),
                     Err(message) => {

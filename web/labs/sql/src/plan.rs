@@ -140,7 +140,7 @@ fn plan_rows(
             };
             view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force strategy {strategy}")}</button> }
         });
-        let (mut metrics, mut transfer_percent) = (<[String; 4]>::default(), 0);
+        let (mut metrics, mut percent_of_largest_transfer) = (<[String; 4]>::default(), 0);
         let text = match line.cost {
             Some(cost) => {
                 let rows = line.shard_costs.iter().map(|shard| shard.rows).sum();
@@ -150,15 +150,17 @@ fn plan_rows(
                     unit::bytes(cost.bytes as f64),
                     unit::time(cost.latency.0 as f64),
                 ];
-                transfer_percent = cost.bytes * 100 / max_bytes.max(1);
+                percent_of_largest_transfer = cost.bytes * 100 / max_bytes.max(1);
                 Either::Left(
                     view! { <details><summary>{text}</summary><ul>{line.shard_costs.iter().map(shard_stats).collect_view()}</ul></details> },
                 )
             }
             None => Either::Right(text),
         };
-        let (depth, transfer_percent) =
-            (line.depth.min(MAX_INDENT_DEPTH).to_string(), format!("{transfer_percent}%"));
+        let (depth, transfer_percent) = (
+            line.depth.min(MAX_INDENT_DEPTH).to_string(),
+            format!("{percent_of_largest_transfer}%"),
+        );
         view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--transfer-share", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
     };
     statement.plan.iter().map(line).collect_view()

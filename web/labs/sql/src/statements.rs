@@ -34,12 +34,12 @@ pub(crate) fn Statements(
     let clicked = RwSignal::new(None::<[u32; 2]>);
     let selected = Memo::new(move |_| {
         let (clicked, statements) = (clicked.get(), statements.read());
-        let newest = statements.last()?;
+        let newest_statement = statements.last()?;
         Some(
             statements
                 .iter()
-                .find(|it| clicked == Some([it.seq, newest.seq]))
-                .unwrap_or(newest)
+                .find(|it| clicked == Some([it.seq, newest_statement.seq]))
+                .unwrap_or(newest_statement)
                 .seq,
         )
     });
@@ -93,12 +93,12 @@ fn status_class(status: CompletionStatus) -> &'static str {
 
 fn statement_item(
     clicked: RwSignal<Option<[u32; 2]>>,
-    newest: u32,
+    newest_seq: u32,
     statement: &StatementSummary,
     is_selected: bool,
 ) -> impl IntoView + use<> {
     let seq = statement.seq;
-    let on_click = move |_| clicked.set(Some([seq, newest]));
+    let on_click = move |_| clicked.set(Some([seq, newest_seq]));
     let prefix = match statement.status {
         CompletionStatus::Succeeded => "",
         CompletionStatus::Failed => "error, ",

@@ -49,8 +49,8 @@ pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
     );
     (measured, expected)
 }
-/// The length of a bar that shows `part` of `total`, where `width` is the length of a full bar.
 
+/// The length of a bar that shows `part` of `total`, where `width` is the length of a full bar.
 #[must_use]
 pub fn scaled_width(part: u64, total: u64, width: u32) -> u32 {
     (part.min(total) * u64::from(width) / total.max(1)) as u32

@@ -28,10 +28,16 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
     let memtable = lsm.memtable;
     let (_, memtable_capacity) = memtable;
     // The WAL has no fixed capacity; its gauge is scaled to two memtables.
-    let wal_capacity = memtable_capacity * 2;
+    let wal_gauge_bytes = memtable_capacity * 2;
     let mut gauges = vec![
         bar(allocate_row(ROW_HEIGHT), "memtable", memtable, "memory", format_usage(memtable)),
-        bar(allocate_row(ROW_HEIGHT), "WAL", (wal_bytes, wal_capacity), "table", bytes(wal_bytes)),
+        bar(
+            allocate_row(ROW_HEIGHT),
+            "WAL",
+            (wal_bytes, wal_gauge_bytes),
+            "table",
+            bytes(wal_bytes),
+        ),
         bar(allocate_row(ROW_HEIGHT), "cache", lsm.cache, "memory", format_usage(lsm.cache)),
     ];
     // Idle rows stay visible to keep the layout stable.

@@ -155,10 +155,11 @@ fn step_mark(
         (StepResult::Savepoint, _) => "S",
     };
     let wait_line = (!step.blocked_by.is_empty()).then(|| {
-        let until = step_x(step.completed_at.unwrap_or(step_count.saturating_sub(1)).max(index));
+        let until =
+            step_x(step.completed_during_step.unwrap_or(step_count.saturating_sub(1)).max(index));
         view! { <path class="wait" d=format!("M{center_x} {}H{}", center_y + 9, until + 8)></path> }
     });
-    let completed_x = step_x(step.completed_at.unwrap_or(index).max(index));
+    let completed_x = step_x(step.completed_during_step.unwrap_or(index).max(index));
     let mut lines = String::new();
     for (row, _version) in step.reads.iter().chain(&step.writes) {
         let to = lane_y(db.sessions.len() + row) - 10;

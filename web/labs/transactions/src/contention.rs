@@ -10,7 +10,7 @@ use web_sys::Event;
 
 struct SliderSpec {
     /// The name of the `database` option, which is also the slider's label.
-    keyword: &'static str,
+    option_name: &'static str,
     /// The values that the slider snaps to.
     stops: &'static [u32],
     format: fn(u32) -> String,
@@ -18,7 +18,7 @@ struct SliderSpec {
 }
 
 const ROWS: SliderSpec = SliderSpec {
-    keyword: "rows",
+    option_name: "rows",
     stops: &[1, 2, 4, 8, 16, 32, 64, 100, 200, 400],
     format: |rows| rows.to_string(),
     write_to_scenario: |player, rows| {
@@ -32,7 +32,7 @@ const ROWS: SliderSpec = SliderSpec {
 };
 
 const ZIPF: SliderSpec = SliderSpec {
-    keyword: "zipf",
+    option_name: "zipf",
     // The exponents are in thousandths.
     stops: &[0, 500, 800, 1_000, 1_200, 1_500, 2_000, 3_000, 5_000],
     format: format_exponent,
@@ -79,8 +79,8 @@ fn Slider(
     };
     view! {
         <label class:absent=move || scenario_value.get().is_none()>
-            {spec.keyword}
-            <input type="range" data-role=spec.keyword min="0" max=last_stop.to_string() step="1"
+            {spec.option_name}
+            <input type="range" data-role=spec.option_name min="0" max=last_stop.to_string() step="1"
                 prop:value=position
                 aria-valuetext=move || (spec.format)(value())
                 on:input=move |event: Event| dragged_value.set(Some(event_value(&event)))

@@ -68,7 +68,7 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
     let deadlock = move |index| {
         database.read().as_ref().and_then(|db| Some(deadlock_graph(db, deadlocks(db).nth(index)?)))
     };
-    let harmless_dependencies = move || {
+    let dependencies_outside_anomalies = move || {
         let database = database.read();
         let others: Vec<DependencyEdge> = dependency_edges
             .get()
@@ -88,7 +88,7 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
                 {move || database.read().as_ref().map(|db| dependency_graph(db, &dependency_edges.read()))}
             </Diagram>
         </Show>
-        {harmless_dependencies}
+        {dependencies_outside_anomalies}
         {move || database.read().as_ref().map(findings)}
     }
 }

@@ -163,7 +163,7 @@ mod tests {
             step,
             result,
             blocked_by: blockers.iter().map(|name| (*name).into()).collect(),
-            completed_at: Some(0),
+            completed_during_step: Some(0),
             reads: Vec::new(),
             writes: Vec::new(),
             examined: Vec::new(),
@@ -176,12 +176,20 @@ mod tests {
         let rows =
             |names: &[&str]| RowPredicate::Named(names.iter().map(|name| (*name).into()).collect());
         let row = |name: &str, value| NamedRow { name: name.into(), value };
-        let single_row =
-            step(SessionStep::Read(rows(&["x"]), /* for_update */ None), StepResult::Rows(vec![row("x", 7)]), &[]);
+        let single_row = step(
+            SessionStep::Read(rows(&["x"]), /* for_update */ None),
+            StepResult::Rows(vec![row("x", 7)]),
+            &[],
+        );
         assert_eq!(step_result(&single_row), ("", "7".to_owned()));
         let two_rows = StepResult::Rows(vec![row("x", 7), row("y", -1)]);
         assert_eq!(
-            step_result(&step(SessionStep::Read(rows(&["x", "y"]), /* for_update */ None), two_rows, &[])).1,
+            step_result(&step(
+                SessionStep::Read(rows(&["x", "y"]), /* for_update */ None),
+                two_rows,
+                &[]
+            ))
+            .1,
             "x = 7, y = -1"
         );
         let no_rows = step(

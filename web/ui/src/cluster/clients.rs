@@ -111,13 +111,13 @@ fn InnerMark(
             {move || {
                 let r = radius();
                 if is_controller.get() {
-                    let (shape_extent, symbol_extent) = (format_px(r), format_px(r * 0.62));
-                    Either::Left(view! { <path class="client-shape" d=format!("M0 -{shape_extent}L{shape_extent} 0L0 {shape_extent}L-{shape_extent} 0Z")></path><path class="client-mark" d=format!("M-{symbol_extent} 0H{symbol_extent}")></path> })
+                    let (shape_extent, glyph_extent) = (format_px(r), format_px(r * 0.62));
+                    Either::Left(view! { <path class="client-shape" d=format!("M0 -{shape_extent}L{shape_extent} 0L0 {shape_extent}L-{shape_extent} 0Z")></path><path class="client-mark" d=format!("M-{glyph_extent} 0H{glyph_extent}")></path> })
                 } else {
-                    let (shape_extent, symbol_extent) = (format_px(r * 0.86), format_px(r * 0.36));
+                    let (shape_extent, glyph_extent) = (format_px(r * 0.86), format_px(r * 0.36));
                     Either::Right(view! {
                         <rect class="client-shape" x=format!("-{shape_extent}") y=format!("-{shape_extent}") width=format_px(r * 1.72) height=format_px(r * 1.72) rx="3"></rect>
-                        <path class="client-mark" d=format!("M-{symbol_extent} -{symbol_extent}L{symbol_extent} 0L-{symbol_extent} {symbol_extent}")></path>
+                        <path class="client-mark" d=format!("M-{glyph_extent} -{glyph_extent}L{glyph_extent} 0L-{glyph_extent} {glyph_extent}")></path>
                     })
                 }
             }}

@@ -82,8 +82,8 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
 fn angle_within_owner(layout: &ClusterLayout, owner: usize, position: u64) -> f64 {
     ring::angle_within(&layout.slices, owner, ring_angle(position) / std::f64::consts::TAU)
 }
-/// The fraction of the ring drawn for `owner`, an index into `layout.storage_ids`.
 
+/// The fraction of the ring drawn for `owner`, an index into `layout.storage_ids`.
 #[must_use]
 pub fn owned_fraction(layout: &ClusterLayout, owner: usize) -> f64 {
     ring::owned_fraction(&layout.slices, owner)

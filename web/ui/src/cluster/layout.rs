@@ -155,11 +155,15 @@ impl ClusterLayout {
                 has_clients,
             )
         } else {
-            let even = || ring::even_angles(topology.storage_ids.len());
+            let evenly_spaced_angles = || ring::even_angles(topology.storage_ids.len());
             ring_layout::fit(
                 frame,
                 title_height,
-                &if topology.single_token { token_angles(topology) } else { even() },
+                &if topology.single_token {
+                    token_angles(topology)
+                } else {
+                    evenly_spaced_angles()
+                },
             )
         };
         let mut node_circles: BTreeMap<u32, (Point, f64)> = BTreeMap::new();
@@ -172,17 +176,21 @@ impl ClusterLayout {
             .filter(|(_, role)| *role == Role::Client)
             .map(|(id, _)| *id)
             .collect();
-        let group_clients = clients.len() > MAX_CLIENT_MARKS;
+        let should_group_clients = clients.len() > MAX_CLIENT_MARKS;
         let ungrouped: Vec<u32> = topology
             .inner_roles
             .iter()
-            .filter(|(_, role)| *role != Role::Client || !group_clients)
+            .filter(|(_, role)| *role != Role::Client || !should_group_clients)
             .map(|(id, _)| *id)
             .collect();
-        let count = ungrouped.len() + usize::from(group_clients);
+        let count = ungrouped.len() + usize::from(should_group_clients);
         let positions = if topology.is_replica_group {
             let height = (geometry.center.y - geometry.top) * 2.0;
-            replica_group::client_positions(Rect { y: geometry.top, height, ..frame }, /* title_height */ 0.0, count)
+            replica_group::client_positions(
+                Rect { y: geometry.top, height, ..frame },
+                /* title_height */ 0.0,
+                count,
+            )
         } else {
             ring_layout::inner_positions(geometry.center, geometry.radius, count)
         };
@@ -191,7 +199,7 @@ impl ClusterLayout {
         let inner_nodes: Vec<(u32, Point)> =
             ungrouped.iter().copied().zip(positions.iter().copied()).collect();
         node_circles.extend(inner_nodes.iter().map(|(id, center)| (*id, (*center, inner_radius))));
-        let client_group = group_clients.then(|| {
+        let client_group = should_group_clients.then(|| {
             let center = positions.last().copied().unwrap_or(geometry.center);
             node_circles.extend(clients.iter().map(|id| (*id, (center, inner_radius))));
             (clients, center)

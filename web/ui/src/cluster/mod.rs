@@ -100,7 +100,7 @@ pub fn RingView(
     });
     let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
     let is_narrow = Memo::new(move |_| frame.get().width < 300.0);
-    let caption = move || {
+    let title_text = move || {
         title.get().map_or_else(
             String::new,
             |RingTitle { name, strategy, vnodes, replicas, activity }| {
@@ -168,7 +168,7 @@ pub fn RingView(
                     y=move || format_px(layout.read().geometry.top - if is_short.get() { 8.0 } else { 28.0 })
                     text-anchor="middle"
                 >
-                    {caption}
+                    {title_text}
                     <tspan class="ring-activity" class:busy=move || activity().is_some()>
                         {move || activity().or_else(|| (!is_narrow.get()).then(|| "steady".to_owned())).map(|activity| format!("  {activity}"))}
                     </tspan>

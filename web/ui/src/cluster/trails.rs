@@ -128,14 +128,15 @@ struct Traffic {
 
 impl Traffic {
     fn watch(player: Player) -> Memo<Self> {
-        let resume_seq = StoredValue::new(0_u32);
+        let next_unseen_event_seq = StoredValue::new(0_u32);
         Memo::new(move |_| {
             let now = player.clock.get();
             // Also recompute when the scenario's text is edited or throttling changes.
             player.text.track();
             player.rendering_throttled.track();
-            let (mut deliveries, next_seq) = deliveries_since(player, resume_seq.get_value());
-            resume_seq.set_value(next_seq);
+            let (mut deliveries, next_seq) =
+                deliveries_since(player, next_unseen_event_seq.get_value());
+            next_unseen_event_seq.set_value(next_seq);
             // One line per link.
             deliveries.sort_by_key(|&(from, to, _)| (from, to));
             deliveries.dedup_by_key(|&mut (from, to, _)| (from, to));

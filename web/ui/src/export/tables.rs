@@ -14,8 +14,8 @@ use super::{Captions, SvgImage};
 const CHAR_WIDTH: usize = 8;
 const LINE_HEIGHT: usize = 20;
 const BAR_WIDTH_CHARS: usize = 30;
-const NORMAL_WEIGHT: u32 = 400;
-const BOLD_WEIGHT: u32 = 700;
+const NORMAL_FONT_WEIGHT: u32 = 400;
+const BOLD_FONT_WEIGHT: u32 = 700;
 const ROW_SELECTOR: &str = "caption, tr";
 
 /// The displayed captions and rows of all tables under `root`.
@@ -92,7 +92,7 @@ impl SvgImage {
         }
         let (mut svg, mut y, mut width_chars) =
             (String::new(), LINE_HEIGHT, captions.footer.len().max(captions.title.len()));
-        push_text(&mut svg, (CHAR_WIDTH, y), BOLD_WEIGHT, captions.title);
+        push_text(&mut svg, (CHAR_WIDTH, y), BOLD_FONT_WEIGHT, captions.title);
         for (row, line) in query_all(root, ROW_SELECTOR).iter().zip(&lines) {
             let (mut x_chars, is_caption) = (1, line.len() == 1);
             y += if is_caption { LINE_HEIGHT * 3 / 2 } else { LINE_HEIGHT };
@@ -100,7 +100,7 @@ impl SvgImage {
                 push_text(
                     &mut svg,
                     (x_chars * CHAR_WIDTH, y),
-                    if is_caption { BOLD_WEIGHT } else { NORMAL_WEIGHT },
+                    if is_caption { BOLD_FONT_WEIGHT } else { NORMAL_FONT_WEIGHT },
                     cell,
                 );
                 x_chars += cell.chars().count().max(*width);
@@ -108,9 +108,11 @@ impl SvgImage {
             if let parts @ [_, ..] = &query_all(row, ".bar-track > *")[..] {
                 for part in parts {
                     // Offset and width are percentages of the cell.
-                    let [left, length] = ["left", "width"].map(|side| {
-                        let percent =
-                            part.unchecked_ref::<HtmlElement>().style().get_property_value(side);
+                    let [left, length] = ["left", "width"].map(|property| {
+                        let percent = part
+                            .unchecked_ref::<HtmlElement>()
+                            .style()
+                            .get_property_value(property);
                         let percent = percent
                             .ok()
                             .and_then(|it| it.trim_end_matches('%').parse::<f64>().ok());
@@ -139,7 +141,7 @@ impl SvgImage {
             width_chars = width_chars.max(x_chars);
         }
         let _ = write!(svg, r#"<a href="{}">"#, escape_xml(captions.link));
-        push_text(&mut svg, (CHAR_WIDTH, y + 2 * LINE_HEIGHT), NORMAL_WEIGHT, captions.footer);
+        push_text(&mut svg, (CHAR_WIDTH, y + 2 * LINE_HEIGHT), NORMAL_FONT_WEIGHT, captions.footer);
         Self::with_background(&(svg + "</a>"), (width_chars + 2) * CHAR_WIDTH, y + 3 * LINE_HEIGHT)
     }
 
@@ -151,7 +153,12 @@ impl SvgImage {
         // At this font size a character is about 5 px wide. Four characters are left as margin.
         for chunk in link.as_bytes().chunks(width.max(100) / 5 - 4) {
             y += 10;
-            push_text(&mut svg, (CHAR_WIDTH, y), NORMAL_WEIGHT, &String::from_utf8_lossy(chunk));
+            push_text(
+                &mut svg,
+                (CHAR_WIDTH, y),
+                NORMAL_FONT_WEIGHT,
+                &String::from_utf8_lossy(chunk),
+            );
         }
         Self::with_background(&(svg + "</g>"), width, y + 8)
     }

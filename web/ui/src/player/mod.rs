@@ -257,7 +257,7 @@ impl Player {
             self.revision.set(revision);
         }
         let coarse_refresh_due = if self.rendering_throttled.get_untracked() {
-            self.poll_text_refresh()
+            self.poll_coarse_refresh()
         } else {
             refresh_due
         };

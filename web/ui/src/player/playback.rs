@@ -107,7 +107,7 @@ impl Player {
         if playing && elapsed <= REFRESH_MS && !state.just_started {
             return false;
         }
-        let (seq, nodes) =
+        let (seq, node_count) =
             self.read(|session| (session.seq_after(session.now()), session.node_count()));
         // Playback has only just started, so count the coming events that look-ahead has computed.
         let (events, millis) = if state.just_started {
@@ -120,7 +120,7 @@ impl Player {
         };
         let rate = f64::from(events) * 1000.0 / millis;
         let was_throttled = self.rendering_throttled.get_untracked();
-        let throttled = playing && speed::should_throttle(was_throttled, rate, nodes);
+        let throttled = playing && speed::should_throttle(was_throttled, rate, node_count);
         if throttled != was_throttled {
             self.rendering_throttled.set(throttled);
         }
@@ -132,7 +132,7 @@ impl Player {
 
     /// Whether textual views are due for an update in throttled mode. They update less often than
     /// the stage and never right after it, because both updates would not fit in one frame.
-    pub(crate) fn poll_text_refresh(self) -> bool {
+    pub(crate) fn poll_coarse_refresh(self) -> bool {
         let (now, Some(state)) = (wall_clock_ms(), self.frame_state.try_get_value()) else {
             return false;
         };
@@ -211,13 +211,13 @@ impl Player {
     /// Simulates ahead for about `millis` of wall-clock time; returns true once the whole run is
     /// computed. Views of the current state are notified only if startup or a seek was in progress,
     /// or if the time at which the run halts has changed.
-    fn look_ahead(self, millis: f64) -> bool {
+    fn look_ahead(self, budget_ms: f64) -> bool {
         let is_starting_or_seeking = self.read(Session::has_pending_work);
-        let end =
-            wall_clock_ms() + if is_starting_or_seeking { LOOKAHEAD_BLOCKED_MS } else { millis };
+        let deadline =
+            wall_clock_ms() + if is_starting_or_seeking { LOOKAHEAD_BLOCKED_MS } else { budget_ms };
         let mut done = false;
         self.mutate_untracked(|session| {
-            while !done && wall_clock_ms() < end {
+            while !done && wall_clock_ms() < deadline {
                 done = session.compute(LOOKAHEAD_BATCH_EVENTS);
             }
         });
@@ -323,7 +323,7 @@ impl Player {
         self.sync_signals();
     }
 
-    pub fn toggle(self) {
+    pub fn toggle_playback(self) {
         if self.playing.get_untracked() { self.pause() } else { self.play() }
     }
 

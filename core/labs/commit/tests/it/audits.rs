@@ -166,15 +166,15 @@ fn escrow_and_counters_converge_at_every_crash_point() {
 
 #[test]
 fn commit_wait_costs_twice_the_clock_error_and_oracle_two_round_trips() {
-    let latency = |options: &str| {
+    let latency_ms = |options: &str| {
         metric_millionths(
             &run(LABS, &single_transfer(options, 2, "disk sync 0ms\nend 1s\n")),
             "latency",
         ) / 1_000
     };
-    let hybrid = latency("percolator, hybrid 7ms");
-    assert_eq!(latency("percolator, commit-wait 7ms"), hybrid + 14);
-    assert_eq!(latency("percolator"), hybrid + 4);
+    let hybrid = latency_ms("percolator, hybrid 7ms");
+    assert_eq!(latency_ms("percolator, commit-wait 7ms"), hybrid + 14);
+    assert_eq!(latency_ms("percolator"), hybrid + 4);
 }
 
 /// n1 serves an audit at a timestamp from the auditor's clock, which is 1 s ahead, and then

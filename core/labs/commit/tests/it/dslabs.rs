@@ -79,8 +79,8 @@ fn transactions_test07_constant_movement() {
         assert_eq!(balances, balances_from_trace(&session, account_count, initial_balance));
     }
 }
-/// The DSLabs "search" tests model-check message orders. This test samples orders by seed instead.
 
+/// The DSLabs "search" tests model-check message orders. This test samples orders by seed instead.
 #[test]
 fn transactions_test08_to_test12_searches() {
     let quick_run_seed_count = 8;

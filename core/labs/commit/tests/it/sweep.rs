@@ -117,7 +117,8 @@ const NETWORKS: [&str; 3] = [
 
 /// Crashes of the coordinator and oracle, which the nemesis does not target.
 fn coordinator_crashes(seed: u64, bank: &str) -> String {
-    let (mut rng, mut scenario, mut at_millis) = (Rng::derive(seed, /* stream */ 0x7466), String::new(), 300);
+    let (mut rng, mut scenario, mut at_millis) =
+        (Rng::derive(seed, /* stream */ 0x7466), String::new(), 300);
     let has_any_option = |options: &[&str]| options.iter().any(|option| bank.contains(option));
     let coordinator = match () {
         () if has_any_option(&["client-coordinated"]) => "c",

@@ -41,8 +41,8 @@ impl QuorumChecker {
         let purged_version = newest(&record.cells).map_or(Version(0), |cell| cell.version);
         state.max_purged_version = state.max_purged_version.max(purged_version);
         // The delete and the writes that it superseded may now vanish from disk legitimately.
-        let replaced = &state.superseded_dots;
-        state.acked.retain(|acked| !has_acked_write(&record.cells, acked, replaced));
+        let superseded_dots = &state.superseded_dots;
+        state.acked.retain(|acked| !has_acked_write(&record.cells, acked, superseded_dots));
         self.update_divergence(&record.key, at);
     }
 

@@ -148,7 +148,7 @@ impl QuorumChecker {
         let claimed_replicas = copies;
         // Check against the level that the client requested, not the coordinator's claim.
         let quorum_met = required <= if pending.counts_hints { claimed_disks } else { copies };
-        let min_copies = if pending.counts_hints { 0 } else { required };
+        let promised_replica_copies = if pending.counts_hints { 0 } else { required };
         let lost_locally = |replicas: &Rc<[NodeId]>| {
             lost_on.iter().filter(|node| replicas.contains(node)).count() as u32
         };
@@ -158,7 +158,8 @@ impl QuorumChecker {
         });
         // Later reads must see the write if they intersect this many replicas: as many as were
         // claimed or promised to the client, whichever is more, less the copies already lost.
-        let surviving_copies = copies.max(min_copies).saturating_sub(lost_on.len() as u32);
+        let surviving_copies =
+            copies.max(promised_replica_copies).saturating_sub(lost_on.len() as u32);
         let write_quorum = WriteQuorum::new(surviving_copies, local_quorum);
         let state = self.key_state(&pending.key);
         state.pending_writes = state.pending_writes.saturating_sub(1);

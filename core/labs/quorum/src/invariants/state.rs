@@ -168,7 +168,8 @@ impl KeyState {
     /// Removes `node`, which now stores `cells`, from `lost_on` of every write found in `cells`.
     pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
         let superseded = &self.superseded_dots;
-        for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, superseded)) {
+        for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, superseded))
+        {
             acked.lost_on.retain(|lost| *lost != node);
         }
     }
@@ -195,7 +196,11 @@ impl KeyState {
     }
 }
 
-pub(super) fn has_acked_write(cells: &Cells, acked: &AckedWrite, superseded: &VersionVector) -> bool {
+pub(super) fn has_acked_write(
+    cells: &Cells,
+    acked: &AckedWrite,
+    superseded: &VersionVector,
+) -> bool {
     has_write(cells, (acked.dot, acked.version, acked.lww), superseded)
 }
 

@@ -48,7 +48,7 @@ pub(super) struct PendingGet {
     started_at: Time,
     needed: u32,
     responses: u32,
-    /// Needed only by `Bug::BlindRepair`.
+    /// Needed only by `Bug::RepairIgnoresVersions`.
     first_response: Option<Rc<Cells>>,
     replied: bool,
 }
@@ -186,7 +186,8 @@ impl Node {
         let should_reply = status == QuorumStatus::Reached && !pending.replied;
         pending.replied |= should_reply;
         let (client, op, key) = (pending.client, pending.op, pending.key.clone());
-        let (copies, merged) = (pending.responses, should_reply.then(|| pending.quorum.merged()));
+        let (response_count, merged) =
+            (pending.responses, should_reply.then(|| pending.quorum.merged()));
         if all_responded {
             // `finish_get` may write a repair to the local disk, so it must precede the fence
             // below. If the fence delayed that write, a later step's write could overtake it.
@@ -205,7 +206,7 @@ impl Node {
             let count = count as u32;
             ctx.trace(QuorumEvent::Siblings { key, count });
         }
-        ctx.send(client, Message::GetReply { op, cells: Rc::new(cells), copies });
+        ctx.send(client, Message::GetReply { op, cells: Rc::new(cells), copies: response_count });
     }
 
     /// Fails the read if it missed its quorum, then performs read repair.
@@ -226,7 +227,7 @@ impl Node {
             return;
         }
         // This bug overwrites replicas with the first response instead of the merged versions.
-        let has_blind_repair_bug = self.has_bug(Bug::BlindRepair);
+        let has_blind_repair_bug = self.has_bug(Bug::RepairIgnoresVersions);
         let mut cells = match &pending.first_response {
             Some(first_response) if has_blind_repair_bug => (**first_response).clone(),
             _ => pending.quorum.merged(),
@@ -236,7 +237,7 @@ impl Node {
         }
         let record = Record { key: pending.key.clone(), cells: Rc::new(cells) };
         let expired = record.is_expired_tombstone(spec.gc_grace, ctx.wall);
-        let stale: Vec<NodeId> = match has_blind_repair_bug {
+        let outdated_replicas: Vec<NodeId> = match has_blind_repair_bug {
             true => {
                 let differs = |(_, response): &(NodeId, &Cells)| **response != *record.cells;
                 pending.quorum.responses().filter(differs).map(|(node, _)| node).collect()
@@ -251,19 +252,22 @@ impl Node {
                 stale
             }
         };
-        if stale.is_empty() {
+        if outdated_replicas.is_empty() {
             return;
         }
-        ctx.trace(QuorumEvent::ReadRepair { key: pending.key, stale: Rc::new(stale.clone()) });
+        ctx.trace(QuorumEvent::ReadRepair {
+            key: pending.key,
+            stale: Rc::new(outdated_replicas.clone()),
+        });
         let (token, local_id) = (self.next_token(), ctx.id);
-        for &node in stale.iter().filter(|node| **node != local_id) {
+        for &node in outdated_replicas.iter().filter(|node| **node != local_id) {
             let (record, reason, hint_target) =
                 (record.clone(), ReplicationReason::Repair, NO_HINT_TARGET);
             let record = Box::new(record);
             ctx.send(node, Message::Replicate { token, record, reason, hint_target });
         }
         // Last, because effects after a disk write wait for it.
-        if stale.contains(&local_id) {
+        if outdated_replicas.contains(&local_id) {
             self.merge_record(&record, ReplicationReason::Repair, ctx);
         }
     }

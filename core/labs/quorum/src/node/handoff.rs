@@ -131,7 +131,7 @@ impl Node {
             return;
         }
         for hint_id in &hint_ids {
-            self.hints.remove_delivered(*hint_id);
+            self.hints.remove(*hint_id);
             self.persist(Write::RemoveHint { hint_id: *hint_id }, ctx);
         }
         ctx.trace(QuorumEvent::HintsExpired { hint_ids: hint_ids.into() });
@@ -177,7 +177,7 @@ impl Node {
         else {
             return;
         };
-        self.hints.remove_delivered(hint_id);
+        self.hints.remove(hint_id);
         self.persist(Write::RemoveHint { hint_id }, ctx);
         ctx.trace(QuorumEvent::HintDelivered { hint_id, replica, key });
         if self.hints.iter().any(|hint| hint.target == replica) && self.in_flight_hints.is_empty() {

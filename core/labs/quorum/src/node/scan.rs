@@ -26,7 +26,7 @@ pub(super) struct PendingScan {
     op: u32,
     from: Key,
     count: u16,
-    needed: u32,
+    responses_needed: u32,
     responses: BTreeMap<NodeId, Rc<[Record]>>,
 }
 
@@ -41,7 +41,8 @@ impl Node {
         let (token, local_id) = (self.next_token(), ctx.id);
         let layout = &self.config.layout;
         let replicas = layout.preference_list(&from).replicas.len() as u32;
-        let needed = layout.nodes().count() as u32 + self.config.spec.read_quorum() - replicas;
+        let responses_needed =
+            layout.nodes().count() as u32 + self.config.spec.read_quorum() - replicas;
         ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
         for node in layout.nodes().filter(|node| *node != local_id) {
             ctx.send(node, Message::ReadRange { token, from: from.clone(), count });
@@ -49,7 +50,7 @@ impl Node {
         let local = self.read_range(&from, count);
         self.scans.insert(
             token,
-            PendingScan { client, op, from, count, needed, responses: BTreeMap::new() },
+            PendingScan { client, op, from, count, responses_needed, responses: BTreeMap::new() },
         );
         if let Some(records) = local {
             self.on_range_reply(local_id, token, records, ctx);
@@ -59,8 +60,8 @@ impl Node {
     /// Up to `count` local records in key order, starting at `from`. `None` while the node is
     /// rebuilding, that is, copying lost data back from its peers.
     pub(super) fn read_range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
-        let is_rebuilt = !self.is_rebuilding();
-        is_rebuilt.then(|| {
+        let has_complete_data = !self.is_rebuilding();
+        has_complete_data.then(|| {
             self.records.iter_in_text_order(from.text()).take(count.into()).cloned().collect()
         })
     }
@@ -74,7 +75,7 @@ impl Node {
     ) {
         let Some(scan) = self.scans.get_mut(&token) else { return };
         scan.responses.insert(node, records);
-        if scan.responses.len() as u32 >= scan.needed
+        if scan.responses.len() as u32 >= scan.responses_needed
             && let Some(scan) = self.scans.remove(&token)
         {
             ctx.cancel_timer(Timer::QuorumTimeout { token });
@@ -85,8 +86,13 @@ impl Node {
     }
 
     pub(super) fn fail_scan(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
-        if let Some(PendingScan { client, op, needed, responses, .. }) = self.scans.remove(&token) {
-            ctx.send(client, Message::Failed { op, received: responses.len() as u32, needed });
+        if let Some(PendingScan { client, op, responses_needed, responses, .. }) =
+            self.scans.remove(&token)
+        {
+            ctx.send(
+                client,
+                Message::Failed { op, received: responses.len() as u32, needed: responses_needed },
+            );
         }
     }
 }

@@ -275,7 +275,7 @@ fn preloaded_records_are_checked() {
 }
 
 #[test]
-fn requested_quorum_overrides_coordinator_claim() {
+fn operations_are_checked_against_the_quorum_the_client_requested() {
     for (copies, hints, quorum, holds) in [
         (2, 0, strict(2), true),
         (1, 1, strict(2), false),

@@ -56,12 +56,12 @@ fn run_read_repair(seed: u64, bugs: &[Bug]) -> TestCluster {
 
 #[test]
 fn blind_repair_bug_overwrites_newer_values() {
-    // With `Bug::BlindRepair`, read repair spreads the first response regardless of its version.
+    // With `Bug::RepairIgnoresVersions`, read repair spreads the first response regardless of its version.
     let mut detecting_seeds = 0;
     for seed in 0..12 {
         run_read_repair(seed, &[])
             .assert_invariants(&[QuorumInvariant::ReadsLatestWrite, QuorumInvariant::Converged]);
-        let buggy = run_read_repair(seed, &[Bug::BlindRepair]);
+        let buggy = run_read_repair(seed, &[Bug::RepairIgnoresVersions]);
         detecting_seeds += u32::from(!buggy.checker.holds(QuorumInvariant::ReadsLatestWrite));
     }
     assert!(detecting_seeds >= 3, "{detecting_seeds}");
@@ -120,7 +120,9 @@ fn wiped_replica_refuses_reads_until_rebuilt() {
     cluster.with_world(|world, out| world.wipe(replicas[0], out));
     cluster.isolate(replicas[1]);
     cluster.start(replicas[0]);
-    let get = |cluster: &mut TestCluster| cluster.execute(1, Request::Get(Key::new("x"), /* consistency level */ None));
+    let get = |cluster: &mut TestCluster| {
+        cluster.execute(1, Request::Get(Key::new("x"), /* consistency level */ None))
+    };
     assert_eq!(get(&mut cluster), Outcome::Unknown);
     // The rebuild is still pending after a restart.
     cluster.put_with_level(0, "other", "two", Some(ConsistencyLevel::One));

@@ -52,7 +52,11 @@ impl TestCluster {
         let mut world = World::new(seed, LinkProfile::default());
         let config = Rc::new(spec.node_config(layout.clone(), /* planted bugs */ &[]));
         for node in 0..NODES {
-            world.add_node(/* rng_stream */ u64::from(node), Config::Node(config.clone()), DiskProfile::default());
+            world.add_node(
+                /* rng_stream */ u64::from(node),
+                Config::Node(config.clone()),
+                DiskProfile::default(),
+            );
         }
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {

@@ -76,7 +76,7 @@ enum NetworkModel {
     RandomReplica,
 }
 
-/// Min-heap entry: (due time in microseconds, index into `in_flight`, recipient's node ID).
+/// Min-heap entry: (due time in microseconds, index into `sent_messages`, recipient's node ID).
 type Delivery = Reverse<(u64, u64, u32)>;
 
 struct TestCluster {
@@ -88,7 +88,7 @@ struct TestCluster {
     now: Time,
     queue: BinaryHeap<Delivery>,
     /// Every message sent, with its sender; `None` once delivered.
-    in_flight: Vec<Option<(NodeId, Message)>>,
+    sent_messages: Vec<Option<(NodeId, Message)>>,
     replies: Vec<(Time, Message)>,
     layout: Rc<Layout>,
 }
@@ -124,7 +124,7 @@ impl TestCluster {
             network,
             now: Time::ZERO,
             queue: BinaryHeap::new(),
-            in_flight: Vec::new(),
+            sent_messages: Vec::new(),
             replies: Vec::new(),
             layout,
         }
@@ -172,8 +172,8 @@ impl TestCluster {
                         request_index += u64::from(to_replica);
                         if let Some(delay) = delay {
                             let due = self.now + delay;
-                            let seq = self.in_flight.len() as u64;
-                            self.in_flight.push(Some((node, message)));
+                            let seq = self.sent_messages.len() as u64;
+                            self.sent_messages.push(Some((node, message)));
                             self.queue.push(Reverse((due.0, seq, to.0)));
                         }
                     }
@@ -191,7 +191,7 @@ impl TestCluster {
             }
             self.queue.pop();
             self.now = self.now.max(Time(at));
-            if let Some((from, message)) = self.in_flight[seq as usize].take() {
+            if let Some((from, message)) = self.sent_messages[seq as usize].take() {
                 self.step(NodeId(to), Input::Message { from, message });
             }
         }

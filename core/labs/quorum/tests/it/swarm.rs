@@ -53,7 +53,7 @@ fn invariants_hold_under_random_faults() {
             (&mut totals.tombstones_purged, coverage.tombstones_purged),
             (&mut totals.quorum_failures, coverage.quorum_failures),
             (&mut totals.disk_wipes, coverage.disk_wipes),
-            (&mut totals.local_reads, coverage.local_reads),
+            (&mut totals.local_quorum_reads, coverage.local_quorum_reads),
             (&mut totals.events, coverage.events),
         ] {
             *sum += value;
@@ -92,7 +92,7 @@ fn invariants_hold_under_random_faults() {
         ];
         assert!(counts.iter().all(|count| *count > runs / 3), "{totals:?}");
         assert!(
-            totals.local_reads > runs / 3
+            totals.local_quorum_reads > runs / 3
                 && totals.extra_faults.iter().all(|count| *count > runs / 10),
             "{totals:?}"
         );
@@ -102,7 +102,9 @@ fn invariants_hold_under_random_faults() {
 #[test]
 #[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn every_planted_bug_is_found_by_some_seed() {
-    for bug in [Bug::NoTombstones, Bug::DropHints, Bug::BlindRepair, Bug::HintsCountAsReplicas] {
+    for bug in
+        [Bug::NoTombstones, Bug::DropHints, Bug::RepairIgnoresVersions, Bug::HintsCountAsReplicas]
+    {
         let found = (0..400)
             .find_map(|seed| Some((seed, SwarmRun::simulate(seed, &[bug]).first_violation()?)));
         println!("{bug:?}: {found:?}");

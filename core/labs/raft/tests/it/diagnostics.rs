@@ -75,11 +75,11 @@ fn last_voter_cannot_leave() {
     while !session.compute(/* max_events */ 100_000) {}
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
     session.seek(session.end());
-    let voters: Vec<usize> = shardlab_lab_raft::view_model::replicas(&session)
+    let voter_counts: Vec<usize> = shardlab_lab_raft::view_model::replicas(&session)
         .iter()
         .map(|replica| replica.voters.len())
         .collect();
-    assert!(voters.contains(&1) && !voters.contains(&0), "{voters:?}");
+    assert!(voter_counts.contains(&1) && !voter_counts.contains(&0), "{voter_counts:?}");
     assert!(
         shardlab_lab_raft::view_model::replicas(&session)
             .into_iter()

@@ -78,7 +78,7 @@ impl Storage {
         // Versions are derived from the clock, so those written since then can be selected, and are
         // offered even for keys that this node still owns.
         let min_version_to_reconcile =
-            self.reconcile_from.filter(|_| self.serves(me)).map(Version::min_at);
+            self.reconcile_from.filter(|_| self.is_serving_incarnation(me)).map(Version::min_at);
         let mut by_owners: BTreeMap<Vec<NodeId>, KeyVersions> = BTreeMap::new();
         for item in self.items.iter() {
             let owners = map.owners(&item.key);
@@ -109,7 +109,7 @@ impl Storage {
         while self.cleanup.in_flight.len() < MAX_IN_FLIGHT_OFFERS {
             let Some((owners, keys)) = self.cleanup.queue.pop_front() else {
                 let complete = self.cleanup.has_no_offers_in_flight() && !self.cleanup.incomplete;
-                if complete && self.serves(ctx.id) {
+                if complete && self.is_serving_incarnation(ctx.id) {
                     self.reconcile_from = None;
                 }
                 return;

@@ -55,12 +55,12 @@ impl Storage {
 
     /// Replicates each pending write under the new map, or rejects it if `me` no longer serves it.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        let request_ids: Vec<u32> = self.pending.keys().copied().collect();
+        let request_ids: Vec<u32> = self.pending_writes.keys().copied().collect();
         let version_floor = Version::min_at(self.cluster_map.version_floor);
         let (mut reversioned, mut local_request_ids) = (Vec::new(), Vec::new());
         for request_id in request_ids {
-            let Some(mut write) = self.pending.remove(&request_id) else { continue };
-            if !self.serves(me)
+            let Some(mut write) = self.pending_writes.remove(&request_id) else { continue };
+            if !self.is_serving_incarnation(me)
                 || !self.cluster_map.ownership.serving_owners(&write.item.key).contains(me)
             {
                 let cluster_map = self.cluster_map.clone();
@@ -86,7 +86,7 @@ impl Storage {
                 let (epoch, item) = (self.cluster_map.epoch, write.item.clone());
                 ctx.send(node, Message::Replicate { request_id, epoch, item });
             }
-            self.pending.insert(request_id, write);
+            self.pending_writes.insert(request_id, write);
             self.reply_if_replicated(request_id, ctx);
         }
         if !reversioned.is_empty() {
@@ -154,7 +154,7 @@ impl Storage {
         let drop_early = self.config.bugs.contains(&Bug::DropEarly);
         let Some(stream) = self.streams.get_mut(&to) else { return };
         let mut dropped = Vec::new();
-        while stream.in_flight.len() < MAX_IN_FLIGHT_BATCHES && stream.remaining() > 0 {
+        while stream.in_flight.len() < MAX_IN_FLIGHT_BATCHES && stream.unsent_items() > 0 {
             let mut items = Vec::new();
             let mut bytes = 0;
             while bytes < BATCH_BYTES && items.len() < MAX_BATCH_ITEMS {

@@ -38,13 +38,13 @@ impl Stream {
         }
     }
 
-    pub(super) fn remaining(&self) -> usize {
+    pub(super) fn unsent_items(&self) -> usize {
         self.items.len() - self.next_item_index
     }
 
     /// Whether every item is durable on the target.
     pub(super) fn is_complete(&self) -> bool {
-        self.remaining() == 0 && self.in_flight.is_empty()
+        self.unsent_items() == 0 && self.in_flight.is_empty()
     }
 
     pub(super) fn next_item(&mut self) -> Option<Item> {

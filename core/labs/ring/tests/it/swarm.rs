@@ -127,7 +127,7 @@ fn crash_schedules_contain_faults() {
 struct RunResult {
     violations: Vec<String>,
     operations: i64,
-    moved: i64,
+    moved_keys: i64,
 }
 
 fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
@@ -148,7 +148,7 @@ fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
     RunResult {
         violations,
         operations: metric(&session, "operations"),
-        moved: metric(&session, "moved-keys"),
+        moved_keys: metric(&session, "moved-keys"),
     }
 }
 
@@ -175,10 +175,10 @@ fn guarantees_hold_under_random_faults() {
             results.iter().filter(|(schedule, _)| schedule.disk_loss_mode == mode).count();
         println!("{matching:>6} of {runs} schedules have disk loss mode {mode:?}");
     }
-    let overlapping_crashes: u32 =
-        results.iter().map(|(schedule, _)| schedule.overlapping_crashes).sum();
-    println!("{overlapping_crashes:>6} intact replicas crashed during a disk loss");
-    let runs_with_moved_keys = results.iter().filter(|(_, result)| result.moved > 0).count();
+    let crashes_during_disk_loss: u32 =
+        results.iter().map(|(schedule, _)| schedule.crashes_during_disk_loss).sum();
+    println!("{crashes_during_disk_loss:>6} intact replicas crashed during a disk loss");
+    let runs_with_moved_keys = results.iter().filter(|(_, result)| result.moved_keys > 0).count();
     let operations: i64 = results.iter().map(|(_, result)| result.operations).sum();
     println!(
         "{runs_with_moved_keys:>6} of {runs} schedules move keys; {operations} operations in total"
@@ -204,7 +204,7 @@ fn guarantees_hold_under_random_faults() {
         return;
     }
     assert!(uncovered.is_empty(), "no schedule includes {uncovered:?}");
-    assert!(overlapping_crashes as usize > runs / 10, "{overlapping_crashes} of {runs}");
+    assert!(crashes_during_disk_loss as usize > runs / 10, "{crashes_during_disk_loss} of {runs}");
     assert!(runs_with_moved_keys > runs / 3 && operations > 300 * runs as i64);
 }
 

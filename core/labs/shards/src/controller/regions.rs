@@ -55,8 +55,8 @@ impl Configuration {
             _ => Err(ControllerError::InvalidShard),
         }
     }
-    /// Fails with `HashSharded` if the store shards by hash and so has no region table.
 
+    /// Fails with `HashSharded` if the store shards by hash and so has no region table.
     /// Both halves stay with the current owner.
     fn split(&self, key: &str, cause: SplitCause) -> Result<ConfigDelta, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
@@ -133,7 +133,10 @@ mod tests {
             reason: ConfigChange::Initial,
             owners: Rc::new([Some(GroupId(1))]),
             groups: Rc::new([group(1), group(2)]),
-            regions: Some(Rc::new(RegionTable::evenly_split(/* keys */ Vec::new(), /* count */ 1))),
+            regions: Some(Rc::new(RegionTable::evenly_split(
+                /* keys */ Vec::new(),
+                /* count */ 1,
+            ))),
             topology: crate::topology::Topology::default(),
         }
     }

@@ -74,9 +74,9 @@ fn concurrent_joins_move_no_shard_twice() {
     for _ in 0..300 {
         let (initial_groups, shards) = (rng.between(1, 6) as u32, rng.between(1, 60) as usize);
         let mut controller = bootstrapped(initial_groups, shards);
-        let mut waiting: Vec<GroupId> =
+        let mut unready_groups: Vec<GroupId> =
             (1..=rng.between(2, 8) as u32).map(|it| GroupId(initial_groups + it)).collect();
-        for id in &waiting {
+        for id in &unready_groups {
             controller
                 .execute(id.0.into(), &join(GroupSelector::Group(*id)))
                 .expect("join should succeed");
@@ -84,12 +84,14 @@ fn concurrent_joins_move_no_shard_twice() {
         let initial_config =
             controller.latest_config().cloned().expect("controller should be bootstrapped");
         let (mut latest, mut moves) = (initial_config.clone(), 0);
-        while !waiting.is_empty() {
-            let id = waiting.remove(rng.below(waiting.len() as u64) as usize);
+        while !unready_groups.is_empty() {
+            let id = unready_groups.remove(rng.below(unready_groups.len() as u64) as usize);
             let next = controller
                 .execute(100 + u64::from(id.0), &ControllerCommand::Ready(id))
                 .expect("group should become ready");
-            assert!(next.owners.iter().all(|it| it.is_some_and(|it| !waiting.contains(&it))));
+            assert!(
+                next.owners.iter().all(|it| it.is_some_and(|it| !unready_groups.contains(&it)))
+            );
             moves += latest.moves(&next).len();
             latest = next;
         }

@@ -77,7 +77,7 @@ impl ClientStates {
 
 impl ShardData {
     #[must_use]
-    pub fn handoff(&self) -> HandoffState {
+    pub fn handoff_state(&self) -> HandoffState {
         let clients =
             ClientStates { dedup_table: self.dedup_table.to_map(), locks: self.locks.clone() };
         HandoffState { clients, version: self.version, window: self.window }

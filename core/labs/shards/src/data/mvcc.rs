@@ -78,7 +78,7 @@ pub struct BackdatedVersion {
 
 impl BackdatedVersion {
     /// The size that the simulation charges per record, regardless of its size in memory.
-    pub const BYTES: u64 = 8;
+    pub const SIMULATED_BYTES: u64 = 8;
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -153,7 +153,7 @@ impl ShardData {
             .get_or_insert_with(&new.key, || VersionChain::new(&new.key))
             .backdated;
         if let Err(index) = entries.binary_search_by_key(&new.version, |it| it.version) {
-            history.bytes += BackdatedVersion::BYTES;
+            history.bytes += BackdatedVersion::SIMULATED_BYTES;
             entries.insert(index, new.clone());
         }
     }
@@ -221,8 +221,8 @@ impl ShardData {
             return;
         };
         let Some(chain) = history.chains.get_mut(key) else { return };
-        history.bytes -=
-            BackdatedVersion::BYTES * chain.backdated.drain(..expired_backdated).len() as u64;
+        history.bytes -= BackdatedVersion::SIMULATED_BYTES
+            * chain.backdated.drain(..expired_backdated).len() as u64;
         for item in chain.items.drain(..obsolete) {
             (history.count, history.bytes) = (history.count - 1, history.bytes - item.bytes());
         }
@@ -366,8 +366,9 @@ mod tests {
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.is_caught_up_with(&left) {
-            let (mut items, next_cursor) =
-                left.next_batch(&cursor, /* max_bytes */ 1).expect("cursor should not be ahead of the data");
+            let (mut items, next_cursor) = left
+                .next_batch(&cursor, /* max_bytes */ 1)
+                .expect("cursor should not be ahead of the data");
             // The copy must not depend on the order in which versions arrive.
             items.reverse();
             let keep_versions = true;

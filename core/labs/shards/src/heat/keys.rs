@@ -89,7 +89,7 @@ impl HeatMap {
                 buckets.len(),
             );
         }
-        let position = |key: &str| keys.partition_point(|other| ***other < *key);
+        let key_rank = |key: &str| keys.partition_point(|other| ***other < *key);
         for (bucket, key, cell) in heat.within(buckets).filter(|(_, key, _)| in_range(key)) {
             // A key that is not in `keys` counts towards the row of the nearest smaller key.
             let key_index = keys.partition_point(|other| **other <= *key).saturating_sub(1);
@@ -103,7 +103,7 @@ impl HeatMap {
                 continue;
             };
             let (start_index, end_index) =
-                (position(start_key), next.map_or(keys.len(), |next| position(next)));
+                (key_rank(start_key), next.map_or(keys.len(), |next| key_rank(next)));
             let rows = self
                 .rows
                 .iter_mut()
@@ -113,7 +113,7 @@ impl HeatMap {
         }
         let to_boundary = |(key, from, until): (Rc<str>, Time, Option<Time>)| {
             in_range(&key).then(|| RegionBoundary {
-                position: (position(&key) * 1_000 / keys_per_row) as u32,
+                position: (key_rank(&key) * 1_000 / keys_per_row) as u32,
                 from,
                 until,
             })

@@ -51,17 +51,17 @@ impl AtomicityChecker {
     }
 
     /// Reports a violation if a secondary is still locked although its primary has committed, and
-    /// `predicate` holds for its key and commit timestamp. `description` is the subject and verb
+    /// `should_include_write` holds for its key and commit timestamp. `description` is the subject and verb
     /// that precede "the write of `key`" in the message.
     fn check_missed_write(
         &mut self,
-        predicate: &dyn Fn(&Key, MvccTimestamp) -> bool,
+        should_include_write: &dyn Fn(&Key, MvccTimestamp) -> bool,
         description: &str,
         seq: u32,
     ) {
         for (lock, commit) in &self.secondaries {
             if let Some((_, commit_seq)) =
-                commit.filter(|(commit_ts, _)| predicate(&lock.key, *commit_ts))
+                commit.filter(|(commit_ts, _)| should_include_write(&lock.key, *commit_ts))
             {
                 let (key, primary) = (lock.key.text(), lock.primary.text());
                 let message = format!(
@@ -71,13 +71,13 @@ impl AtomicityChecker {
             }
         }
     }
+
     /// Checks one applied step of the commit protocol. `step.lock` is the lock that it acquired or
     /// released, if any.
-
     fn on_step(&mut self, step: &TxnStepResult, seq: u32) {
         let (txn_id, key) = ((step.request.client, step.request.op), &step.request.operation.key);
-        let index = self.secondaries.iter().position(|(lock, _)| lock.txn_id == txn_id);
-        let is_atomic = match (step.status, &step.lock, index) {
+        let secondary_index = self.secondaries.iter().position(|(lock, _)| lock.txn_id == txn_id);
+        let is_atomic = match (step.status, &step.lock, secondary_index) {
             (TxnStatus::Locked(_), Some(lock), _) if !lock.is_primary() => {
                 return self.secondaries.push((lock.clone(), None));
             }

@@ -54,19 +54,19 @@ impl SnapshotChecker {
         self.record_write_at(item, MvccTimestamp::from_version(item.version), seq);
     }
 
-    pub(super) fn record_write_at(&mut self, item: &Item, at: MvccTimestamp, seq: u32) {
+    pub(super) fn record_write_at(&mut self, item: &Item, commit_ts: MvccTimestamp, seq: u32) {
         let key = &item.key;
         self.writes
             .get_or_insert_with(key, || KeyHistory { key: key.clone(), items: Vec::new() })
             .items
-            .push((at, item.clone()));
+            .push((commit_ts, item.clone()));
         // Search the answered reads, newest first, until all remaining ones have lower timestamps.
-        let mut later_reads =
-            self.reads.iter_from(0).rev().take_while(|(.., max_read_ts)| *max_read_ts >= at);
+        let mut candidate_reads =
+            self.reads.iter_from(0).rev().take_while(|(.., max_read_ts)| *max_read_ts >= commit_ts);
         if let Some((read, read_seq, _)) =
-            later_reads.find(|(it, ..)| it.read_ts >= at && it.covers(key))
+            candidate_reads.find(|(it, ..)| it.read_ts >= commit_ts && it.covers(key))
         {
-            let (key, at, read) = (key.text(), at.to_duration(), read.read_ts.to_duration());
+            let (key, at, read) = (key.text(), commit_ts.to_duration(), read.read_ts.to_duration());
             let message = format!("{key} was read as of {read}, and then written as of {at}");
             self.violation.get_or_insert((message.into(), [*read_seq, seq]));
         }

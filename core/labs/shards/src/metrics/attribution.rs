@@ -89,17 +89,17 @@ impl ShardMetrics {
 
     pub fn record_cpu(&mut self, message: &Message, elapsed: Duration, at: Time) {
         let (keys, mut remaining_micros) = (keys(message), elapsed.0);
-        for (remaining_keys, key) in (1..=keys.len() as u64).rev().zip(keys) {
-            let share = Duration(remaining_micros / remaining_keys);
+        for (remaining_units, key) in (1..=keys.len() as u64).rev().zip(keys) {
+            let share = Duration(remaining_micros / remaining_units);
             remaining_micros -= share.0;
             let Some((key, config)) = key.zip(self.latest_config()) else {
                 self.unattributed_cpu_time.0 += share.0;
                 continue;
             };
             // `regions` holds the key ranges, and is `None` under hash sharding.
-            let (shard, by_range) = (config.shard(key), config.regions.is_some());
+            let (shard, is_range_sharded) = (config.shard(key), config.regions.is_some());
             self.heat.record_cpu(at, shard, share);
-            if by_range {
+            if is_range_sharded {
                 self.key_heat.record_cpu(at, key.text().into(), share);
             }
         }

@@ -21,7 +21,7 @@ impl ShardMetrics {
         if role == Role::Leader {
             if current_leader.is_none_or(|(leader_term, _)| leader_term < term) {
                 self.leaders.insert(group, (term, node));
-                self.has_new_leader = true;
+                self.needs_partition_check = true;
                 self.outages.end(group, at);
                 // Count a leader move if a requested leadership transfer had this node as target.
                 self.leader_moves += u64::from(self.pending_transfers.remove(&group) == Some(node));

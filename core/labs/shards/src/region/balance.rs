@@ -97,12 +97,14 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
             add(&mut replica_loads, store, region.replica_load);
         }
     }
-    let owner_result = shed_load(regions, &owner_loads, (rules, allow_move), /* balance_owners */ true);
+    let owner_result =
+        shed_load(regions, &owner_loads, (rules, allow_move), /* balance_owners */ true);
     match owner_result {
         Ok(_) => owner_result,
         // Owner load cannot be improved, so try replica load.
         Err(reason) => {
-            shed_load(regions, &replica_loads, (rules, allow_move), /* balance_owners */ false).or(Err(reason))
+            shed_load(regions, &replica_loads, (rules, allow_move), /* balance_owners */ false)
+                .or(Err(reason))
         }
     }
 }

@@ -12,7 +12,7 @@ const MIN_SAMPLING_TIME: Duration = Duration::seconds(2);
 pub struct LoadTracker {
     /// Start of the current second.
     second_start: Time,
-    count: u64,
+    current_second_requests: u64,
     /// Counts of previous seconds, newest first.
     history: [Option<u64>; HISTORY_SECONDS],
     /// The time when sampling began and the sampled keys; `None` unless the region is hot.
@@ -22,7 +22,12 @@ pub struct LoadTracker {
 impl LoadTracker {
     #[must_use]
     pub fn new(now: Time) -> Self {
-        Self { second_start: now, count: 0, history: [None; HISTORY_SECONDS], sample: None }
+        Self {
+            second_start: now,
+            current_second_requests: 0,
+            history: [None; HISTORY_SECONDS],
+            sample: None,
+        }
     }
 
     /// Moves the count of each completed second into `history`. Keys are sampled while the last
@@ -30,7 +35,7 @@ impl LoadTracker {
     pub fn advance_to(&mut self, now: Time, threshold: u64) {
         while now.since(self.second_start) >= SECOND {
             self.history.rotate_right(1);
-            self.history[0] = Some(core::mem::take(&mut self.count));
+            self.history[0] = Some(core::mem::take(&mut self.current_second_requests));
             self.second_start += SECOND;
             // After an idle period longer than the history, skip straight to `now`.
             if now.since(self.second_start) > Duration(SECOND.0 * HISTORY_SECONDS as u64) {
@@ -47,7 +52,7 @@ impl LoadTracker {
 
     pub fn record(&mut self, key: &Rc<str>, now: Time, threshold: u64, rng: &mut Rng) {
         self.advance_to(now, threshold);
-        self.count += 1;
+        self.current_second_requests += 1;
         if let Some((_, sample)) = &mut self.sample {
             sample.record(key, rng);
         }

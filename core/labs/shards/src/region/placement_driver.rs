@@ -234,21 +234,22 @@ fn balance_nodes(
         .copied()
         .filter(|it| Some(*it) != health.failed_transferee)
         .collect();
-    let zones = &config.topology.failure_domains;
+    let failure_domains = &config.topology.failure_domains;
     // Never trade domain diversity for balance.
     let keeps_diversity = |BalanceStep { region, from, to, .. }: BalanceStep<GroupId, NodeId>| {
-        let colocation =
-            |group: &ReplicaGroup, to| zones.colocation_after_move(&group.machines, from, to);
+        let colocation = |group: &ReplicaGroup, to| {
+            failure_domains.colocation_after_move(&group.machines, from, to)
+        };
         config.group(region).is_some_and(|group| colocation(group, to) <= colocation(group, from))
     };
     let mut is_balanced = true;
     for balance_leaders in [true, false] {
         let region = |group: &ReplicaGroup| {
-            let (id, owner) = (group.id, (health.leader)(group.id)?);
-            let followers = group.machines.iter().copied().filter(|it| *it != owner).collect();
+            let (id, leader) = (group.id, (health.leader)(group.id)?);
+            let followers = group.machines.iter().copied().filter(|it| *it != leader).collect();
             // `load` falls on the leader only, and `replica_load` on every replica.
             let (load, replica_load) = if balance_leaders { (load(id), 0) } else { (0, load(id)) };
-            Some(RegionLoad { id, load, replica_load, owner, followers })
+            Some(RegionLoad { id, load, replica_load, owner: leader, followers })
         };
         let regions: Vec<_> = config.groups.iter().map(region).collect::<Option<_>>()?;
         let total_load: u64 = regions

@@ -95,8 +95,9 @@ impl ShardRouter {
         let mut unresolved = core::mem::take(&mut self.unresolved);
         for txn in unresolved.values_mut() {
             let key = &txn.status_request.operation.key;
-            if let Some(group) =
-                self.group(key).filter(|_| ctx.now.since(txn.checked_at) >= self.timeout)
+            if let Some(group) = self
+                .serving_group_of_key(key)
+                .filter(|_| ctx.now.since(txn.checked_at) >= self.timeout)
             {
                 txn.checked_at = ctx.now;
                 let check =
@@ -183,7 +184,7 @@ impl ShardRouter {
             TxnStatus::Forgotten => return None,
             TxnStatus::Committed(timestamp, version) => {
                 let request = commit(secondary, timestamp);
-                if let Some(group) = self.group(&secondary.key) {
+                if let Some(group) = self.serving_group_of_key(&secondary.key) {
                     self.send_to_leader(group, request, ctx);
                 }
                 // A blind write ignores the current value, so none is passed.

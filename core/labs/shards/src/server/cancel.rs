@@ -67,8 +67,12 @@ impl Server {
         let previous_config =
             (epoch as usize).checked_sub(2).and_then(|index| self.configurations.get(index));
         let Some(group) = previous_config.and_then(|it| it.owner(shard)) else { return };
-        if let Some(target) = self.presumed_leader(group, ctx.id) {
-            self.send_or_loopback(target, Message::MigrationAborted { group, shard, epoch }, ctx);
+        if let Some(source_leader) = self.presumed_leader(group, ctx.id) {
+            self.send_or_loopback(
+                source_leader,
+                Message::MigrationAborted { group, shard, epoch },
+                ctx,
+            );
         }
     }
 
@@ -116,7 +120,7 @@ impl Server {
     }
 
     /// Delays the next chunk by the time that sending `bytes` takes at the rate limit.
-    pub(super) fn consume_budget(&mut self, bytes: u64, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn throttle_after_chunk(&mut self, bytes: u64, ctx: &mut ProcessContext<'_>) {
         if let Some(bytes_per_second) = self.migration_control.rate_limit {
             let delay = Duration(bytes.saturating_mul(1_000_000) / bytes_per_second.max(1));
             self.throttled_until = ctx.now + delay;

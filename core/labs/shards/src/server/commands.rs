@@ -35,7 +35,11 @@ impl Server {
         self.reconcile(CONTROLLER, ctx);
     }
 
-    pub(super) fn propose_commands(&mut self, controller: &Controller, now: Time) {
+    pub(super) fn propose_pending_controller_commands(
+        &mut self,
+        controller: &Controller,
+        now: Time,
+    ) {
         self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
         for (id, command) in self.pending_commands.clone() {
             self.propose(CONTROLLER, ShardCommand::Controller { id, command }, now);

@@ -81,7 +81,7 @@ impl Server {
 
     /// Handles a request for a shard not served here. `forwarded_by` is the previous hop and its
     /// epoch.
-    pub(super) fn forward_or_hold(
+    pub(super) fn forward_or_queue(
         &mut self,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
@@ -102,7 +102,7 @@ impl Server {
             group,
             request,
             epoch: config.epoch,
-            may_redirect: true,
+            may_relay_to_leader: true,
             via,
             hops_left: None,
         };
@@ -155,7 +155,7 @@ impl Server {
         // The previous owner's leader is unknown, so send to all its replicas.
         let copy = ForwardedRequest {
             group: holder.id,
-            may_redirect: false,
+            may_relay_to_leader: false,
             hops_left: Some(hops_left),
             ..forwarded.clone()
         };
@@ -169,12 +169,20 @@ impl Server {
         forwarded: &ForwardedRequest,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let ForwardedRequest { client, group, ref request, epoch, may_redirect, via, hops_left } =
-            *forwarded;
+        let ForwardedRequest {
+            client,
+            group,
+            ref request,
+            epoch,
+            may_relay_to_leader,
+            via,
+            hops_left,
+        } = *forwarded;
         let Some(replica) = self.local_leader(group) else {
             // A follower relays the request to its leader, but only once.
-            if let Some(leader) = self.remote_leader(group, ctx.id).filter(|_| may_redirect) {
-                let relayed = ForwardedRequest { may_redirect: false, ..forwarded.clone() };
+            if let Some(leader) = self.remote_leader(group, ctx.id).filter(|_| may_relay_to_leader)
+            {
+                let relayed = ForwardedRequest { may_relay_to_leader: false, ..forwarded.clone() };
                 ctx.send(leader, Message::Forward(Box::new(relayed)));
             }
             return;
@@ -195,7 +203,7 @@ impl Server {
                     ctx,
                 );
             }
-            None => self.forward_or_hold(client, (group, shard), request, Some((via, epoch)), ctx),
+            None => self.forward_or_queue(client, (group, shard), request, Some((via, epoch)), ctx),
         }
     }
 }

@@ -137,7 +137,6 @@ impl Planner {
 
     /// Plans at most one move of a replica or leader between nodes. A replica move is added to
     /// `plan`. A leadership transfer changes no configuration, so it is requested directly.
-
     fn plan_placement(
         &mut self,
         controller: &Controller,
@@ -233,10 +232,10 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(policy) = self.config.policy else { return };
-        let (now, threshold) = (ctx.now, policy.limits.split_load);
+        let (now, split_load_threshold) = (ctx.now, policy.limits.split_load);
         let tracker =
             self.load_trackers.entry(group_and_shard).or_insert_with(|| LoadTracker::new(now));
-        tracker.record(&key.text().into(), now, threshold, ctx.rng);
+        tracker.record(&key.text().into(), now, split_load_threshold, ctx.rng);
     }
 
     /// A split or merge invalidates the measured load.
@@ -326,7 +325,10 @@ impl Server {
                 config.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
             if self.group_per_shard() {
                 machines.extend(
-                    state.controller.machines().chain(self.config.machines.iter().copied()),
+                    state
+                        .controller
+                        .machines()
+                        .chain(self.config.initial_storage_nodes.iter().copied()),
                 );
             }
             machines.sort();

@@ -68,7 +68,7 @@ impl Server {
                 ctx.now,
             );
         }
-        self.propose_commands(&state.controller, ctx.now);
+        self.propose_pending_controller_commands(&state.controller, ctx.now);
     }
 
     /// Whether the group has nothing to do. Transaction locks count as work, since they may expire.

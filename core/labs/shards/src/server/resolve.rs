@@ -27,7 +27,7 @@ const MIN_CHECK_INTERVAL: Duration = Duration::millis(50);
 #[derive(Clone, Debug)]
 pub(super) struct WatchedLock {
     lock: Rc<TxnLock>,
-    since: Time,
+    first_seen_at: Time,
     last_attempt: Option<Time>,
 }
 
@@ -98,9 +98,9 @@ impl Server {
             self.resolve(*group, lock, on_conflict, ctx);
         }
     }
+
     /// Starts resolving `lock` if it has expired, or if it is a secondary that has just blocked a
     /// request (`on_conflict`).
-
     fn resolve(
         &mut self,
         group: GroupId,
@@ -112,12 +112,12 @@ impl Server {
         let Some(watched) = self.watched_locks.iter_mut().find(|it| it.lock == *lock) else {
             self.watched_locks.push(WatchedLock {
                 lock: lock.clone(),
-                since: now,
+                first_seen_at: now,
                 last_attempt: None,
             });
             return self.resolve(group, lock, on_conflict, ctx);
         };
-        let is_expired = now.since(watched.since) >= self.config.lock_ttl;
+        let is_expired = now.since(watched.first_seen_at) >= self.config.lock_ttl;
         let was_tried_recently = watched.last_attempt.is_some_and(|at| {
             now.since(at) < if on_conflict { MIN_CHECK_INTERVAL } else { RETRY_INTERVAL }
         });

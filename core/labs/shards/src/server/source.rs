@@ -88,7 +88,7 @@ impl Transfer {
     fn after_ack(&self, cursor: CopyCursor, now: Time) -> Self {
         let Self { chunk_bytes: mut bytes, mut min_rtt, mut base_timeout, probed_at, .. } = *self;
         let elapsed = self.in_flight.map_or(MAX_RETRY_BACKOFF, |(at, _)| now.since(at));
-        let mut fast_rtt = FAST_ACK;
+        let mut growth_threshold = FAST_ACK;
         if self.timed_out {
             // Karn's algorithm: an acknowledgement after a retransmission gives no RTT sample.
             min_rtt = MAX_RETRY_BACKOFF;
@@ -99,10 +99,10 @@ impl Transfer {
         } else if cursor != self.cursor {
             // Compare with the minimum RTT, since distant links are slow at any chunk size.
             min_rtt = min_rtt.min(elapsed);
-            fast_rtt = min_rtt.scaled(125).min(base_timeout).max(FAST_ACK);
+            growth_threshold = min_rtt.scaled(125).min(base_timeout).max(FAST_ACK);
             base_timeout = base_timeout.min(elapsed.scaled(200)).max(RETRY_INTERVAL);
         }
-        if elapsed < fast_rtt {
+        if elapsed < growth_threshold {
             bytes = (bytes * 2).min(MAX_CHUNK_BYTES);
         }
         Self {
@@ -132,7 +132,7 @@ impl Server {
         for outgoing in store.outgoing_shards() {
             // On a cancellation request, ask the target to abort. It may be too late for the target
             // to comply, so keep copying as well.
-            if self.migration_control.is_cancelled(outgoing.shard, outgoing.epoch) {
+            if self.migration_control.is_cancel_requested(outgoing.shard, outgoing.epoch) {
                 self.send_abort((outgoing.shard, outgoing.epoch), outgoing.to, ctx);
             }
             let source_stopped = true;
@@ -162,12 +162,12 @@ impl Server {
             if store.is_migration_aborted(shard, next.epoch) {
                 continue;
             }
-            if self.migration_control.is_cancelled(shard, next.epoch)
+            if self.migration_control.is_cancel_requested(shard, next.epoch)
                 || self.migration_control.is_paused(shard)
             {
                 (may_stop_serving, may_pause_writes) = (false, false);
                 self.suspend_transfer(group, migration, ctx);
-                if self.migration_control.is_cancelled(shard, next.epoch) {
+                if self.migration_control.is_cancel_requested(shard, next.epoch) {
                     self.send_abort(migration, to, ctx);
                 }
                 continue;
@@ -209,8 +209,8 @@ impl Server {
         source_stopped: bool,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let key = (outgoing.shard, outgoing.epoch);
-        let mut transfer = self.transfers.get(&key).cloned().unwrap_or_default();
+        let migration = (outgoing.shard, outgoing.epoch);
+        let mut transfer = self.transfers.get(&migration).cloned().unwrap_or_default();
         if let Some((at, _)) = transfer.in_flight {
             if ctx.now.since(at) < transfer.retry_backoff {
                 return;
@@ -242,14 +242,14 @@ impl Server {
             false => Some(transfer.chunk_bytes),
         };
         let Some(budget) = budget else {
-            self.transfers.insert(key, transfer);
+            self.transfers.insert(migration, transfer);
             return;
         };
-        let (stream, strategy) = (self.streams.get(&key), self.config.strategy.protocol());
+        let (stream, strategy) = (self.streams.get(&migration), self.config.strategy.protocol());
         let source = CopySource {
             data: &outgoing.data,
             stream,
-            first_dual_write: self.first_unacked_version(key),
+            first_dual_write: self.first_unacked_version(migration),
         };
         let mut batch = strategy.next_batch(source, &transfer.cursor, source_stopped, budget);
         if let Some(batch) = &mut batch
@@ -277,19 +277,19 @@ impl Server {
             if is_probe && probed_recently
                 || in_flight_bytes > 0 && in_flight_bytes + bytes > MAX_IN_FLIGHT_BYTES
             {
-                self.transfers.insert(key, transfer);
+                self.transfers.insert(migration, transfer);
                 return;
             }
             transfer.probed_at = is_probe.then_some(ctx.now).or(transfer.probed_at);
             (transfer.in_flight, transfer.unacked_recipient, transfer.leader_hint) =
                 (Some((ctx.now, bytes)), Some((outgoing.to, to)), None);
-            self.transfers.insert(key, transfer);
+            self.transfers.insert(migration, transfer);
             if is_throttled {
-                self.consume_budget(bytes, ctx);
+                self.throttle_after_chunk(bytes, ctx);
             }
             self.send_chunk(to, chunk, ctx);
         } else {
-            self.transfers.insert(key, transfer);
+            self.transfers.insert(migration, transfer);
         }
     }
 
@@ -306,10 +306,11 @@ impl Server {
         let (now, recent_window) = (ctx.now, self.config.poll_interval.scaled(200));
         let since = transfer.throttled_period.map_or(now, |(first, _)| first);
         // A transfer that was deferred within `recent_window` counts as still waiting.
-        let queue = || self.transfers.values().filter_map(|it| it.throttled_period);
+        let throttled_periods = || self.transfers.values().filter_map(|it| it.throttled_period);
         let is_retransmission = transfer.unacked_recipient.is_some();
         let must_yield = is_retransmission
-            && queue().any(|(first, last)| first < since && now.since(last) <= recent_window);
+            && throttled_periods()
+                .any(|(first, last)| first < since && now.since(last) <= recent_window);
         let budget = self.allowed_chunk_bytes(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
         transfer.throttled_period = budget.is_none().then_some((since, now));
         budget
@@ -399,12 +400,12 @@ impl Server {
 
     pub(super) fn on_chunk_ack(
         &mut self,
-        key: (ShardId, u32),
+        migration: (ShardId, u32),
         (cursor, target_ready): (CopyCursor, bool),
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(transfer) = self.transfers.get_mut(&key) else { return };
-        if let Some(stream) = self.streams.get_mut(&key) {
+        let Some(transfer) = self.transfers.get_mut(&migration) else { return };
+        if let Some(stream) = self.streams.get_mut(&migration) {
             stream.truncate_before(cursor.from_version);
         }
         *transfer = Transfer { target_ready, ..transfer.after_ack(cursor, ctx.now) };
@@ -415,14 +416,14 @@ impl Server {
     pub(super) fn on_migration_complete(
         &mut self,
         group: GroupId,
-        key: (ShardId, u32),
+        migration: (ShardId, u32),
         ctx: &mut ProcessContext<'_>,
     ) {
         if self.local_leader(group).is_some() {
-            let (shard, epoch) = key;
+            let (shard, epoch) = migration;
             self.propose(group, ShardCommand::Release { shard, epoch }, ctx.now);
         }
-        if let Some(transfer) = self.transfers.get_mut(&key) {
+        if let Some(transfer) = self.transfers.get_mut(&migration) {
             // Pretend that an empty chunk is in flight, to send nothing while the release commits.
             transfer.in_flight = Some((ctx.now, 0));
             self.reconcile_all(ctx);
@@ -442,8 +443,10 @@ impl Server {
             let leader = self.remote_leader(group, ctx.id);
             return self.send_or_loopback(to, Message::Redirect { group, leader }, ctx);
         };
-        let predicate = |it: &&Rc<OutgoingShard>| (it.shard, it.epoch) == (shard, epoch);
-        let Some(outgoing) = replica.state().store.outgoing_shards().find(predicate).cloned()
+        let is_requested_migration =
+            |it: &&Rc<OutgoingShard>| (it.shard, it.epoch) == (shard, epoch);
+        let Some(outgoing) =
+            replica.state().store.outgoing_shards().find(is_requested_migration).cloned()
         else {
             return;
         };

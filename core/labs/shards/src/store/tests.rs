@@ -137,8 +137,8 @@ fn client_state_is_chunked_idempotently() {
         let received = &store.shard(SHARD).expect("target should hold the shard").data;
         // 30 keys were preloaded and 30 written.
         assert_eq!(
-            (received.handoff(), received.key_count()),
-            (data.handoff(), 60),
+            (received.handoff_state(), received.key_count()),
+            (data.handoff_state(), 60),
             "{strategy:?}"
         );
     }

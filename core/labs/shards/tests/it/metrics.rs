@@ -97,20 +97,20 @@ fn routes_to_source_during_migration() {
 
 #[test]
 fn routes_despite_lagging_target_or_silent_source() {
-    let store = "network latency 1ms..3ms\nload 100 keys \"k{n2}\", values 1kB\n\
+    let base_scenario = "network latency 1ms..3ms\nload 100 keys \"k{n2}\", values 1kB\n\
                  shards 4 machines, 4 groups, 4 regions, 1 replica, balance off";
     for strategy in ["catch-up", "catch-up, forward"] {
         run_checked(&format!(
-            "{store}, moves {strategy}\nat 900ms pause-move s2\nat 1s move s2 to g4\nat 1500ms move s0 to g2\nat 1510ms move s0 to g3\n\
+            "{base_scenario}, moves {strategy}\nat 900ms pause-move s2\nat 1s move s2 to g4\nat 1500ms move s0 to g2\nat 1510ms move s0 to g3\n\
              at 2s traffic t: 10/s, 100% get, keys uniform of 10, 2 clients\nend 5s\nexpect shard-moves = 1\nexpect available = 100%\n"
         ));
     }
     // The old owner, on n1, crashes as it starts sending the shard, which opens the clients'
     // breakers for it. They are still open when the shard is served again.
     // This case uses three machines, groups and regions instead of four.
-    let store = store.replace('4', "3");
+    let base_scenario = base_scenario.replace('4', "3");
     run_checked(&format!(
-        "seed 3\n{store}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
+        "seed 3\n{base_scenario}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
          at 1s move s0 to g2\nwhen shard-sent crash n1\nat 1700ms restart n1\nend 6s\nexpect shard-moves = 1\nexpect available > 90%\n"
     ));
 }
@@ -360,7 +360,8 @@ fn migration_costs_other_groups_at_most_5_percent_throughput() {
             .expect("scenario should have a sharded store");
         // `heat` counts operations per shard over time. Skip s0 and s1, which belong to the
         // migration's source and target groups.
-        let unmoved = metrics.heat.since(Time::ZERO + Duration::seconds(1)).filter(|(shard, _)| shard.0 >= 2);
+        let unmoved =
+            metrics.heat.since(Time::ZERO + Duration::seconds(1)).filter(|(shard, _)| shard.0 >= 2);
         unmoved.map(|(_, count)| count.completed).sum::<u32>()
     };
     let (baseline, moving) =
@@ -379,8 +380,8 @@ fn heat_map_accounts_for_all_cpu_time() {
         let view =
             session.lab_views::<Process>().next().expect("scenario should have a sharded store");
         let (max_columns, max_rows) = (8, 4);
-        let map =
-            HeatMap::build(view, (max_columns, max_rows), /* area */ None).expect("heat map should exist");
+        let map = HeatMap::build(view, (max_columns, max_rows), /* area */ None)
+            .expect("heat map should exist");
         let rows = map
             .rows
             .iter()
@@ -406,23 +407,24 @@ fn heat_map_accounts_for_all_cpu_time() {
 
 #[test]
 fn classifies_historical_and_rejected_reads() {
-    let store = "network latency 1ms..3ms\nshards 3 machines, 2 groups, 2 regions, balance off, versions 3s\n\
+    let base_scenario = "network latency 1ms..3ms\nshards 3 machines, 2 groups, 2 regions, balance off, versions 3s\n\
                  at 1s c1: put a 10\nat 2s c1: put a 40\nend 9s\n";
     run_checked(&format!(
-        "{store}at 3500ms c2: get a by snapshot 2s ago\nat 3600ms c2: scan a 5 by snapshot 2s ago\nat 4s c2: get a\n\
+        "{base_scenario}at 3500ms c2: get a by snapshot 2s ago\nat 3600ms c2: scan a 5 by snapshot 2s ago\nat 4s c2: get a\n\
          expect stable-snapshots\nexpect stale-reads = 0\nexpect linearizable\nexpect staleness-max > 1s\n"
     ));
     // Both reads are rejected: one lies in the future, and one is older than the retained versions.
     run_checked(&format!(
-        "{store}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
+        "{base_scenario}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
          expect failed = 2\nexpect available = 50%\n"
     ));
-    let session =
-        run_checked(&format!("{store}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"));
+    let session = run_checked(&format!(
+        "{base_scenario}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"
+    ));
     assert!(session.verdicts()[0].reason.contains("excludes 1 read at past timestamps"));
     // A current-time snapshot on a slow clock does miss a write.
     run_checked(&format!(
-        "{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect stale-reads = 1\n"
+        "{base_scenario}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect stale-reads = 1\n"
     ));
 }
 
@@ -510,12 +512,12 @@ fn drain_is_unsettled_until_replica_is_removed_and_ignores_unrelated_outages() {
 
 #[test]
 fn restores_rack_diversity_and_avoids_drained_nodes() {
-    let store = "shards 6 machines, 1 group, 1 region, balance group-per-shard\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
+    let base_scenario = "shards 6 machines, 1 group, 1 region, balance group-per-shard\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
                  at 2s drain n1\nat 2s drain n2\n";
     run_checked(&format!(
-        "{store}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
+        "{base_scenario}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
     ));
-    let configs = configurations(&run_checked(&format!("{store}at 5s join g2\nend 6s")));
+    let configs = configurations(&run_checked(&format!("{base_scenario}at 5s join g2\nend 6s")));
     // The new group must avoid the drained n1 and n2, whose node IDs are 0 and 1.
     let mut joined = configs.iter().flat_map(|it| &it.groups[1..]).peekable();
     assert!(joined.peek().is_some() && joined.all(|it| it.machines.iter().all(|node| node.0 > 1)));
@@ -535,7 +537,7 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
 /// The trace keeps only a summary of each Raft message. The planted bug first changes a group's
 /// bootstrap entry, which the summary omits, so the runs diverge at two events that look equal.
 #[test]
-fn trace_diff_detects_differing_envelope_payload() {
+fn trace_diff_detects_difference_hidden_by_message_summary() {
     let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
     let session = run_checked(text);
     let mut comparison = TraceDiff::new(&session, &format!("{text}bug lose-dedup\n"));

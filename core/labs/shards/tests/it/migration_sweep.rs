@@ -219,8 +219,8 @@ fn heat_map_counts_match_listed_operations() {
                 .flat_map(|row| &row.counts)
                 .fold(HeatCell::default(), |total, it| total.combine(*it))
         };
-        let full_map =
-            HeatMap::build(view, (max_columns, max_rows), /* area */ None).expect("heat map should exist");
+        let full_map = HeatMap::build(view, (max_columns, max_rows), /* area */ None)
+            .expect("heat map should exist");
         let total = sum(&full_map);
         assert!(total.failed > 10 && total.completed > 100, "{sharding}: {total:?}");
         let last_column = full_map.column_count() - 1;

@@ -59,7 +59,7 @@ fn replica_moved_off_down_node_is_not_recreated_on_restart() {
 }
 
 #[test]
-fn steady_load_causes_few_moves_and_failed_transfers_back_off() {
+fn steady_load_causes_few_moves_and_failed_leader_transfers_back_off() {
     let store = "shards 5 machines, 7 groups, 7 shards, balance group-per-shard";
     run_checked(&[
         store,

@@ -185,7 +185,9 @@ mod mit {
             let stores = servers.flat_map(|it| it.replicas()).map(|(_, it)| &it.state().store);
             // A group also stores the shards that it is still handing over to another group.
             let data = stores.flat_map(|it| {
-                it.shards().map(|(_, shard)| &shard.data).chain(it.outgoing_shards().map(|it| &it.data))
+                it.shards()
+                    .map(|(_, shard)| &shard.data)
+                    .chain(it.outgoing_shards().map(|it| &it.data))
             });
             // Each shard has three replicas.
             data.map(|it| it.live_and_history_bytes()).sum::<u64>() / 3
@@ -640,7 +642,9 @@ mod pd_simulator {
                 [1, 2, 3].map(|group| {
                     it.shards_in_key_order()[..6]
                         .iter()
-                        .filter(|shard| it.owner(**shard).is_some_and(|group_id| group_id.0 == group))
+                        .filter(|shard| {
+                            it.owner(**shard).is_some_and(|group_id| group_id.0 == group)
+                        })
                         .count()
                 })
             };

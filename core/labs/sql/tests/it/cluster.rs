@@ -150,8 +150,8 @@ fn view_reports_results_costs_and_completions() {
     assert_eq!((scatter_query.status, scatter_query.rows), (CompletionStatus::Succeeded, 60));
     assert_eq!(history[2].cells(/* row */ 0), ["101", "NULL"]);
     // `seq` identifies the statement. The row range is clipped to the 60 rows that exist.
-    let last_window = view_model::result_rows(&session, history[2].seq, 58..67);
-    assert_eq!(last_window, [["159", "NULL"], ["160", "NULL"]]);
+    let last_rows = view_model::result_rows(&session, history[2].seq, 58..67);
+    assert_eq!(last_rows, [["159", "NULL"], ["160", "NULL"]]);
     assert!(history[2].csv().ends_with("159,\n160,\n"));
     let shard_costs = scatter_query.plan.iter().flat_map(|line| &line.shard_costs);
     assert!(shard_costs.map(|it| (it.index, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));

@@ -33,13 +33,13 @@ const EXPENSIVE_QUERY: &str = "select count(*) from generate_series(1, 2500000)"
 const EVENTS_PER_STEP: u32 = 100;
 
 /// Simulates until done or halted. Returns the most rows processed by one `compute` call.
-fn compute_all(session: &mut Session) -> u32 {
+fn compute_and_get_peak_rows(session: &mut Session) -> u32 {
     let mut max_rows = 0;
     for _ in 0..100_000 {
         ROWS_PROCESSED.set(0);
-        let is_finished = session.compute(EVENTS_PER_STEP);
+        let is_done_or_halted = session.compute(EVENTS_PER_STEP);
         max_rows = max_rows.max(ROWS_PROCESSED.get());
-        if is_finished {
+        if is_done_or_halted {
             return max_rows;
         }
     }
@@ -67,7 +67,7 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         let uninterrupted = run_to_end(LABS, &text);
         let mut session = Session::open_with_budget(LABS, &text, test_budget());
         session.seek(Time(2_500_000));
-        assert!(compute_all(&mut session) < 2 * ROW_THRESHOLD, "{line}");
+        assert!(compute_and_get_peak_rows(&mut session) < 2 * ROW_THRESHOLD, "{line}");
         let halt = session.halted_at().unwrap_or_else(|| panic!("expected a halt: {line}"));
         // Only the `when` line halts the run during startup.
         assert_eq!(session.startup_progress().is_some(), line.starts_with("when"), "{line}");
@@ -91,7 +91,7 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         let _ = (session.snapshot(), session.lanes(), session.verdicts(), session.metrics());
         session.seek(Time(2_500_000));
         session.lift_time_limit();
-        compute_all(&mut session);
+        compute_and_get_peak_rows(&mut session);
         assert_eq!(session.now(), Time(2_500_000), "the pending seek should complete: {line}");
         assert_eq!(
             (session.halted_at(), session.trace_hash()),
@@ -106,10 +106,11 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
 fn only_edits_before_a_halt_clear_it() {
     let expensive_scenario = format!("{BASE_SCENARIO}at 1s bob: run \"{EXPENSIVE_QUERY}\"\n");
     let mut session = Session::open_with_budget(LABS, &expensive_scenario, test_budget());
-    compute_all(&mut session);
+    compute_and_get_peak_rows(&mut session);
     session.edit(&format!("{expensive_scenario}at 2s crash n1\n"));
     assert!(
-        compute_all(&mut session) < ROW_THRESHOLD && session.halted_at() == Some(Time(1_000_000))
+        compute_and_get_peak_rows(&mut session) < ROW_THRESHOLD
+            && session.halted_at() == Some(Time(1_000_000))
     );
     // Comparing the trace with another scenario's also stops at the halt.
     let mut comparison = TraceDiff::new(&session, &expensive_scenario);
@@ -117,7 +118,7 @@ fn only_edits_before_a_halt_clear_it() {
     let found = steps.find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
     assert_eq!(found, Some(TraceDiffStatus::Halted(session.event_count())));
     session.edit(BASE_SCENARIO);
-    compute_all(&mut session);
+    compute_and_get_peak_rows(&mut session);
     assert_eq!(
         (session.halted_at(), session.trace_hash()),
         (None, run_to_end(LABS, BASE_SCENARIO).trace_hash())
@@ -125,7 +126,7 @@ fn only_edits_before_a_halt_clear_it() {
     // An edit undoes `lift_time_limit`.
     session.lift_time_limit();
     session.edit(&expensive_scenario);
-    compute_all(&mut session);
+    compute_and_get_peak_rows(&mut session);
     assert_eq!(session.halted_at(), Some(Time(1_000_000)));
 }
 
@@ -141,7 +142,7 @@ fn high_per_row_cost_halts_run() {
     );
     // Shrink the setup table from 2200 rows to 2, so that only the query is expensive.
     let mut session = Session::open_with_budget(LABS, &text.replace("2200", "2"), &SLOW_BUDGET);
-    compute_all(&mut session);
+    compute_and_get_peak_rows(&mut session);
     assert_eq!(session.halted_at(), Some(Time(1_000_000)));
     // Few rows, but long strings, whose processing is charged as additional rows.
     let long_string_query = "with recursive r (n, t) as (select 0, 'a' union all select n + 1, t || t from r where n < 17) \
@@ -151,7 +152,7 @@ fn high_per_row_cost_halts_run() {
         &format!("{BASE_SCENARIO}at 1s bob: run \"{long_string_query}\"\n"),
         test_budget(),
     );
-    compute_all(&mut session);
+    compute_and_get_peak_rows(&mut session);
     assert_eq!(session.halted_at(), Some(Time(1_000_000)));
 }
 
@@ -166,7 +167,7 @@ fn cheap_statements_are_time_sliced() {
     ROWS_PROCESSED.set(0);
     session.seek(Time(2_000_000));
     assert!(ROWS_PROCESSED.get() < ROW_THRESHOLD, "{} rows at once", ROWS_PROCESSED.get());
-    assert!(compute_all(&mut session) < ROW_THRESHOLD);
+    assert!(compute_and_get_peak_rows(&mut session) < ROW_THRESHOLD);
     assert_eq!(
         (session.now(), session.trace_hash()),
         (Time(2_000_000), run_to_end(LABS, &text).trace_hash())
@@ -179,7 +180,7 @@ fn gallery_scenarios_stay_within_budget() {
     for files::ScenarioFile { name, text } in files::gallery("sql") {
         let mut session = Session::open_with_budget(LABS, &text, test_budget());
         if !session.clusters_of::<shardlab_lab_sql::Process>().is_empty() {
-            compute_all(&mut session);
+            compute_and_get_peak_rows(&mut session);
             assert_eq!(session.halted_at(), None, "{name}");
             checked += 1;
         }

@@ -96,7 +96,8 @@ fn every_plan_type_completes_or_reports_the_unresponsive_shard() {
             if option.is_empty() { "reset scatter".into() } else { format!("set {option}") };
         if !plan_fragment.is_empty() {
             let plan =
-                rows(&mut cluster(/* shards */ 3, TABLES), &format!("{option}; explain {sql}")).join("\n");
+                rows(&mut cluster(/* shards */ 3, TABLES), &format!("{option}; explain {sql}"))
+                    .join("\n");
             assert!(plan.contains(plan_fragment), "{sql}\n{plan}");
         }
         let fault_free_latency = first_outcome(&option, sql, "", "").latency;

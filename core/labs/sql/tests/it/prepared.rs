@@ -14,7 +14,7 @@ const TABLE: &str =
 #[test]
 fn prepared_transactions_survive_crashes() {
     // Runs in which the PREPARE succeeded, and in which the crash made it fail.
-    let (mut survived, mut lost) = (0, 0);
+    let (mut prepare_successes, mut prepare_failures) = (0, 0);
     for (node, decision) in
         ["gateway", "n1"].into_iter().flat_map(|it| [(it, "commit"), (it, "rollback")])
     {
@@ -38,12 +38,15 @@ fn prepared_transactions_survive_crashes() {
             );
             let is_prepared =
                 client_results(&session, "ann").contains(&"PREPARE TRANSACTION".into());
-            *(if is_prepared { &mut survived } else { &mut lost }) += 1;
+            *(if is_prepared { &mut prepare_successes } else { &mut prepare_failures }) += 1;
             // `cyd` adds 10 to each of three rows, which hold 1 if the transaction committed.
             let sum = if is_prepared && decision == "commit" { "33" } else { "30" };
             assert_eq!(client_results(&session, "cyd"), ["UPDATE 3", sum], "{text}");
         }
     }
     // The crash times must cover both outcomes.
-    assert!(survived > 70 && lost > 8, "{survived} prepares succeeded, {lost} failed");
+    assert!(
+        prepare_successes > 70 && prepare_failures > 8,
+        "{prepare_successes} prepares succeeded, {prepare_failures} failed"
+    );
 }

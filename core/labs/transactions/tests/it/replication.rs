@@ -130,7 +130,7 @@ fn commits_survive_disk_wipe_and_full_outage() {
 
 /// Uses enough commits for the earliest transactions to be garbage-collected.
 #[test]
-fn session_commits_survive_a_crash() {
+fn scripted_commits_survive_a_crash() {
     for replicas in [1, 3] {
         for commits in [16, 17, 40] {
             let mut text =
@@ -208,7 +208,7 @@ fn longer_election_timeout_tolerates_slow_links() {
 }
 
 #[test]
-fn session_writes_do_not_count_as_drift() {
+fn scripted_writes_do_not_count_as_drift() {
     for replicas in [1, 3] {
         let (session, _) = run(&format!(
             "end 6s\ndatabase a: read-committed, x = 1000, y = 1000, z = 1000, 30 clients add, {replicas} replicas\n\

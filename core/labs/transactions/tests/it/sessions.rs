@@ -88,12 +88,12 @@ fn untimed_steps_run_one_second_apart() {
                 t1: commit\nwhen committed t2: commit\n";
     let (scenario, diagnostics) = parse(LABS, text);
     assert_eq!(diagnostics, []);
-    let times: Vec<u64> = scenario
+    let times_ms: Vec<u64> = scenario
         .statements
         .iter()
         .filter_map(|it| if let When::At(at) = it.when { Some(at.0 / 1_000) } else { None })
         .collect();
-    assert_eq!(times, [1_000, 1_000, 2_000, 5_000, 6_000]);
+    assert_eq!(times_ms, [1_000, 1_000, 2_000, 5_000, 6_000]);
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn blocked_session_queues_later_steps() {
     let blocked_step = &views[0].steps[1];
     // Steps are numbered in execution order. t2's commit waits behind its blocked write, so step 2
     // is t1's commit, during which that write completes.
-    assert_eq!((blocked_step.blocked_by.len(), blocked_step.completed_at), (1, Some(2)));
+    assert_eq!((blocked_step.blocked_by.len(), blocked_step.completed_during_step), (1, Some(2)));
     assert_eq!(views[0].rows[0].versions.last().and_then(|it| it.value), Some(3));
     assert!(views[0].transactions.iter().all(|it| it.status == TransactionStatus::Committed));
 }
@@ -225,7 +225,10 @@ fn savepoint_rollback_aborts_its_versions() {
     assert_eq!(statuses(1), expected);
     // Step 4 inserts a duplicate key. The error releases the lock on y that t1 took after its
     // savepoint, so t2's blocked write (step 3) completes then.
-    assert_eq!((views[0].steps[3].blocked_by.len(), views[0].steps[3].completed_at), (1, Some(4)));
+    assert_eq!(
+        (views[0].steps[3].blocked_by.len(), views[0].steps[3].completed_during_step),
+        (1, Some(4))
+    );
     assert!(views[0].findings.is_empty(), "{:?}", views[0].findings);
     assert_eq!(metric_value(&session, "total"), 5);
     // Reading a rolled-back version is a dirty read even if its writer commits.

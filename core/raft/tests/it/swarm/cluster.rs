@@ -372,11 +372,11 @@ impl SwarmRun {
     /// majority. `margin` adds that many imaginary unavailable voters. During joint consensus, the
     /// old (`outgoing`) voters need a majority too.
     fn lacks_quorum_with_margin(&self, unavailable: &[NodeId], margin: usize) -> bool {
-        let is_intact = |node: NodeId, replica| {
+        let is_intact = |node: NodeId, replica_id| {
             !unavailable.contains(&node)
                 && self.world.durable(node).is_some_and(|disk| {
                     let recovered = disk.recover();
-                    !recovered.data_lost && recovered.durable.replica == Some(replica)
+                    !recovered.data_lost && recovered.durable.replica == Some(replica_id)
                 })
         };
         let nodes = (0..self.node_count()).map(NodeId);

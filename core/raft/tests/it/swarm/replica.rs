@@ -57,8 +57,8 @@ impl Replica {
         }
     }
 }
-/// Lets `run_embedded` run the Raft node inside this machine. Its outputs pass through unchanged.
 
+/// Lets `run_embedded` run the Raft node inside this machine. Its outputs pass through unchanged.
 impl Embeds<Node<TestPayload>> for Replica {
     fn lift_trace_event(event: RaftEvent<TestPayload>) -> Self::TraceEvent {
         event
@@ -92,7 +92,7 @@ impl Machine for Replica {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         // A read is answered later, when `take_completed_read` yields its result.
-        let mut read = None;
+        let mut deferred_read = None;
         ctx.run_embedded(|ctx: &mut Context<'_, Node<TestPayload>>| match input {
             Input::Message { from, message } => self.node.receive(from, &message, ctx),
             Input::Timer(timer) => self.node.on_timer(timer, ctx),
@@ -110,7 +110,7 @@ impl Machine for Replica {
                         self.node.propose(commands, ctx).map(Reply::Proposed)
                     }
                     Request::Read { lease } => {
-                        read = Some(id);
+                        deferred_read = Some(id);
                         // `read_id` comes back with the result. `client_token` identifies the
                         // caller, and only a deliberately planted bug uses it.
                         let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
@@ -124,7 +124,7 @@ impl Machine for Replica {
                         self.node.transfer_leadership(to, ctx).map(|()| Reply::Accepted)
                     }
                 };
-                if read.is_none() {
+                if deferred_read.is_none() {
                     ctx.reply(id, result.unwrap_or_else(Reply::Refused));
                 }
             }

@@ -30,7 +30,7 @@ struct HistoryBuilder {
     /// that share both come from one step of the client, and form one batch.
     last_step: Option<(NodeId, u32)>,
     /// Initial value and load event of each key not yet accessed.
-    loaded: BTreeMap<Symbol, (Symbol, u32)>,
+    unaccessed_loaded_keys: BTreeMap<Symbol, (Symbol, u32)>,
     client_indexes: BTreeMap<NodeId, u32>,
     /// Row limit and invocation event of each pending scan.
     pending_scans: BTreeMap<(NodeId, u32), (u16, u32)>,
@@ -100,7 +100,7 @@ impl HistoryExtractor {
             for item in &batch.items {
                 let key = builder.history.symbols.intern(item.key.text());
                 let value = builder.intern_value(&item.value);
-                builder.loaded.entry(key).or_insert((value, event.seq));
+                builder.unaccessed_loaded_keys.entry(key).or_insert((value, event.seq));
                 if has_scans {
                     builder.keys.put(item.clone());
                 }
@@ -186,11 +186,11 @@ impl HistoryBuilder {
         seq: u32,
     ) {
         let (node, _) = step;
-        let previous =
+        let operation_to_extend =
             (self.last_step == Some(step)).then(|| self.history.operations.pop()).flatten();
         self.record_initial_write(key);
         let op_index = self.history.operations.len() as u32;
-        let batch_index = match previous {
+        let batch_index = match operation_to_extend {
             Some(operation) => self.extend_batch(node, op, operation, (key, input)),
             None => {
                 let client = self.client_index(node, client_name);
@@ -205,7 +205,7 @@ impl HistoryBuilder {
     /// On first access to a preloaded key, records its value as a write that completed at load
     /// time.
     fn record_initial_write(&mut self, key: Symbol) {
-        if let Some((value, load_seq)) = self.loaded.remove(&key) {
+        if let Some((value, load_seq)) = self.unaccessed_loaded_keys.remove(&key) {
             // The loader is not a real node, so it uses the simulator's own ID.
             let client = self.client_index(NodeId::WORLD, PRELOAD_CLIENT_NAME);
             self.push_open_operation(client, key, Input::Put(value), load_seq);

@@ -168,8 +168,8 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 
     #[test]
     fn reports_minimal_counterexample() {
-        let mut check =
-            HistoryFileCheck::open(DETECT_FORMAT, STALE_READ_LOG.as_bytes()).expect("valid Jepsen log");
+        let mut check = HistoryFileCheck::open(DETECT_FORMAT, STALE_READ_LOG.as_bytes())
+            .expect("valid Jepsen log");
         while !check.advance(/* work */ 5) {}
         let (_, total_operations) = check.progress();
         assert_eq!(total_operations, 4);
@@ -185,7 +185,8 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         // and the correct read. A bar's `state` is the register's value after it.
         assert_eq!(linearization_indexes, [Some(1), Some(2), None, Some(3)]);
         assert_eq!((full_view.bars[1].state.as_str(), full_view.bars[2].culprit), ("2", true));
-        let counterexample = check.to_view(/* key */ None, /* counterexample_only */ true);
+        let counterexample =
+            check.to_view(/* key */ None, /* counterexample_only */ true);
         assert!(
             counterexample.bars.iter().all(|bar| bar.in_counterexample)
                 && counterexample.bars.len() == 3
@@ -194,14 +195,19 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 
     #[test]
     fn parse_errors_report_line() {
-        assert_eq!(HistoryFileCheck::open(DETECT_FORMAT, b"").map(|_| ()).map_err(|(line, _)| line), Err(1));
+        assert_eq!(
+            HistoryFileCheck::open(DETECT_FORMAT, b"").map(|_| ()).map_err(|(line, _)| line),
+            Err(1)
+        );
         assert_eq!(
             HistoryFileCheck::open(DETECT_FORMAT, b"apples").map(|_| ()).map_err(|(line, _)| line),
             Err(1)
         );
         let truncated = STALE_READ_LOG.replace("3 :ok :read 2", "3 :o");
         assert_eq!(
-            HistoryFileCheck::open(DETECT_FORMAT, truncated.as_bytes()).map(|_| ()).map_err(|(line, _)| line),
+            HistoryFileCheck::open(DETECT_FORMAT, truncated.as_bytes())
+                .map(|_| ())
+                .map_err(|(line, _)| line),
             Err(7)
         );
     }
@@ -212,8 +218,8 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 {"process": 1, "type": "invoke", "value": [["r", 1, null]]},
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
-        let mut check =
-            HistoryFileCheck::open(DETECT_FORMAT, text.as_bytes()).expect("valid transaction history");
+        let mut check = HistoryFileCheck::open(DETECT_FORMAT, text.as_bytes())
+            .expect("valid transaction history");
         assert!(check.advance(/* work */ 1));
         let view = check.to_view(/* key */ None, /* counterexample_only */ true);
         assert_eq!((view.verdict.as_str(), view.bars.len()), ("strict-serializable", 2));

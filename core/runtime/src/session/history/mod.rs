@@ -45,7 +45,7 @@ pub struct CheckedHistory {
 }
 
 /// Work units charged for reading one trace event, or for loading one operation into a checker.
-const CHECK_COST_PER_EVENT: u64 = 20;
+const SETUP_COST_PER_ITEM: u64 = 20;
 
 /// Incrementally extracts and checks the histories of a finished run.
 #[derive(Clone, Debug)]
@@ -71,13 +71,13 @@ impl HistoryChecker {
         scenario: &Scenario,
         mut work: u64,
     ) -> Option<Vec<CheckedHistory>> {
-        let max_events = u32::try_from(work / CHECK_COST_PER_EVENT).unwrap_or(u32::MAX);
+        let max_events = u32::try_from(work / SETUP_COST_PER_ITEM).unwrap_or(u32::MAX);
         // `read` returns true once the whole trace has been read.
         if !self.extractor.read(trace, run, max_events) {
             return None;
         }
         while let Some((cluster, history, historical_reads)) = self.extractor.pop() {
-            work = work.saturating_sub(history.operations.len() as u64 * CHECK_COST_PER_EVENT);
+            work = work.saturating_sub(history.operations.len() as u64 * SETUP_COST_PER_ITEM);
             if scenario.clusters[cluster].lab_spec.lab().has_clients
                 && let Ok(checker) =
                     LinearizabilityChecker::new(history.into(), ModelKind::Store, BUDGET)
@@ -204,9 +204,9 @@ impl CheckedHistory {
 pub fn expects_linearizability(expectation: &Expectation) -> bool {
     matches!(&expectation.assertion, Assertion::Invariant(invariant, _) if invariant == LINEARIZABLE)
 }
+
 /// In the result, `measured` is a short summary of what was found, and `basis` tells a real result
 /// from one that is due to an empty history, an exhausted budget or a truncated run.
-
 /// The verdict on a linearizability expectation. `checked` is `None` until the check completes.
 #[must_use]
 pub fn verdict(

@@ -125,7 +125,7 @@ pub fn history_view(
     // With a violation, only the history before the culprit's return has a linearization.
     let linearization = violation
         .map_or(partition.linearization.as_slice(), |it| it.prefix_linearization.as_slice());
-    let states = states(history, &partition.keys, linearization);
+    let states = states_after_operations(history, &partition.keys, linearization);
     let is_multi_key = partition.keys.len() > 1;
     let position_in_order = |index: u32| linearization.iter().position(|it| *it == index);
     let shown = match violation.filter(|_| counterexample_only) {
@@ -174,7 +174,7 @@ fn visible_window(operations: &[u32], culprit: Option<u32>) -> &[u32] {
 const MAX_STATE_KEYS: usize = 4;
 
 /// The formatted state after each operation in `order`.
-fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
+fn states_after_operations(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
     let mut values = KeyStates::new();
     let mut states = Vec::new();
     for index in order {

@@ -98,17 +98,17 @@ impl FailureSignature {
         let assertion =
             session.scenario().expectations.get(expectation_index).map(|it| &it.assertion);
         let frontier = session.timeline.frontier();
-        let source = session.metric_source(frontier);
+        let metric_source = session.metric_source(frontier);
         let is_zero = match assertion {
             Some(Assertion::Metric { metric, .. }) => {
-                source.evaluate(metric).map(|number| number.millionths == 0)
+                metric_source.evaluate(metric).map(|number| number.millionths == 0)
             }
             Some(Assertion::Invariant(..)) | None => None,
         };
-        let series =
+        let time_buckets =
             frontier.metrics.clusters().iter().flat_map(|metrics| metrics.common.series.buckets());
         let has_operations =
-            series.map(|bucket| bucket.succeeded + bucket.failed).any(|count| count > 0);
+            time_buckets.map(|bucket| bucket.succeeded + bucket.failed).any(|count| count > 0);
         Self {
             basis: verdict.basis,
             evidence_count: verdict.evidence.len().min(2),
@@ -117,8 +117,10 @@ impl FailureSignature {
                     expectations::requires_operations(session.labs(), assertion)
                 }),
             is_zero,
-            holds_at_end: frontier.checker.holds_now(&source, expectation_index),
-            violated_conjuncts: frontier.checker.violated_conjuncts(&source, expectation_index),
+            holds_at_end: frontier.checker.holds_now(&metric_source, expectation_index),
+            violated_conjuncts: frontier
+                .checker
+                .violated_conjuncts(&metric_source, expectation_index),
             outage,
             statuses: verdicts.iter().map(ExpectationStatus::from_verdict).collect(),
             caused_by_faults: false,
@@ -195,7 +197,7 @@ impl OutageSeverity {
         let severity = |nodes: &Vec<_>| {
             let up = nodes.iter().copied().filter(|node| run.world.power(*node) == PowerState::Up);
             let up: Vec<_> = up.collect();
-            let reachable = |node| {
+            let reachable_count = |node| {
                 let is_connected = |other| {
                     !network.is_partitioned(node, other) && !network.is_partitioned(other, node)
                 };
@@ -203,7 +205,7 @@ impl OutageSeverity {
             };
             let max_reachable = match nodes.len() > MAX_CONNECTIVITY_NODES {
                 true => up.len(),
-                false => up.iter().map(|node| reachable(*node)).max().unwrap_or(0),
+                false => up.iter().map(|node| reachable_count(*node)).max().unwrap_or(0),
             };
             match max_reachable {
                 _ if 2 * max_reachable > nodes.len() => Self::QuorumAvailable,

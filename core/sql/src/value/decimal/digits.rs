@@ -76,11 +76,11 @@ pub(super) fn sum(left: &[u32], right: &[u32]) -> Digits {
 }
 
 /// Subtracts `right`, which must not exceed `minuend`.
-pub(super) fn difference(minuend: &[u32], right: &[u32]) -> Digits {
+pub(super) fn difference(minuend: &[u32], subtrahend_limbs: &[u32]) -> Digits {
     let mut result = minuend.to_vec();
     let mut borrow = 0;
     for (pos, limb) in result.iter_mut().enumerate() {
-        let subtrahend = u64::from(right.get(pos).copied().unwrap_or(0)) + borrow;
+        let subtrahend = u64::from(subtrahend_limbs.get(pos).copied().unwrap_or(0)) + borrow;
         borrow = u64::from(u64::from(*limb) < subtrahend);
         *limb = (u64::from(*limb) + borrow * BASE - subtrahend) as u32;
     }
@@ -193,14 +193,14 @@ mod tests {
     use shardlab_base::Rng;
 
     /// Favors extreme limbs, which exercise the quotient correction.
-    fn random_digits(rng: &mut Rng, max_limbs: u64) -> Digits {
+    fn random_digits(rng: &mut Rng, limb_count_bound: u64) -> Digits {
         let limb = |rng: &mut Rng| match rng.below(4) {
             0 => 0,
             1 => 999_999_999,
             2 => 500_000_000 - rng.below(2) as u32,
             _ => rng.below(1_000_000_000) as u32,
         };
-        super::trimmed((0..rng.below(max_limbs)).map(|_| limb(rng)).collect())
+        super::trimmed((0..rng.below(limb_count_bound)).map(|_| limb(rng)).collect())
     }
 
     #[test]

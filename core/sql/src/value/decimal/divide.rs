@@ -23,12 +23,12 @@ impl Decimal {
         let decimal_exponent = digits::digit_count(&digits) as i64 - 1 - self.scale() as i64;
         let weight = decimal_exponent.div_euclid(4);
         let group_len = (decimal_exponent - 4 * weight + 1) as u32;
-        let first = if length > group_len {
+        let group = if length > group_len {
             leading_digits / 10_u64.pow(length - group_len)
         } else {
             leading_digits * 10_u64.pow(group_len - length)
         };
-        (first, weight)
+        (group, weight)
     }
 
     /// At least 16 significant digits and no less scale than either operand, as in PostgreSQL.

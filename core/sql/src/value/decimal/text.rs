@@ -25,14 +25,14 @@ impl Decimal {
     /// Returns `None` for invalid syntax and an error on overflow.
     pub fn parse(text: &str) -> SqlResult<Option<Self>> {
         let text = text.trim();
-        let (negative, magnitude) = match text.as_bytes().first() {
+        let (negative, unsigned_text) = match text.as_bytes().first() {
             Some(b'-') => (true, &text[1..]),
             Some(b'+') => (false, &text[1..]),
             _ => (false, text),
         };
-        let (mantissa, exponent) = match magnitude.split_once(['e', 'E']) {
+        let (mantissa, exponent) = match unsigned_text.split_once(['e', 'E']) {
             Some((mantissa, exponent)) => (mantissa, Some(exponent)),
-            None => (magnitude, None),
+            None => (unsigned_text, None),
         };
         let (integer_part, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
         let is_digits = |text: &str| text.bytes().all(|it| it.is_ascii_digit());
@@ -45,8 +45,8 @@ impl Decimal {
         let exponent = match exponent {
             None => 0,
             Some(exponent) => {
-                let magnitude = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
-                if magnitude.is_empty() || !is_digits(magnitude) {
+                let exponent_digits = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+                if exponent_digits.is_empty() || !is_digits(exponent_digits) {
                     return Ok(None);
                 }
                 exponent.parse::<i32>().map_err(|_| overflow_error())?
@@ -55,9 +55,9 @@ impl Decimal {
         let integer_part = integer_part.trim_start_matches('0');
         let scale = fraction.len() as i64 - i64::from(exponent);
         let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
-        let digits = integer_part.len() as i64 + fraction.len() as i64;
+        let digit_count = integer_part.len() as i64 + fraction.len() as i64;
         // A loose bound that avoids huge allocations; `from_digits` enforces the exact limit.
-        if digits > 3 * max_digits || scale.abs() > 2 * max_digits {
+        if digit_count > 3 * max_digits || scale.abs() > 2 * max_digits {
             return Err(overflow_error());
         }
         let mut magnitude = digits::parse(&format!("{integer_part}{fraction}"));

@@ -133,10 +133,10 @@ impl Lsm {
         let garbage =
             file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
         let pending_deletes = garbage.collect();
-        let wal_segment =
+        let new_wal_segment =
             file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
         let lsm = Self {
-            wal: Wal::new(wal_segments, wal_segment, seq, bugs.early_ack),
+            wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack),
             cache: BlockCache::new(config.cache_bytes),
             config,
             bugs,
@@ -148,7 +148,7 @@ impl Lsm {
             compaction_cursors: Vec::new(),
             manifest,
             next_levels: None,
-            next_file: wal_segment + 1,
+            next_file: new_wal_segment + 1,
             pending_reads: PendingReads::default(),
             in_flight_batches: VecDeque::new(),
             batch: BatchInfo::default(),

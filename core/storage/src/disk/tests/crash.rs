@@ -113,10 +113,10 @@ fn run_crash_test(
         }
         let pending = driver.pending_ops.values().copied().collect();
         let allowed = AllowedValues { acked: driver.acked.clone(), pending };
-        let changes = driver.in_flight_writes.iter().flatten().count();
+        let in_flight_change_count = driver.in_flight_writes.iter().flatten().count();
         let bits = rng.next_u64();
         let mut images: Vec<Files> = Vec::from([crash_image(&driver, |_| WriteOutcome::Lost)]);
-        for target in 0..changes {
+        for target in 0..in_flight_change_count {
             // Three images: the target write is torn after an intact prefix, is the only one lost,
             // or is the only one applied.
             images.push(crash_image(&driver, |index| match index.cmp(&target) {
@@ -196,7 +196,7 @@ fn terminates_on_corrupt_disk() {
         for seed in 0..40 {
             let mut rng = Rng::derive(seed, 4);
             let mut driver = Driver::open(config, NO_BUGS, Files::default());
-            let mut older = Files::default();
+            let mut stale_files = Files::default();
             for step in 0..900 {
                 match rng.below(3) {
                     0 if driver.pending_ops.len() < MAX_PENDING_OPS => {
@@ -205,7 +205,7 @@ fn terminates_on_corrupt_disk() {
                     _ => drop(driver.complete_read(&mut rng) || driver.complete_write()),
                 }
                 if step == 500 {
-                    older = driver.durable.clone();
+                    stale_files = driver.durable.clone();
                 }
             }
             // Among each file's first 60 blocks, revert about a quarter to their state at step 500
@@ -214,7 +214,7 @@ fn terminates_on_corrupt_disk() {
             for file in files.file_ids() {
                 for block in 0..60 {
                     let addr = BlockAddr { file, block };
-                    let old = older.block(addr).cloned();
+                    let old = stale_files.block(addr).cloned();
                     match (rng.below(4), old) {
                         (0, Some(old)) => files.apply(FileChange::Write(addr, old)),
                         (1, _) if files.block(addr).is_some() => {

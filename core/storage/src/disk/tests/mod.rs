@@ -36,5 +36,5 @@ const NO_BUGS: StorageBugs = StorageBugs {
     early_manifest: false,
     no_journal: false,
     early_wal_truncation: false,
-    early_gc: false,
+    gc_ignores_snapshots: false,
 };

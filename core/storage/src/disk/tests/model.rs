@@ -11,8 +11,8 @@ use std::format;
 use std::string::String;
 use std::vec::Vec;
 
-pub(super) fn random_op(rng: &mut Rng, keys: u64) -> StorageOp {
-    let key = rng.below(keys) as Key;
+pub(super) fn random_op(rng: &mut Rng, key_count: u64) -> StorageOp {
+    let key = rng.below(key_count) as Key;
     match rng.below(10) {
         0..5 => StorageOp::Put { key, value_len: rng.below(40) as u32 },
         5..7 => StorageOp::Delete(key),
@@ -26,12 +26,12 @@ fn run_workload(
     config: EngineConfig,
     bugs: StorageBugs,
     seed: u64,
-    keys: u64,
+    key_count: u64,
 ) -> (Option<String>, Vec<BackgroundEvent>) {
     let mut rng = Rng::derive(seed, 1);
     let mut driver = Driver::open(config, bugs, Files::default());
     for step in 0..2_500 {
-        let op = random_op(&mut rng, keys);
+        let op = random_op(&mut rng, key_count);
         let live = |entry: &&Entry| entry.value_len.is_some();
         let expected = match op {
             StorageOp::Get(key) => {

@@ -50,8 +50,11 @@ impl StatementGenerator {
                 ("timestamptz", "'2024-02-29'; '2024-02-29 02:00+02'; '2024-02-29T23:30:00-0330'")
             }
         };
-        let value =
-            if self.percent_chance(10) { "NULL".into() } else { self.expand(values, ty, /* scope */ &[], /* depth */ 0) };
+        let value = if self.percent_chance(10) {
+            "NULL".into()
+        } else {
+            self.expand(values, ty, /* scope */ &[], /* depth */ 0)
+        };
         // NULL and quoted literals need a cast to have a type.
         if value.starts_with(['N', '\'']) { format!("{value}::{type_name}") } else { value }
     }
@@ -131,7 +134,8 @@ impl StatementGenerator {
             ),
             10 => format!("{negation}EXISTS ({})", self.select(&[ty], scope, depth - 1)),
             11 | 12 => {
-                let (source, source_columns) = self.table_source(/* lateral_scope */ &[], depth - 1);
+                let (source, source_columns) =
+                    self.table_source(/* lateral_scope */ &[], depth - 1);
                 format!(
                     "{negation}EXISTS (SELECT 1 FROM {source} WHERE {})",
                     self.join_condition(scope, &source_columns)

@@ -83,10 +83,10 @@ fn EventPanel(player: Player, seq: u32) -> impl IntoView {
 fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoView {
     // Empty unless the event is the response to a stale read.
     let stale_read_events = player.read(|session| session.explain_event(seq));
-    let arrival = event
+    let delivery_or_loss = event
         .as_ref()
         .filter(|event| matches!(event.category, EventCategory::Delivered | EventCategory::Lost));
-    let send_event = player.read(|session| session.event(arrival?.cause?));
+    let send_event = player.read(|session| session.event(delivery_or_loss?.cause?));
     view! {
         <article class="panel-section" data-role="event-panel">
             <h3>{format!("Event {seq}")}</h3>

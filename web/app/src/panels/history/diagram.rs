@@ -26,7 +26,7 @@ const CLIENT_COLUMN_WIDTH: f64 = 72.0;
 const AXIS_HEIGHT: f64 = 28.0;
 const WIDTH_PER_BAR: f64 = 26.0;
 const MAX_WIDTH: f64 = 5_000.0;
-const MAX_UNSCROLLED_BARS: usize = 8;
+const MAX_SHORT_HISTORY_BARS: usize = 8;
 const MIN_TICK_GAP: f64 = 110.0;
 
 pub(super) fn history_diagram(
@@ -40,7 +40,7 @@ pub(super) fn history_diagram(
         let bars = bars.read();
         let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
         // A short history may shrink to fit a narrow screen; a longer one scrolls instead.
-        let min_width = if bars.len() <= MAX_UNSCROLLED_BARS { 200.0 } else { 420.0 };
+        let min_width = if bars.len() <= MAX_SHORT_HISTORY_BARS { 200.0 } else { 420.0 };
         let (container_width, _) = size.get();
         let width =
             (container_width - CLIENT_COLUMN_WIDTH - 12.0).max(preferred_width).max(min_width);
@@ -73,8 +73,8 @@ pub(super) fn history_diagram(
                 {move || {
                     let (layout, bars) = (layout.read(), bars.read());
                     let pairs = || layout.positions.iter().zip(bars.iter());
-                    let marks = pairs().map(|(geometry, bar)| operation_bar(state, geometry, bar)).collect_view();
-                    (marks, pairs().filter_map(|(geometry, bar)| linearization_point(geometry, bar)).collect_view())
+                    let bar_views = pairs().map(|(geometry, bar)| operation_bar(state, geometry, bar)).collect_view();
+                    (bar_views, pairs().filter_map(|(geometry, bar)| linearization_point(geometry, bar)).collect_view())
                 }}
             </svg>
         </div>

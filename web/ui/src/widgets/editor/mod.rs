@@ -63,7 +63,7 @@ pub fn Editor(
             completions.set((Vec::new(), 0));
         }
     });
-    let submit = move |value: String| {
+    let set_draft_and_schedule_commit = move |value: String| {
         generation.update_value(|count| *count += 1);
         let scheduled = generation.get_value();
         draft.set(value.clone());
@@ -104,7 +104,7 @@ pub fn Editor(
             if in_word { compute_completions.run((value.clone(), offset)) } else { Vec::new() },
             0,
         ));
-        submit(value);
+        set_draft_and_schedule_commit(value);
     };
     let apply_completion = move |completion: CompletionItem| {
         let before = draft.get_untracked();
@@ -121,7 +121,7 @@ pub fn Editor(
             let _ = textarea.set_selection_range(position, position);
             let _ = textarea.focus();
         }
-        submit(value);
+        set_draft_and_schedule_commit(value);
     };
     let on_keydown = move |event: KeyboardEvent| {
         // Keep the page's keyboard shortcuts from seeing the key.

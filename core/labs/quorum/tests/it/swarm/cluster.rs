@@ -46,7 +46,7 @@ pub(super) struct Coverage {
     pub(super) quorum_failures: u64,
     pub(super) disk_wipes: u64,
     /// `LOCAL_QUORUM` reads required to observe the last write.
-    pub(super) local_reads: u64,
+    pub(super) local_quorum_reads: u64,
     /// Injections per kind of extra fault.
     pub(super) extra_faults: [u64; EXTRA_FAULT_KINDS],
     pub(super) events: u64,
@@ -283,7 +283,7 @@ impl SwarmRun {
         let checker_coverage = run.checker.coverage();
         (run.coverage.checked_reads, run.coverage.lost_copies) =
             (checker_coverage.checked_reads, checker_coverage.lost_copies);
-        run.coverage.local_reads = checker_coverage.local_quorum_reads;
+        run.coverage.local_quorum_reads = checker_coverage.local_quorum_reads;
         (run.coverage.reconverged, run.coverage.reads_after_delete) =
             (checker_coverage.reconverged, checker_coverage.reads_after_delete);
         run

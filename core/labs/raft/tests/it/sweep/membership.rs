@@ -43,7 +43,7 @@ fn parse_membership(first_seen_micros: u64, text: &str) -> Option<(u64, Membersh
 /// Returns the time and target set of each `members` command, and the time of each node's `leave`
 /// command. Times are in microseconds.
 fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
-    let (mut commands, mut leaving) = (Vec::new(), BTreeMap::new());
+    let (mut commands, mut leave_times) = (Vec::new(), BTreeMap::new());
     // Expansion replaces each `nemesis` (random fault generator) with its timed statements.
     for line in expand_source(LABS, text).unwrap_or_default().lines() {
         let Some((at, rest)) = line.strip_prefix("at ").and_then(|it| it.split_once("ms ")) else {
@@ -53,10 +53,10 @@ fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
         if let Some(target) = rest.strip_prefix("members ") {
             commands.push((at, names(target)));
         } else if let Some(name) = rest.strip_prefix("leave ") {
-            leaving.insert(name.to_owned(), at);
+            leave_times.insert(name.to_owned(), at);
         }
     }
-    (commands, leaving)
+    (commands, leave_times)
 }
 
 /// Every committed membership, by log index.
@@ -115,23 +115,23 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
 }
 
 /// Describes the first removal that was never requested or that replays a completed command.
-pub(crate) fn find_unrequested_change(session: &Session) -> Option<String> {
-    let (commands, leaving) = requested_changes(session.text());
+pub(crate) fn find_unrequested_member_removal(session: &Session) -> Option<String> {
+    let (commands, leave_times) = requested_changes(session.text());
     if commands.is_empty() {
         return None;
     }
-    check_changes(&commands, &leaving, &committed_memberships(session))
+    check_changes(&commands, &leave_times, &committed_memberships(session))
 }
 
 fn check_changes(
     commands: &[(u64, Names)],
-    leaving: &BTreeMap<String, u64>,
+    leave_times: &BTreeMap<String, u64>,
     committed: &BTreeMap<u64, MembershipEntry>,
 ) -> Option<String> {
     let pairs = committed.iter().zip(committed.iter().skip(1));
     for ((_, before), (index, after)) in pairs {
         let asked_to_leave =
-            |name: &String| leaving.get(name).is_some_and(|at| *at <= after.first_seen_micros);
+            |name: &String| leave_times.get(name).is_some_and(|at| *at <= after.first_seen_micros);
         let removed: Vec<&String> = before
             .members
             .iter()
@@ -192,9 +192,9 @@ mod tests {
             (9, "membership as of entry 7: n1 n2 n3"),
         ];
         let commands = [(50, names("n1 n2 n3"))];
-        let leaving = |at| BTreeMap::from([("n6".to_owned(), at)]);
-        assert_eq!(check_changes(&commands, &leaving(5), &history(&events)), None);
-        assert!(check_changes(&commands, &leaving(10), &history(&events)).is_some());
+        let n6_leaves_at = |at| BTreeMap::from([("n6".to_owned(), at)]);
+        assert_eq!(check_changes(&commands, &n6_leaves_at(5), &history(&events)), None);
+        assert!(check_changes(&commands, &n6_leaves_at(10), &history(&events)).is_some());
         assert!(check_changes(&commands, &BTreeMap::new(), &history(&events)).is_some());
     }
 }

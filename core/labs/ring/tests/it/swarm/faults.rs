@@ -79,7 +79,7 @@ pub(crate) struct RingFaultSchedule {
     pub(crate) replicas: u64,
     pub(crate) kinds: Vec<&'static str>,
     /// Crashes of intact replicas that coincide with a disk loss.
-    pub(crate) overlapping_crashes: u32,
+    pub(crate) crashes_during_disk_loss: u32,
     nodes: u64,
     /// (time in milliseconds, scenario statement) pairs.
     statements: Vec<(u64, String)>,
@@ -104,7 +104,7 @@ impl RingFaultSchedule {
             disk_loss_mode,
             replicas,
             kinds: Vec::new(),
-            overlapping_crashes: 0,
+            crashes_during_disk_loss: 0,
             nodes,
             statements: Vec::new(),
         };
@@ -340,7 +340,7 @@ impl RingFaultSchedule {
                     time_ms + rng.between(20, 1_200),
                     format!("restart n{intact_node}"),
                 );
-                self.overlapping_crashes += 1;
+                self.crashes_during_disk_loss += 1;
             }
             time_ms += rng.between(9_000, 14_000);
         }

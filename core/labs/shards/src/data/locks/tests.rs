@@ -12,7 +12,7 @@ use crate::data::{ExecResult, ReadWindow};
 use crate::strategy::{CopySource, STRATEGIES};
 use shardlab_runtime::client::{Op, Outcome};
 
-fn request(client: u64, key: &str, now: u64) -> ClientRequest {
+fn put_request(client: u64, key: &str, now: u64) -> ClientRequest {
     let operation = Op::put(Key::new(key), Value::Text("new".into()));
     ClientRequest {
         client,
@@ -27,7 +27,7 @@ fn request(client: u64, key: &str, now: u64) -> ClientRequest {
 /// Runs a step of client 1's transaction, whose primary is "a".
 fn step(data: &mut ShardData, key: &str, step: &TxnStep, now: u64) -> TxnStatus {
     let (status, _lock) = data
-        .apply_txn_step(&request(1, key, now), step)
+        .apply_txn_step(&put_request(1, key, now), step)
         .expect("step should not hit a conflicting lock");
     status
 }
@@ -51,20 +51,20 @@ fn is_committed_at_20(status: TxnStatus) -> bool {
 
 /// Checks that the lock on "x" blocks client 2 until it is committed at the primary's timestamp.
 fn assert_rolls_forward(mut data: ShardData) {
-    assert!(matches!(data.apply(&request(2, "x", 40)), ExecResult::Locked(_)));
+    assert!(matches!(data.apply(&put_request(2, "x", 40)), ExecResult::Locked(_)));
     assert!(is_committed_at_20(step(&mut data, "a", &TxnStep::CheckStatus, 50)));
     assert!(is_committed_at_20(step(&mut data, "x", &TxnStep::RollForward(MvccTimestamp(20)), 60)));
     for key in [Key::new("a"), Key::new("x")] {
         assert_eq!(data.get_at(&key, MvccTimestamp(19)), Some(Outcome::Absent));
         assert!(matches!(data.get_at(&key, MvccTimestamp(20)), Some(Outcome::Found(_))));
     }
-    assert!(matches!(data.apply(&request(2, "x", 70)), ExecResult::Executed(_)));
+    assert!(matches!(data.apply(&put_request(2, "x", 70)), ExecResult::Executed(_)));
 }
 
 #[test]
 fn late_steps_do_not_change_a_decided_transaction() {
     let mut data = half_committed();
-    assert!(data.apply_txn_step(&request(2, "x", 40), &prewrite()).is_err());
+    assert!(data.apply_txn_step(&put_request(2, "x", 40), &prewrite()).is_err());
     let digest = data.digest();
     for late_step in [prewrite(), TxnStep::RollBack, TxnStep::Commit(MvccTimestamp(99))] {
         assert!(is_committed_at_20(step(&mut data, "a", &late_step, 40)));
@@ -88,7 +88,7 @@ fn run_txn(data: &mut ShardData, op: u32, unresolved: &[u32]) {
     ] {
         for key in keys {
             let now = if step == TxnStep::Commit(MvccTimestamp(now + 5)) { now + 9 } else { now };
-            data.apply_txn_step(&ClientRequest { op, ..request(1, key, now) }, &step)
+            data.apply_txn_step(&ClientRequest { op, ..put_request(1, key, now) }, &step)
                 .expect("step should not hit a conflicting lock");
         }
     }
@@ -100,9 +100,9 @@ fn record_is_retained_only_while_unresolved() {
     run_txn(&mut data, 2, &[1]);
     // The handoff state, which a migration sends with the data, holds the transaction records. Its
     // constant size shows that resolved records are dropped, while unresolved record 1 is kept.
-    let bytes = data.handoff().bytes();
+    let bytes = data.handoff_state().bytes();
     (3..500).for_each(|op| run_txn(&mut data, op, &[1]));
-    assert_eq!(data.handoff().bytes(), bytes);
+    assert_eq!(data.handoff_state().bytes(), bytes);
     assert_rolls_forward(data.clone());
     step(&mut data, "x", &TxnStep::Commit(MvccTimestamp(20)), 60);
     run_txn(&mut data, 500, &[]);

@@ -91,7 +91,8 @@ fn hot_count_spreads(regions: &Regions, hot: u32, stores: u32) -> (usize, usize)
 fn hot_reads_balance_owner_counts_within_one() {
     let (regions, hot, stores) = (200, 24, 6);
     for seed in 0..20 {
-        let mut cluster = random_regions(regions, hot, stores, &mut Rng::derive(seed, /* stream */ 1));
+        let mut cluster =
+            random_regions(regions, hot, stores, &mut Rng::derive(seed, /* stream */ 1));
         converge(&mut cluster, stores, &RULES);
         let (owner_spread, _) = hot_count_spreads(&cluster, hot, stores);
         assert!(owner_spread < 2, "seed {seed}");
@@ -102,7 +103,8 @@ fn hot_reads_balance_owner_counts_within_one() {
 fn hot_writes_balance_owner_and_replica_counts_within_two() {
     let (regions, hot, stores) = (200, 12, 6);
     for seed in 0..20 {
-        let mut cluster = random_regions(regions, hot, stores, &mut Rng::derive(seed, /* stream */ 1));
+        let mut cluster =
+            random_regions(regions, hot, stores, &mut Rng::derive(seed, /* stream */ 1));
         for region in &mut cluster {
             region.replica_load = region.load;
         }

@@ -40,7 +40,7 @@ fn merge_all(mut regions: Vec<RegionStats>) -> Vec<RegionStats> {
 }
 
 #[test]
-fn merging_reduces_small_regions_to_a_quarter() {
+fn merging_small_regions_divides_their_count_by_four() {
     // PD's region-merge case, with its 5% tolerance. Regions of 10 MB merge pairwise into 20 MB and
     // then 40 MB, which exceeds `merge_bytes`, so a quarter as many remain.
     let merged = merge_all(vec![stats(10 * MB, 0); 320]);

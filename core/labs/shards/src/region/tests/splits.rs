@@ -103,7 +103,8 @@ fn simulate_splits(
 
 #[test]
 fn uniform_load_yields_five_regions_and_skewed_load_nine() {
-    let (uniform, skewed) = (cumulative_weights(/* is_skewed */ false), cumulative_weights(/* is_skewed */ true));
+    let (uniform, skewed) =
+        (cumulative_weights(/* is_skewed */ false), cumulative_weights(/* is_skewed */ true));
     let per_request = false;
     // For comparison, the last splits in CockroachDB's simulator come after 34 and 97 seconds.
     assert_eq!(simulate_splits(&uniform, SEED, 120, per_request), (5, 35));

@@ -24,7 +24,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
                 <Button label="Step back" icon="step-back" icon_only=true class="plain" shortcut="," data_role="step-back"
                     on_press=move |()| player.step_back() />
                 <Button label=label icon=icon icon_only=true class="main" shortcut="Space" data_role="play" id="play"
-                    on_press=move |()| player.toggle() />
+                    on_press=move |()| player.toggle_playback() />
                 <Button label="Step one event" icon="step" icon_only=true class="plain" shortcut="." data_role="step-event"
                     on_press=move |()| player.step_event() />
                 <Button label="Step one message" icon="message" icon_only=true class="plain" shortcut="M" data_role="step-message"
