@@ -74,7 +74,7 @@ pub const READ_COMPARISON: ComparisonSpec = ComparisonSpec {
         ("throughput", "throughput"),
         ("read-p50", "p50"),
         ("messages-per-read", "messages"),
-        ("staleness-max", "stale"),
+        ("staleness-max", "max staleness"),
         ("stale-reads", "stale reads"),
         ("read-p99", "p99"),
         ("read-p999", "p99.9"),

@@ -16,7 +16,7 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         ("balance", "max/mean load"),
         ("moved", "keys moved"),
         ("moved-bytes", "data moved"),
-        ("load-cv", "variation"),
+        ("load-cv", "load stddev/mean"),
         ("fan-out", "nodes per query"),
         ("unavailable", "unavailable"),
         ("memory", "memory"),

@@ -50,7 +50,7 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
         [] => String::new(),
         [cluster] if cluster.completed < MIN_QUANTILE_SAMPLES => {
             let noun = if cluster.completed == 1 { "request" } else { "requests" };
-            format!("{} {noun} completed within {}.", cluster.completed, unit::time(cluster.p99))
+            format!("{} {noun} completed; max latency {}.", cluster.completed, unit::time(cluster.p99))
         }
         [cluster] if clusters.len() == 1 && many_failed(cluster) => {
             let total = cluster.completed + cluster.failed;
@@ -142,8 +142,8 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     let some_excluded = consistent.len() < responsive.len() && !consistent.is_empty();
     let qualifier = if some_excluded { " without stale reads" } else { "" };
     format!(
-        "The fastest{qualifier} is {}, with a p99 latency of {}. The slowest, {}, takes {}, {} times \
-         as long.",
+        "The fastest{qualifier} is “{}”, with a p99 latency of {}. The slowest, “{}”, takes {}, \
+         {} times as long.",
         fastest.name,
         unit::time(fastest.p99),
         slowest.name,
@@ -276,7 +276,7 @@ mod tests {
         assert!(text.starts_with("Coordinated omission: closed reports"), "{text}");
         assert!(
             summarize_requests(&[closed_loop("a", 950_000.0), closed_loop("b", 9_000.0)])
-                .starts_with("The fastest is b")
+                .starts_with("The fastest is “b”")
         );
     }
 
@@ -314,7 +314,7 @@ mod tests {
         let few = RequestStats { completed: 2, ..cluster("a", 20_000.0, 1, 0) };
         assert_eq!(
             summarize_requests(&[few]),
-            "2 requests completed within 20 ms. 1 read returned stale data."
+            "2 requests completed; max latency 20 ms. 1 read returned stale data."
         );
         let unresponsive = RequestStats { failed: 3, ..RequestStats::default() };
         assert_eq!(summarize_requests(&[unresponsive]), "No request completed.");
@@ -329,8 +329,8 @@ mod tests {
         ];
         assert_eq!(
             summarize_requests(&clusters),
-            "The fastest without stale reads is lease, with a p99 latency of 10 ms. The slowest, \
-             log, takes 40 ms, 4 times as long. Stale reads came from local. 2 requests failed \
+            "The fastest without stale reads is “lease”, with a p99 latency of 10 ms. The slowest, \
+             “log”, takes 40 ms, 4 times as long. Stale reads came from local. 2 requests failed \
              on local."
         );
         let similar = [cluster("a", 10_000.0, 0, 0), cluster("b", 10_100.0, 0, 0)];

@@ -314,7 +314,7 @@ fn group_label(group: &MarkGroup, marks: &[MarkerView]) -> String {
     let first = &marks[group.first].text;
     match group.count {
         1 => first.clone(),
-        count => format!("{first} (+{})", count - 1),
+        count => format!("{first} (+{} nearby)", count - 1),
     }
 }
 

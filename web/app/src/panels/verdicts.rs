@@ -44,7 +44,7 @@ pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
     }
 }
 
-/// A summary such as "2 of 3 hold".
+/// A summary such as "2 of 3 as expected".
 #[must_use]
 pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     let passed = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
@@ -53,12 +53,12 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     match verdicts.len() {
         0 => String::new(),
         total if untested > 0 && !has_undecided => {
-            format!("{passed} of {total} hold, {untested} untested")
+            format!("{passed} of {total} as expected, {untested} untested")
         }
-        total if has_undecided && truncated => format!("{passed} of {total} hold, run truncated"),
+        total if has_undecided && truncated => format!("{passed} of {total} as expected, run truncated"),
         _ if verdicts.iter().all(|verdict| verdict.holds.is_none()) => "not decided yet".to_owned(),
-        total if has_undecided => format!("{passed} of {total} hold so far"),
-        total => format!("{passed} of {total} hold"),
+        total if has_undecided => format!("{passed} of {total} as expected so far"),
+        total => format!("{passed} of {total} as expected"),
     }
 }
 

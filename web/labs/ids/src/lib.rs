@@ -98,7 +98,7 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "Index (bars show page fill): {} leaf pages of {} entries, {} splits; 1,000 inserts touch {} leaves",
+        "Index (bars show page fill): {} leaf pages of capacity {}, {} splits; 1,000 inserts touch {} leaves",
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),

@@ -84,7 +84,7 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
                     {move || key_state.get().map(|key_state| view! { <code>{key_state.key}</code> ": " {key_state.summary} })}
                 </p>
                 <Tables title="Replicas"><table class="metrics key-replicas">
-                    <thead><tr><th scope="col">"Preference"</th><th scope="col">"Node"</th><th scope="col">"Values"</th></tr></thead>
+                    <thead><tr><th scope="col">"Role"</th><th scope="col">"Node"</th><th scope="col">"Values"</th></tr></thead>
                     <tbody>
                         {move || {
                             let rows = key_state.get().map_or_else(Vec::new, |key_state| key_state.copies);

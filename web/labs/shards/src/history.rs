@@ -55,7 +55,7 @@ fn Configuration(
             player.seek(at);
         };
         Some(view! {
-            <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>" "{configuration.reason}" "
+            <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>": "{configuration.reason}" at "
             <button type="button" class="link" on:click=seek>{unit::timestamp(at)}</button>
         })
     };

@@ -440,8 +440,8 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
     let readout = Memo::new(move |_| match cursor.get() {
         None => heat.with(|heat| {
             let log_note =
-                if heat.scale.log { "; each lighter shade halves the value" } else { "" };
-            format!("Darkest shade: {}{log_note}", heat.format_value(heat.max_value()))
+                if heat.scale.log { "; each fainter shade halves the value" } else { "" };
+            format!("Strongest shade: {}{log_note}", heat.format_value(heat.max_value()))
         }),
         Some((x, y)) => cell_readout(x, y),
     });
