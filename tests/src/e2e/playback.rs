@@ -79,7 +79,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.wait_for("both verdicts", |lab| {
         Ok(lab.0.window.find_all("[data-role='verdicts'] [data-verdict='good'] .link")?.len() == 2)
     })?;
-    // The links read "Decided at …" and, for the verdict that an event supports, "Show evidence …".
+    // The links read "Decided at …" and, for the verdict that an event supports, "Why? …".
     let first_words_script = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
         .map(one => one.textContent.split(' ')[0]).join(' ')";
     let output = lab.0.window.run(first_words_script, &[])?;

@@ -50,7 +50,11 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
         [] => String::new(),
         [cluster] if cluster.completed < MIN_QUANTILE_SAMPLES => {
             let noun = if cluster.completed == 1 { "request" } else { "requests" };
-            format!("{} {noun} completed; max latency {}.", cluster.completed, unit::time(cluster.p99))
+            format!(
+                "{} {noun} completed; max latency {}.",
+                cluster.completed,
+                unit::time(cluster.p99)
+            )
         }
         [cluster] if clusters.len() == 1 && many_failed(cluster) => {
             let total = cluster.completed + cluster.failed;

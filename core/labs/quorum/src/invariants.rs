@@ -235,7 +235,9 @@ impl QuorumChecker {
             }
             QuorumInvariant::Converged => {
                 let divergent_count = pluralize(self.divergent_count, "key");
-                format!("{divergent_count} with divergent replicas, {reconverged} divergences repaired")
+                format!(
+                    "{divergent_count} with divergent replicas, {reconverged} divergences repaired"
+                )
             }
             QuorumInvariant::NoResurrection => {
                 format!(

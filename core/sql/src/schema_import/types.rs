@@ -86,7 +86,7 @@ impl SchemaImporter {
                 ..MappedType::named("text")
             },
         };
-        let mut type_args = reader.bracketed();
+        let mut type_args = None;
         loop {
             if reader.eat_any(&IGNORED_MODIFIERS).is_some() {
                 // Consumed and ignored.

@@ -254,3 +254,10 @@ fn having_rejects_window_functions() {
     let error = run_with_table("select id from t group by id having rank() over () = 1");
     assert!(error.contains("window functions are only allowed"), "{error}");
 }
+
+#[test]
+fn schema_import_warns_of_array_columns() {
+    let warnings = import_schema("create table u (a int[], b numeric[])").warnings;
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    assert!(warnings.iter().all(|warning| warning.render().contains("[] imported as text")));
+}

@@ -55,7 +55,9 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
         total if untested > 0 && !has_undecided => {
             format!("{passed} of {total} as expected, {untested} untested")
         }
-        total if has_undecided && truncated => format!("{passed} of {total} as expected, run truncated"),
+        total if has_undecided && truncated => {
+            format!("{passed} of {total} as expected, run truncated")
+        }
         _ if verdicts.iter().all(|verdict| verdict.holds.is_none()) => "not decided yet".to_owned(),
         total if has_undecided => format!("{passed} of {total} as expected so far"),
         total => format!("{passed} of {total} as expected"),
@@ -176,9 +178,9 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
                         view! {
                             <button type="button" class="link" on:click=jump_to>
                                 {match (at, evidence) {
-                                    (Some(at), Some(_)) => format!("Show evidence at {}", unit::timestamp(at)),
+                                    (Some(at), Some(_)) => format!("Why? Evidence at {}", unit::timestamp(at)),
                                     (Some(at), None) => format!("Decided at {}", unit::timestamp(at)),
-                                    _ => "Show evidence".to_owned(),
+                                    _ => "Why?".to_owned(),
                                 }}
                             </button>
                         }

@@ -283,7 +283,7 @@ fn operation_details(
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
         {(!is_imported).then(|| view! {
-            <Button label="Show causes" class="small" data_role="history-causes" on_press=move |()| state.player.toggle_selection(SelectedItem::Event(return_event_seq), extend_selection) />
+            <Button label="Why?" class="small" data_role="history-causes" on_press=move |()| state.player.toggle_selection(SelectedItem::Event(return_event_seq), extend_selection) />
         })}
     }
 }

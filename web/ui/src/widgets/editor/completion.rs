@@ -35,8 +35,10 @@ pub fn CompletionList(
                     let (items, selected) = completions.get();
                     items
                         .into_iter()
-                        .take(MAX_VISIBLE_ITEMS)
                         .enumerate()
+                        // Scroll the list so that the selected item stays visible.
+                        .skip((selected + 1).saturating_sub(MAX_VISIBLE_ITEMS))
+                        .take(MAX_VISIBLE_ITEMS)
                         .map(|(index, item)| {
                             let accepted = item.clone();
                             view! {
