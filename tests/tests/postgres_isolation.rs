@@ -389,10 +389,10 @@ fn interleavings_match_postgres() {
             TrialOutcome::Same => same += 1,
             TrialOutcome::Deadlock | TrialOutcome::Race => timing_dependent += 1,
             TrialOutcome::SerializationMismatch { only_ours_failed: true } => {
-                failed_only_in_ours += 1
+                failed_only_in_ours += 1;
             }
             TrialOutcome::SerializationMismatch { only_ours_failed: false } => {
-                failed_only_in_postgres += 1
+                failed_only_in_postgres += 1;
             }
         }
     }

@@ -452,7 +452,7 @@ impl MetricsCollector for BankMetrics {
                 let previous_net_granted =
                     self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
                 self.imbalance.update(txn, at, |partial| {
-                    partial.net_delta += previous_net_granted - summary.net_granted
+                    partial.net_delta += previous_net_granted - summary.net_granted;
                 });
             }
             BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),

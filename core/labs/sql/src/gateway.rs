@@ -441,7 +441,7 @@ impl Gateway {
                 self.advance(running, Vec::new(), ctx);
             }
             Err(error) => {
-                self.finish(&queued, StatementResult::Error(error), /* running */ None, ctx)
+                self.finish(&queued, StatementResult::Error(error), /* running */ None, ctx);
             }
         }
     }

@@ -170,7 +170,7 @@ impl Database {
         })
     }
 
-    fn to_filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
+    fn build_filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
         Some(match rows {
             RowPredicate::All => Filter::All,
             RowPredicate::Value(value) => Filter::Value(*value),
@@ -192,20 +192,20 @@ impl Database {
     }
 
     /// Translates a step for the engine. `None` for transaction control or at the row limit.
-    fn to_statement(&mut self, step: &SessionStep) -> Option<Statement> {
+    fn build_statement(&mut self, step: &SessionStep) -> Option<Statement> {
         Some(match step {
-            SessionStep::Read(rows, None) => Statement::Read(self.to_filter(rows)?),
+            SessionStep::Read(rows, None) => Statement::Read(self.build_filter(rows)?),
             // A read with a lock wait policy is `SELECT ... FOR UPDATE`.
             SessionStep::Read(rows, Some(wait_policy)) => {
-                Statement::Lock(self.to_filter(rows)?, *wait_policy)
+                Statement::Lock(self.build_filter(rows)?, *wait_policy)
             }
             SessionStep::Write(rows, assignment) => {
-                Statement::Update(self.to_filter(rows)?, *assignment)
+                Statement::Update(self.build_filter(rows)?, *assignment)
             }
             SessionStep::Insert { row: name, value } => {
                 Statement::Insert(self.intern_key(name)?, *value)
             }
-            SessionStep::Remove(rows) => Statement::Delete(self.to_filter(rows)?),
+            SessionStep::Remove(rows) => Statement::Delete(self.build_filter(rows)?),
             SessionStep::Begin(_)
             | SessionStep::BeginReadOnly(..)
             | SessionStep::Commit
@@ -392,7 +392,7 @@ impl Database {
                     Some(id) => (id, None),
                     None => (self.begin(session_index, self.level), Some(self.level)),
                 };
-                match (self.savepoint_op(&step), self.to_statement(&step)) {
+                match (self.savepoint_op(&step), self.build_statement(&step)) {
                     (Some(op), _) => {
                         let result = self.engine.savepoint(id, op);
                         (self.to_step_result(result), begin_level)

@@ -142,7 +142,7 @@ impl Replica {
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
                 ctx.run_embedded(|inner| {
-                    self.raft_replica.node_mut().receive(from, &message, inner)
+                    self.raft_replica.node_mut().receive(from, &message, inner);
                 });
             }
             Input::Message { from, message: Message::Request(request) } => {
@@ -249,7 +249,7 @@ impl Replica {
                 }
                 // A fence holds back later effects until all earlier writes have committed.
                 Effect::Fence => {
-                    must_defer = leader_state.last_proposed > self.raft_replica.applied_index()
+                    must_defer = leader_state.last_proposed > self.raft_replica.applied_index();
                 }
                 effect => {
                     let ack = leader_state.step_ack(&effect);

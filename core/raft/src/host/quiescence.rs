@@ -143,7 +143,7 @@ impl<A: App> Host<A> {
         }
         // A leader quiesces only once its whole log is committed, so `last` is committed.
         self.step_group(group, ctx, |node, node_ctx| {
-            node.commit_to(last.index, /* quorum_members */ None, node_ctx)
+            node.commit_to(last.index, /* quorum_members */ None, node_ctx);
         });
         self.quiesce(group, ctx);
     }

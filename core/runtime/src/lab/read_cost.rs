@@ -166,10 +166,10 @@ impl ReadCost {
                     self.begin_step(event, share, /* is_periodic */ false);
                 }
                 TimerRole::HeartbeatRound => {
-                    self.begin_step(event, /* share */ 0, /* is_periodic */ true)
+                    self.begin_step(event, /* share */ 0, /* is_periodic */ true);
                 }
                 TimerRole::Other => {
-                    self.begin_step(event, /* share */ 0, /* is_periodic */ false)
+                    self.begin_step(event, /* share */ 0, /* is_periodic */ false);
                 }
             },
             SimEventKind::Traced(traced) if traced.starts_periodic_round() => {

@@ -454,7 +454,7 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
             "latency" => change.latency = Some(parse_delay(reader, "a latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
             "loss" => {
-                change.loss_ppm = Some(parse_fraction_ppm(reader, "a percentage of messages")?)
+                change.loss_ppm = Some(parse_fraction_ppm(reader, "a percentage of messages")?);
             }
             "duplicate" => {
                 change.duplicate_ppm =

@@ -33,7 +33,7 @@ impl super::Replica {
         match recipient {
             // A leader is already a member, so its own request can only be to leave.
             Some(to) if to == local_id => {
-                self.handle_membership_request(local_id, /* join_as_voter */ None)
+                self.handle_membership_request(local_id, /* join_as_voter */ None);
             }
             Some(to) => ctx.send(to, message),
             None => {}
