@@ -59,7 +59,7 @@ pub struct CheckArgs {
     /// History files.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Whether every history should be valid (the default) or every history invalid.
+    /// Expected verdict: `yes` (the default) if every history should be valid, `no` if none should.
     #[arg(long, value_parser = ["yes", "no"])]
     expect: Option<String>,
     /// Isolation level that transaction histories must satisfy.

@@ -67,7 +67,7 @@ struct ListingStep {
 pub(super) struct Listing {
     level: IsolationLevel,
     steps: Vec<ListingStep>,
-    /// The sessions that are in a transaction; others commit each statement.
+    /// Sessions that are not listed here commit each statement.
     in_transaction: Vec<String>,
 }
 

@@ -133,7 +133,7 @@ struct PendingRequest {
 
 struct MaelstromNode<S: Service> {
     service: S,
-    /// Recipient of `moved` notifications.
+    /// The sender of the latest `move` request, which gets a `moved` message per installed shard.
     move_subscriber: Option<String>,
     /// Runs this process's state machines and their timers.
     host: Host<S>,

@@ -123,8 +123,9 @@ struct StrategyReport {
     /// The key distribution before and after applying `--add` and `--remove`.
     before: AnalysisView,
     after: AnalysisView,
-    /// Six cells: max/mean load, load CV, keys moved if one node joins and if one leaves, nodes per
-    /// range query (fan-out), and memory use.
+    /// Six cells: the ratio of the highest node load to the mean, the load's coefficient of
+    /// variation, keys moved if one node joins, keys moved if one leaves, nodes per range query
+    /// (fan-out), and memory use.
     row: ComparisonRow,
     lookup_ns: f64,
 }

@@ -74,7 +74,8 @@ pub struct MaelstromArgs {
     /// Percentage of messages between nodes to drop.
     #[arg(long, default_value_t = 0.0, value_parser = parse_non_negative)]
     loss: f64,
-    /// Seconds between network partitions; 0 disables them.
+    /// Seconds between the starts of network partitions, each of which lasts half that time; 0
+    /// disables them.
     #[arg(long, alias = "cuts", default_value_t = 4.0, value_parser = parse_non_negative)]
     partition_interval: f64,
     /// Seconds between shard moves, for nodes with `--shards`; 0 disables them.

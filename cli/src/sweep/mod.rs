@@ -56,8 +56,8 @@ pub struct SweepArgs {
     /// Print one line of JSON per seed, in order, for `shardlab merge`.
     #[arg(long)]
     json: bool,
-    /// Reduce the first failing run to a minimal scenario that fails in the same way. A fault is
-    /// never left without the statement that ends it, and expectations that held still hold.
+    /// Reduce the first failing run to a minimal scenario that fails in the same way. A fault that
+    /// is kept also keeps its recovery statement, and expectations that held still hold.
     #[arg(long)]
     shrink: bool,
 }

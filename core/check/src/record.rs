@@ -36,7 +36,7 @@ pub const MAX_OPERATIONS: usize = 2_000_000;
 pub struct HistoryRecorder {
     history: History,
     client_names: SymbolTable,
-    /// Per client: the index of the operation that it awaits plus one, or 0 if there is none.
+    /// Per client: one plus the index of its pending operation, or 0 if there is none.
     pending_by_client: Vec<u32>,
     /// A logical clock that ticks at each call and at each return with a known outcome.
     time: u32,

@@ -19,7 +19,7 @@ pub struct ConflictReport {
     pub other: TransactionId,
     pub other_statement: Statement,
     /// For a deadlock, the wait-for cycle starting at the victim: each transaction with the key it
-    /// waits on.
+    /// waits on. Empty for any other conflict.
     pub cycle: Vec<(TransactionId, Key)>,
 }
 

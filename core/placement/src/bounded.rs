@@ -304,8 +304,9 @@ pub struct RebalanceProgress {
     /// Nodes that held no keys, sorted.
     new_nodes: Vec<NodeId>,
     loads_recounted: bool,
-    /// Cursor of the forward pass; `shed_cursor` then runs backwards.
+    /// Index of the next row in the forward pass over the rows.
     reassign_cursor: usize,
+    /// Position in the backward pass, which follows the forward one.
     shed_cursor: usize,
     group_owners: Vec<Option<NodeId>>,
 }

@@ -40,7 +40,7 @@ pub enum AccessPattern {
     Scan,
 }
 
-/// The pages of one group.
+/// The pages that store one group of columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extent {
     /// Rows that share a page; 0 if a row is larger than a page.

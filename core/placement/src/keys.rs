@@ -11,11 +11,13 @@ pub struct KeySet {
     bytes: Vec<u8>,
     /// End offset of each key in `bytes`.
     ends: Vec<u32>,
+    /// The hash of each key.
     positions: Vec<u64>,
     sorted_sample: Vec<u32>,
     hash_histogram: Vec<u32>,
     distinct_count: u64,
     max_frequency: u64,
+    /// Sorted (hash, occurrence count) pairs of the keys that occur more than once.
     duplicate_counts: Vec<(u64, u32)>,
 }
 

@@ -48,7 +48,7 @@ pub struct PrunedLevel {
 pub struct PruningPlan {
     /// The levels, the outermost first.
     pub levels: Vec<PrunedLevel>,
-    /// Number of innermost partitions that must be read, out of `total`.
+    /// Number of innermost partitions that must be read, out of `total_partitions`.
     pub touched: u32,
     pub total: u32,
 }

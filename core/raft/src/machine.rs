@@ -28,7 +28,6 @@ pub enum Request<P: Payload> {
         voters: Vec<NodeId>,
         learners: Vec<NodeId>,
     },
-    /// Transfers leadership.
     Transfer(NodeId),
 }
 

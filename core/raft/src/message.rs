@@ -200,7 +200,6 @@ pub enum RaftError {
     Full,
     /// A membership change is pending, or the leader has not yet committed in its term.
     Busy,
-    /// The requested membership change is invalid.
     Members(super::membership::MembershipError),
     /// The transfer target cannot become leader.
     NotVoter,

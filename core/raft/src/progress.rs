@@ -37,8 +37,7 @@ pub struct Progress<P: Payload> {
     pub recently_active: bool,
     /// When the follower last responded, on the leader's clock.
     pub last_contact: Option<Time>,
-    /// The index that the follower must reach to end the current catch-up round, and its start
-    /// time.
+    /// The current catch-up round: the index that the follower must reach, and when it began.
     catch_up_round: Option<(Index, Time)>,
     /// The last catch-up round finished within an election timeout.
     last_catch_up_was_timely: bool,

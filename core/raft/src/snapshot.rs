@@ -18,7 +18,6 @@ const MAX_SILENCE_PERCENT: u32 = 1_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IncomingSnapshot {
     pub last_included: EntryId,
-    /// Bytes received.
     pub offset: u64,
 }
 

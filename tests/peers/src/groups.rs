@@ -108,7 +108,6 @@ fn idle_event_rate(groups: u32, quiesce_after: u32) -> u64 {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct LoadStats {
-    /// Proposals per CPU second.
     rate: f64,
     messages_per_proposal: f64,
     writes_per_proposal: f64,

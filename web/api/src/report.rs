@@ -14,7 +14,7 @@ pub struct Verdict {
     untested: bool,
     measured: String,
     reason: String,
-    /// Simulated time of the decision.
+    /// The simulated time, in microseconds, at which the expectation was decided.
     at_us: Option<u64>,
 }
 

@@ -7,7 +7,7 @@ pub struct ComparisonSpec {
     /// Name and column header of each metric in the main table, which should show speed, cost and
     /// correctness without scrolling.
     pub primary_metrics: &'static [(&'static str, &'static str)],
-    /// Keeps primary metrics that are zero for every cluster.
+    /// Whether to show a primary metric even if it is zero for every cluster.
     pub keeps_zeros: bool,
     /// Whether a lab's spec is used even if the scenario generates no client load.
     pub applies_without_workload: bool,

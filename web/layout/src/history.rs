@@ -18,13 +18,13 @@ pub struct OperationBar {
     pub from: u64,
     /// Completion time; `None` if the operation never returned.
     pub returned_at: Option<u64>,
-    /// The trace event or input line of the call.
+    /// The call's trace event number or, for an imported history, its line number.
     pub call_id: u32,
-    /// The trace event or input line of the return.
+    /// Like `call_id`, for the return. Equals `call_id` if the operation never returned.
     pub return_id: u32,
     /// Position in the linearization.
     pub linearization_position: Option<u32>,
-    /// The key's value after the operation.
+    /// The value of the displayed key or keys after this operation in the linearization.
     pub state: String,
     /// The operation cannot be linearized.
     pub is_unlinearizable: bool,
@@ -38,7 +38,8 @@ pub struct OperationBar {
 pub struct HistoryReport {
     /// `linearizable`, `not linearizable`, `unknown`, or an isolation level for transactions.
     pub verdict: String,
-    /// Whether the history is linearizable or strictly serializable, if known.
+    /// Whether the history is linearizable or, if it consists of transactions, strictly
+    /// serializable. `None` if unknown.
     pub holds: Option<bool>,
     pub reason: String,
     /// Number of operations in the whole history.

@@ -9,7 +9,6 @@ use super::unit;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RequestStats {
     pub name: String,
-    /// Successful requests; `failed` ones are not included.
     pub completed: u64,
     pub failed: u64,
     pub stale_reads: u64,

@@ -4,14 +4,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Job, Request};
 
-/// Runs a statement on a copy of the shards, or a whole scenario that contains a slow one.
+/// Runs slow SQL off the UI thread, without affecting the page's simulation.
 #[derive(Serialize, Deserialize)]
 pub struct DryRunJob {
     /// The scenario source.
     pub scenario: String,
     /// The simulated time of the slow statement.
     pub at_micros: u64,
-    /// The statement, unless it is already part of the scenario.
+    /// A new statement to run on a copy of each SQL cluster. `None` if the slow statement is
+    /// already in the scenario, in which case the whole scenario is run.
     pub statement: Option<Statement>,
 }
 

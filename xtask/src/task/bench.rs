@@ -26,34 +26,37 @@ pub(crate) struct Options {
 enum Benchmark {
     /// Simulator events per second with 5, 50 and 1,000 nodes, against a bare priority queue.
     Kernel,
-    /// Ring lookups, joins and Maglev tables against six crates (thread time including hashing,
-    /// median ratio per round); a million keys under every strategy (best of three).
+    /// CPU time of key lookups (including hashing), node joins and Maglev tables, compared with six
+    /// published crates. Also times placing a million keys with every strategy.
     Placement,
-    /// Three in-memory nodes against raft-rs, in batches of 1 and 64 (CPU time, seven rounds);
-    /// events per second of a simulated cluster.
+    /// CPU time per proposal on three in-memory nodes, compared with raft-rs, in batches of 1 and
+    /// 64 proposals. Also measures events per second of a simulated cluster.
     Raft,
-    /// Many Raft groups on three machines against one group, idle and under load.
+    /// Overhead of many Raft groups on three machines compared with one group, idle and under load.
     Groups,
-    /// Events per second with 100 groups, 1,000 shards and 50 clients (best of seven).
+    /// Simulator events per second with 100 Raft groups, 1,000 shards and 50 clients.
     Shards,
-    /// Commit protocols in simulated time, against their formulas and Spanner's latencies.
+    /// Cost of atomic commit protocols in simulated time, compared with their theoretical cost and
+    /// with Spanner's published latencies.
     Commit,
-    /// The slowest of 200 jumps to a random time in a run of a million events; memory use.
+    /// Duration of the slowest of 200 jumps to a random time in a run of a million events, and the
+    /// run's memory use.
     Seek,
-    /// Linearizability checking against Porcupine, which is skipped without Go and its module
-    /// (from the Go proxy, or the directory in PORCUPINE_SOURCE).
+    /// CPU time of linearizability checking, compared with Porcupine. Running Porcupine needs Go
+    /// and its source (from the Go proxy, or the directory in PORCUPINE_SOURCE); otherwise its
+    /// recorded times are used.
     Check,
     /// The LSM tree and B-tree against fjall and redb: 100,000 random writes and reads on files,
-    /// with and without fsync (CPU time, median of five).
+    /// with and without fsync (CPU time, median of five runs).
     Store,
-    /// In-memory transactions against a `BTreeMap`, serializable against repeatable read, and the
-    /// isolation checker on 100,000 transactions.
+    /// CPU time of in-memory transactions compared with a plain `BTreeMap`, and of serializable
+    /// compared with repeatable read. Also times the isolation checker on 100,000 transactions.
     Txn,
-    /// Queries on a million rows against SQLite (CPU time, median of nine); TPC-H against DuckDB
-    /// and the sqllogictest corpus, if available.
+    /// CPU time of queries on a million rows, compared with SQLite. Also times TPC-H against DuckDB
+    /// and the sqllogictest corpus against SQLite, if DuckDB and the corpus are available.
     Sql,
     /// Browser only: frame rate of the cluster drawing with 50 nodes and 1,000 messages; longest
-    /// task with 1,000 nodes.
+    /// main-thread task with 1,000 nodes.
     Stage,
     /// Browser only: first paint, and time to interactive at 10 Mbit/s with gzip and Brotli (needs
     /// Node).

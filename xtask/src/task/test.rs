@@ -22,10 +22,11 @@ use super::{NO_STD_TARGET, WASM_TARGET, build, harness, value_name};
 pub(crate) struct Options {
     /// Run only these parts.
     parts: Vec<Part>,
-    /// Add long sweeps, external oracles, Firefox and WebKit, and every flow on the release page.
+    /// Also run many more seeds, comparisons with other databases, Firefox and WebKit, and every
+    /// end-to-end flow on the release build of the page.
     #[arg(long)]
     full: bool,
-    /// Use these browsers instead of the tier's.
+    /// Browsers to test in. Defaults to Chromium, plus Firefox and WebKit with --full.
     #[arg(long, value_delimiter = ',')]
     engine: Vec<Engine>,
     /// Run the end-to-end flows whose name contains this text; "" selects all. Repeatable.
@@ -53,11 +54,11 @@ enum Part {
     Wasm,
     /// End-to-end flows through the page.
     E2e,
-    /// Rustdoc, with warnings denied (full tier).
+    /// Rustdoc, with warnings denied (included in --full).
     Doc,
-    /// Known-answer tests and the history checkers, run as wasm in a browser (full tier).
+    /// Known-answer tests and the history checkers, run as wasm in a browser (included in --full).
     Vectors,
-    /// The JavaScript package under Node, TypeScript and Vite (full tier).
+    /// The JavaScript package under Node, TypeScript and Vite (included in --full).
     Package,
 }
 

@@ -59,8 +59,8 @@ pub struct WorkloadArgs {
     /// Number of shards.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=4_096))]
     pub shards: u16,
-    /// Number of TPC-C warehouses (each 1% of the standard size), or thousands of customers or
-    /// records.
+    /// Data size: the number of warehouses for TPC-C (each 1% of the standard size), thousands of
+    /// customers for SmallBank, or thousands of records for YCSB.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=1_000))]
     pub scale: u64,
     /// Number of transactions.

@@ -12,7 +12,7 @@ pub struct HeavyHitter {
     pub key: String,
     /// Upper bound on the key's frequency.
     pub count: u64,
-    /// Count inherited on eviction.
+    /// The most by which `count` can be too high: the count inherited from the evicted key.
     pub max_error: u64,
 }
 

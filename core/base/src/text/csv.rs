@@ -133,7 +133,7 @@ impl RowReader {
 #[derive(Clone, Debug)]
 pub struct ColumnReader {
     cells: CellReader,
-    /// Zero-based index of the selected column; `usize::MAX` until `name` is found.
+    /// Zero-based index of the selected column; `usize::MAX` until `header_to_find` is found.
     selected_column: usize,
     /// Header to look for; cleared after the first row.
     header_to_find: Option<String>,

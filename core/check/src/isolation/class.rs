@@ -45,9 +45,10 @@ pub(super) enum CycleShape {
     AdjacentPredicate,
     /// One `rw`, and all edges are on its key.
     SingleKey,
-    /// One `rw`, and the cycle returns to its reader at a read before the one that missed a write.
+    /// One `rw`. The transaction that missed a write had, in an earlier statement, observed a
+    /// write that depends on the missed one.
     EarlierRead,
-    /// One `rw`, and the cycle returns to its reader at the very statement that missed a write.
+    /// Like `EarlierRead`, but a single statement both observes and misses.
     SameRead,
 }
 

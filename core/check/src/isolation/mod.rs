@@ -31,9 +31,13 @@ pub struct Anomaly {
     /// For example `G-single-item`.
     pub name: &'static str,
     pub description: String,
-    /// The last step leads back to the first. Empty if the anomaly is not a cycle.
+    /// One step per edge of a cycle found in the dependency graph; the last leads back to the
+    /// first. Empty for anomalies that are detected without the cycle search, such as dirty reads
+    /// and lost updates, even if their `edges` form a cycle.
     pub cycle: Vec<CycleStep>,
-    /// The cycle's edges in order, or the single forbidden dependency. Empty if unknown.
+    /// The dependencies that make up the anomaly, parallel to `cycle` if that is not empty.
+    /// Otherwise `check_exact` gives the `wr` edge of a forbidden read or the `rw` and `ww` edges
+    /// of a lost update, and `check` gives none.
     pub edges: Vec<DependencyEdge>,
 }
 
@@ -71,7 +75,14 @@ pub struct DependencyEdge {
     pub kind: DependencyKind,
     /// Empty for session and real-time edges.
     pub key: String,
-    /// The value written, or the value that `from` read.
+    /// The value of `key` (for a list, the element) that witnesses the edge:
+    /// - `wr`: the value that `from` wrote and `to` read.
+    /// - `rw`: the value that `from` read and `to` superseded.
+    /// - Predicate `rw`: the value that `to` wrote, which matches `from`'s predicate.
+    /// - `ww`: the value that `to` wrote, if its position in the version order is known or was
+    ///   read from a list; otherwise the value that `from` wrote.
+    ///
+    /// Meaningless for `Order`. Empty unless the edge corresponds to a step of `Anomaly::cycle`.
     pub value: String,
     /// For `rw`, the writer of the version read, unless it is the initial one. For an inferred
     /// `ww`, the transaction whose read reveals the order.

@@ -40,7 +40,8 @@ pub(super) struct MultiKeyModel {
     intern_table: Vec<u32>,
     /// Scratch tuple for the successor state.
     next_states: Vec<StateId>,
-    /// The target, per key: (key index, required state, whether that state may be reachable).
+    /// The states required by the earliest-returning operation that is not yet linearized, as
+    /// (key index, required state, whether that state may be reachable).
     targets: Vec<(u32, StateId, bool)>,
 }
 

@@ -23,7 +23,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub(super) struct SingleKeyModel {
     pub(super) key_history: KeyHistory,
-    /// Per state, the consumers and producers that are not yet linearized.
+    /// Per state, the number of consumers and producers that are not yet linearized.
     consumers: Vec<u32>,
     producers: Vec<u32>,
     total_consumers: u32,

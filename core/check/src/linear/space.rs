@@ -31,8 +31,8 @@ pub(super) struct StateSpace {
     /// Indexed by `StateId`. A prefix state is (index of the first `observed` value with the
     /// prefix, prefix length); a versioned state is (version, value symbol).
     states: Vec<(u32, u32)>,
-    /// Hash table from an entry of `states` to its `StateId`. Reserved states are not entered.
-    /// Open-addressing index of `states`; 0 marks a free slot.
+    /// Open-addressing hash table from an entry of `states` to its `StateId`; 0 marks a free slot.
+    /// Reserved states are not entered.
     table: Vec<u32>,
     /// Open-addressing table of (state, suffix symbol, resulting state + 1); 0 marks a free slot.
     append_cache: Vec<(u32, u32, u32)>,

@@ -29,12 +29,12 @@ pub struct TransferCost {
     pub name: String,
     /// Minimum and maximum participant count of recent transfers.
     pub shards: (u32, u32),
-    /// Messages and forced writes per committed transfer, including failed attempts.
+    /// Messages and forced writes of all attempts, each divided by the committed transfer count.
     pub counts: [Number; 2],
     /// Formula and value of each count without conflicts or faults. `None` if transfers vary in
     /// size or accounts migrate.
     pub formulas: Option<[(&'static str, u32); 2]>,
-    /// Mean and p99.
+    /// Measured over committed transfers, including their retries.
     pub latencies: [Duration; 2],
 }
 

@@ -115,7 +115,8 @@ pub enum TransferOutcome {
     /// An account was locked, or was written after the start timestamp.
     Conflict = 1,
     InsufficientFunds = 2,
-    /// A participant timed out, or has already seen this or a later attempt by the client.
+    /// A participant or the primary lock timed out, a participant has already seen this or a later
+    /// attempt by the client, or Calvin's sequencer is overloaded.
     Expired = 3,
     /// The client timed out; the transfer may have committed.
     Unknown = 4,

@@ -157,7 +157,7 @@ pub struct BankMetrics {
     /// Latency of committed transfers, including retries.
     pub(super) latency: Histogram,
     conflicts: u64,
-    /// Attempts that aborted for a reason that a retry may avoid, other than those counted apart.
+    /// Attempts with the outcome `Expired`, `CoordinatorRestarted` or `ClockAhead`.
     transient_aborts: u64,
     /// Attempts that aborted because of insufficient funds or a missing account.
     permanent_aborts: u64,

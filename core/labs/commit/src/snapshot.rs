@@ -35,7 +35,7 @@ pub struct Subtotal {
     pub sum: i64,
     /// Number of writes included in `sum`.
     pub write_count: u64,
-    /// Timestamp of the newest uncertain commit; 0 if there is none.
+    /// Timestamp of the newest commit in the read's `(read_ts, uncertainty_limit]`; 0 if none.
     pub uncertain_ts: u64,
 }
 

@@ -28,7 +28,7 @@ pub struct TransferView {
     pub summary: String,
     /// Time until the last participant finished, or until now.
     pub duration: Duration,
-    /// When the decision to commit or abort was made.
+    /// Time from the start of the transfer to the decision to commit or abort.
     pub decided_at: Option<Duration>,
     pub lanes: Vec<ParticipantLane>,
 }
@@ -36,9 +36,10 @@ pub struct TransferView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ParticipantLane {
     pub name: String,
-    /// The interval in which locks were held; ends now if they still are.
+    /// When locks were held, relative to the transfer's start; ends now if they still are.
     pub lock_interval: Option<(Duration, Duration)>,
-    /// When a saga compensated this participant's changes, or else when they were applied.
+    /// When this participant last changed its balances, relative to the transfer's start. A saga's
+    /// compensation counts as a change.
     pub applied_at: Option<Duration>,
     pub was_in_doubt: bool,
     pub summary: String,

@@ -153,7 +153,8 @@ pub enum WalRecord {
     },
     /// The coordinator's end record, after which it forgets the transfer.
     Ended(AttemptId),
-    /// The limit up to which the timestamp oracle may issue, or a shard's highest read timestamp.
+    /// Sets `DurableState::max_timestamp`. The oracle logs the limit up to which it may issue
+    /// timestamps; a shard logs the timestamp of a snapshot read.
     MaxTimestamp(u64),
     /// The Calvin sequencer assigned a transfer its sequence number.
     Sequenced(Rc<SequencedTransfer>),

@@ -18,7 +18,7 @@ pub struct GeneratorConfig {
     pub scheme: IdScheme,
     /// One-based.
     pub worker_id: u32,
-    /// Requests per second, in millionths.
+    /// Requests per second, times 1,000,000.
     pub rate_millionths: u64,
     /// Total number of requests.
     pub request_count: u32,

@@ -58,7 +58,7 @@ pub struct GeneratorsView {
     pub leaf_count: u64,
     /// Number of leaf page splits.
     pub splits: u64,
-    /// Insert locality: distinct leaves written per 1,000 inserts, as fixed point in millionths.
+    /// Insert locality: the mean number of distinct leaves per 1,000 inserts, times 1,000,000.
     pub leaves_touched: u64,
 }
 

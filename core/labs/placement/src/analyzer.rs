@@ -48,7 +48,7 @@ pub struct PlacementAnalyzer {
     placement: Rc<PlacementMap>,
     /// The owner of each key, in key set order.
     owners: Rc<Vec<NodeId>>,
-    /// The same before the last change.
+    /// The owner of each key before the last change.
     previous_owners: Rc<Vec<NodeId>>,
     report: Option<Rc<PlacementReport>>,
     /// The next change while its keys are being placed; moves to `precomputed` when complete.

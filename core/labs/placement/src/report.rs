@@ -58,7 +58,7 @@ pub struct PlacementReport {
     pub moved: u32,
     /// Keys moved by all changes so far.
     pub total_moved: u64,
-    /// Theoretical fraction of keys moved by all changes so far, in millionths.
+    /// Sum, over all changes so far, of the fraction of keys that each should move, in millionths.
     pub expected_total_moved_ppm: u64,
     /// Source, destination and key count. Nodes are indexes into `nodes`; `nodes.len()` denotes
     /// `removed_node`.

@@ -64,13 +64,13 @@ pub struct AnalysisView {
     pub moved: u32,
     /// Keys moved by all changes so far.
     pub total_moved: u64,
-    /// Theoretical fraction of keys moved by all changes so far, in millionths.
+    /// Sum, over all changes so far, of the fraction of keys that each should move, in millionths.
     pub total_expected: u64,
     /// Description of the last change.
     pub change: String,
     /// Source, destination and key count for the last change.
     pub moves: Vec<(String, String, u32)>,
-    /// Max/mean load, normalized by weight.
+    /// The highest load of any node divided by the mean, where load is keys per unit of weight.
     pub balance: Number,
     /// Coefficient of variation of the load.
     pub spread: Number,

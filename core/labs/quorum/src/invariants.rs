@@ -5,7 +5,7 @@
 //! than as holding.
 //!
 //! A *hint* is a write that a stand-in node keeps for an unreachable replica (hinted handoff). A
-//! key's `holders` are the nodes that store it, and a *copy* of a write is one node's stored
+//! key's holders are the nodes that store it, and a *copy* of a write is one node's stored
 //! instance of it. In events, `required` is the quorum size R or W, and the `copies` field counts
 //! the replicas that responded.
 

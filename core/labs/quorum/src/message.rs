@@ -59,7 +59,7 @@ pub struct CoordinatedWrite {
     pub key: Key,
     pub version: Version,
     pub dot: Dot,
-    /// The superseded writes; `None` under last write wins.
+    /// The causal context that this write overwrites; `None` under last write wins.
     pub replaces: Option<VersionVector>,
     pub is_delete: bool,
     pub replicas: Rc<[NodeId]>,
@@ -444,12 +444,11 @@ pub enum QuorumEvent {
     ReadInvoked {
         op: u32,
         key: Key,
-        /// Read quorum size.
         required: u32,
     },
     WriteInvoked(Box<WriteInvocation>),
-    /// A client reads a key before deleting it. That read returned a version at least as high as
-    /// the tombstone's, so the client raised the tombstone's to `version` to supersede it.
+    /// The client raised its tombstone's version to `version`, because the read that precedes a
+    /// delete returned a value that the tombstone would otherwise not have superseded.
     VersionRaised {
         op: u32,
         version: Version,
@@ -513,7 +512,6 @@ pub enum QuorumEvent {
     TreesCompared {
         peer: NodeId,
         differing_leaves: u32,
-        /// Number of hashes compared.
         hashes: u32,
     },
     TombstonePurged(Record),

@@ -15,7 +15,7 @@ pub enum ReadMode {
     Lease,
     /// Any replica serves the read after obtaining a read index from the leader.
     Follower,
-    /// Bounded staleness: any replica that the leader confirmed as up to date within this duration.
+    /// Bounded staleness: served by any replica confirmed as up to date at most this long ago.
     Within(Duration),
     /// Read-your-writes: any replica that has applied the client's last write.
     Session,

@@ -87,8 +87,8 @@ pub struct Replica {
     proposals: Vec<PendingProposal>,
     reads: Vec<PendingRead>,
     last_read_id: u64,
-    /// The command and its arrival time, from which it expires. A command derived from a member's
-    /// leave request has `Time::NEVER` instead, and does not expire.
+    /// The command and its arrival time, from which its timeout is measured. A command derived from
+    /// a member's leave request has `Time::NEVER` instead, and does not expire.
     pending_command: Option<(LeaderCommand, Time)>,
     /// Nodes waiting to join, and whether as voters.
     join_requests: Vec<(NodeId, bool)>,

@@ -56,7 +56,7 @@ pub enum Message {
     },
     Response {
         op: u32,
-        /// The item read or written; `None` if the key is absent.
+        /// For a `Get`, the stored item, or `None` if there is none. For a `Put`, the item written.
         found: Option<Rc<Item>>,
     },
     /// The request was misrouted or stale; carries the rejecting node's map.

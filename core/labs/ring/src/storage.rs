@@ -61,13 +61,11 @@ struct PendingWrite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamProgress {
     pub to: NodeId,
-    /// Keys acknowledged.
     pub keys: u64,
-    /// Bytes acknowledged.
     pub bytes: u64,
     /// Keys not yet sent.
     pub unsent_keys: u64,
-    /// By the sender's clock.
+    /// When the stream started, by the sender's clock.
     pub started_at: Time,
 }
 

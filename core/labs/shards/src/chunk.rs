@@ -29,7 +29,8 @@ use shardlab_storage::{Item, Key};
 pub struct CopyCursor {
     /// Number of completed rounds.
     pub round: u32,
-    /// Lowest shard version whose write this round copies; between rounds, that of the next one.
+    /// The current round copies the writes with this shard version or a later one. Between rounds,
+    /// the bound applies to the next round.
     pub from_version: u64,
     /// Shard version at the start of the round.
     pub to_version: u64,
@@ -100,7 +101,7 @@ pub struct MigrationChunk {
     /// Commit timestamps of those `items` that transactions wrote. Such a version is *backdated*:
     /// it is visible from its commit timestamp, which precedes the timestamp in its version number.
     pub txn_commit_timestamps: Vec<BackdatedVersion>,
-    /// Client state sent ahead, in a chunk of its own, because it is too large for `handoff`.
+    /// Deduplication and lock state too large for `handoff`, sent ahead in a chunk of its own.
     pub clients: Option<Rc<ClientStates>>,
     /// Shard state other than keys, such as client state, that the target needs to start serving.
     pub handoff: Option<Rc<HandoffState>>,

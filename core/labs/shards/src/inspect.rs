@@ -83,7 +83,7 @@ pub enum ShardRole {
 pub struct ShardTile {
     pub shard: String,
     pub role: ShardRole,
-    /// The peer group of a migration.
+    /// The other group in the shard's migration: its target or source.
     pub peer_group: Option<String>,
     pub region: Option<RegionView>,
     /// Migration phase and percentage of keys copied.
@@ -189,7 +189,7 @@ pub struct MigrationView {
     pub state: MigrationStatus,
     /// Percentage of keys copied.
     pub percent_copied: u64,
-    /// Bytes per second.
+    /// The recent copy rate.
     pub rate: u64,
     /// Estimated remaining time.
     pub time_remaining: Option<Duration>,
@@ -225,7 +225,7 @@ pub struct ShardedStoreView {
     pub machines: Vec<ShardMachineView>,
     /// Newest first.
     pub configurations: Vec<ConfigurationView>,
-    /// Unavailable shards.
+    /// Names of the shards that no group currently serves.
     pub unavailable: Vec<String>,
     /// Migration rate limit in bytes per second.
     pub rate_limit: Option<u64>,

@@ -51,8 +51,7 @@ pub struct MigrationRecord {
     pub source_stopped_at: Option<Time>,
     /// When the target started serving.
     pub target_started_at: Option<Time>,
-    /// Also set by a cancellation, which deletes nothing at the source, to mark the record as
-    /// ended.
+    /// When the source deleted its copy of the shard, or when the migration was cancelled.
     pub source_deleted_at: Option<Time>,
     /// Total keys in the shard, as reported by the latest chunk.
     pub keys: u64,

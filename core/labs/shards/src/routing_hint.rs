@@ -17,7 +17,8 @@ pub struct RoutingHint {
     /// The group that rejected the request.
     pub group: GroupId,
     pub shard: ShardId,
-    /// The likely holder and the first epoch at which it may hand the shard off.
+    /// The group that probably has the shard's data now, and the first epoch at which that group
+    /// may hand the shard off.
     pub holder: Option<(ReplicaGroup, u32)>,
 }
 

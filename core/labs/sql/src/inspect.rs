@@ -81,7 +81,7 @@ pub struct SqlShardView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TableView {
     pub name: String,
-    /// A caption: the comma-separated column names, or "a global index of …".
+    /// The comma-separated column names, or "a global index of …".
     pub columns: String,
     /// The columns by which the table could be sharded: all of them, or none for a global index.
     pub shard_key_candidates: Vec<String>,

@@ -42,7 +42,7 @@ pub struct ResultChecker {
     /// The reference hit a resource limit on a write, so no later result can be checked.
     has_diverged: bool,
     mismatches: u64,
-    /// Position in the simulation trace (not a gateway sequence number) and description.
+    /// The first wrong result: its event's position in the simulation trace, and a description.
     first_mismatch: Option<(u32, String)>,
     /// Client names. A client's session ID in the reference database is its index plus one.
     pub(super) clients: Vec<Rc<str>>,

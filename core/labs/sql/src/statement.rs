@@ -175,7 +175,7 @@ pub(super) struct RunningStatement {
 /// The effect of one response on the current round.
 #[derive(Debug, Default)]
 pub(super) struct RoundProgress {
-    /// Set only for reads.
+    /// Time from the start of the round to this response; `None` unless it answers a read.
     pub latency: Option<Duration>,
     pub is_complete: bool,
     /// Nodes still working on the same hedged read.

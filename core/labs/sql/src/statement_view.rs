@@ -57,7 +57,7 @@ pub struct StatementView {
     pub latency: Duration,
     /// Column names, each with whether the column is numeric.
     pub columns: Vec<(String, bool)>,
-    /// Row count. Fetch rows with `CompletedStatement::cells`.
+    /// The rows themselves are fetched with `CompletedStatement::cells`.
     pub rows: usize,
     pub plan: Vec<PlanLine>,
     pub shards: Vec<ShardCostView>,
@@ -85,7 +85,7 @@ pub struct ShardCostView {
     pub cost: Option<CostEntry>,
     pub is_slowest: bool,
     pub timed_out: bool,
-    /// Set if the read was hedged; true if the second replica answered first.
+    /// Whether the second replica answered first; `None` if the read was not hedged.
     pub hedged: Option<bool>,
 }
 

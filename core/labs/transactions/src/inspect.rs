@@ -1,7 +1,7 @@
 //! View models of a database's transactions and row versions.
 //!
 //! A *step* is one statement of a *scripted* session, one whose statements the scenario spells out.
-//! Fields ending in `_at` or `_step` are indexes into `DatabaseView::steps`.
+//! Fields ending in `_step` are indexes into `DatabaseView::steps`.
 //! `Process::SessionClients` sends the scripted steps to a replicated database; `Process::Clients`
 //! are workload clients, which generate their own statements.
 
@@ -100,7 +100,7 @@ pub struct DatabaseView {
     pub weakest_violated_levels: Vec<&'static str>,
     /// The latest conflict that aborted a workload client's transaction.
     pub conflict: Option<String>,
-    /// Numbers of workload clients and of their commits.
+    /// The number of workload clients and their total commits; `None` without a workload.
     pub clients: Option<(u32, u64)>,
     /// Empty if the database is not replicated.
     pub replicas: Vec<DatabaseReplicaView>,
@@ -183,7 +183,7 @@ pub struct VersionChainView {
 pub struct RowVersionView {
     /// `None` for a deletion.
     pub value: Option<i64>,
-    /// Transaction index; `None` for an initial version.
+    /// Transaction index; `None` for an initial version or one written by the workload.
     pub writer: Option<usize>,
     /// The step that wrote the version.
     pub written_at: u32,

@@ -191,7 +191,6 @@ pub enum DatabaseEvent {
     StepExecuted(Rc<StepOutcome>),
     WorkloadCommitted(Rc<WorkloadCommit>),
     AttemptEnded(Box<TxnAttempt>),
-    /// A transaction rolled back to a savepoint.
     RolledBack(Rc<SavepointRollback>),
     Raft(raft::RaftEvent<TableApp>),
     /// A new leader found a commit in its log that may never have been acknowledged.

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 pub struct InterleavingOutcome {
     /// For example, `write skew on x, y`.
     pub anomalies: Vec<String>,
-    /// Transactions aborted by the database rather than by their session.
+    /// Names of the aborted transactions, except those that their own session rolled back.
     pub aborted: Vec<String>,
     /// Transactions that have neither committed nor aborted.
     pub open: Vec<String>,

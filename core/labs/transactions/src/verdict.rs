@@ -81,7 +81,8 @@ pub struct AnomalyFinding {
     /// The formal name, such as `G2-item`.
     pub name: &'static str,
     pub rows: Vec<String>,
-    /// The dependency cycle or the single forbidden edge, by transaction index.
+    /// The dependencies that demonstrate the anomaly: a cycle or a single forbidden edge. Their
+    /// endpoints are transaction indexes.
     pub edges: Vec<DependencyEdge>,
 }
 

@@ -24,7 +24,7 @@ pub struct HotValue {
 pub struct HotValueIsolation {
     /// Largest first.
     pub hot_values: Vec<HotValue>,
-    /// Max/mean load after isolation.
+    /// The busiest node's load divided by the mean load, once the hot values have their own nodes.
     pub imbalance: f64,
 }
 

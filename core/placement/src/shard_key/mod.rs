@@ -28,7 +28,7 @@ pub const MAX_NODES: u32 = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardKey {
-    /// A column, or a pair of them.
+    /// Indexes of the one or two columns that form the key.
     pub columns: Vec<usize>,
     /// Range partitioning instead of hashing.
     pub by_range: bool,
@@ -54,7 +54,7 @@ pub struct Candidate {
     pub is_unique: bool,
     /// The most frequent value and its share of rows.
     pub top_value: (String, f64),
-    /// Max/mean rows per node.
+    /// Rows on the fullest node divided by the mean rows per node.
     pub imbalance: f64,
     /// The effect of moving the most frequent values to dedicated nodes.
     pub hot_value_isolation: Option<HotValueIsolation>,

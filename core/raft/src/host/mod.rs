@@ -78,7 +78,7 @@ pub struct Config {
     pub seed: u64,
     /// How long to batch writes and messages; zero flushes after every step.
     pub linger: Duration,
-    /// Idle heartbeats before a group quiesces; zero disables quiescence.
+    /// A group quiesces (stops sending heartbeats) after this many idle ones; zero means never.
     pub quiesce_after: u32,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,

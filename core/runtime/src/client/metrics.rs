@@ -65,7 +65,7 @@ pub struct ClientMetrics {
     pub staleness: Histogram,
     /// Invocation time of the first operation.
     started_at: Option<Time>,
-    /// Acknowledged writes per key, which date the overwrite of a value that a read returned.
+    /// Acknowledged writes per key, used to find when the value of a stale read was overwritten.
     write_history: WriteHistory,
     /// Deletes that are unfinished or indeterminate, and so may explain an absent key.
     pending_deletes: PendingDeletes,

@@ -55,7 +55,7 @@ pub struct KeyGenerator {
     /// Size of the initial key space; inserted keys are numbered from here.
     pub count: u32,
     pub distribution: KeyDistribution,
-    /// Running sums of the Zipf weights: one per exact rank, then one per bucket of ranks.
+    /// Running sums of the Zipf weights: first of single ranks, then of buckets of the later ranks.
     cumulative_weights: Rc<Vec<u64>>,
     parsed_pattern: Rc<KeyPattern>,
     /// Keys given as a list. Duplicates raise a key's frequency.

@@ -175,7 +175,7 @@ pub struct LabInfo {
     pub acks_without_down_replicas: bool,
     /// Nodes can join.
     pub supports_join: bool,
-    /// An event takes several times the usual real time to simulate, as with many Raft groups.
+    /// Simulating an event takes several times the usual wall-clock time, as with many Raft groups.
     pub has_heavy_events: bool,
 }
 

@@ -93,7 +93,7 @@ pub enum AttemptOutcome {
 pub enum LeadershipChange {
     /// Carries the term.
     Elected(u32),
-    /// Also reported by nodes that were not leading.
+    /// The node's role or term changed and it is not the leader now. It need not have led before.
     SteppedDown,
 }
 
@@ -104,11 +104,10 @@ pub struct ClusterMetrics {
     pub client: client::metrics::ClientMetrics,
     pub read_cost: ReadCost,
     pub lab: LabMetrics,
-    /// Messages sent.
     pub messages: u64,
     pub sent_bytes: u64,
     pub lost_messages: u64,
-    /// Table partitions (read, total) for the query of the last `explain` statement.
+    /// How many table partitions the query of the last `explain` statement reads, out of how many.
     pub scanned_partitions: Option<(u32, u32)>,
 }
 

@@ -28,9 +28,9 @@ pub struct StreamView {
     pub keys: u64,
     /// Bytes received so far.
     pub bytes: u64,
-    /// Keys remaining.
+    /// Keys that `from` has not sent yet.
     pub remaining: u64,
-    /// Recent throughput in bytes per second.
+    /// Mean throughput since the stream started.
     pub rate: u64,
 }
 
@@ -62,7 +62,8 @@ pub struct PlacementView {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyLocation {
-    /// Ring position, slot or range index.
+    /// Where the cluster's placement strategy maps the key: a position on the hash ring, or the
+    /// number of a slot, range or shard.
     pub position: u64,
     /// The lookup's steps, as labels and values.
     pub steps: Vec<(&'static str, String)>,

@@ -43,7 +43,7 @@ pub enum MessageRole {
     Inherit,
     /// Inherits the share of its cause and propagates it.
     InheritAndPropagate,
-    /// Counts fully and propagates, unless the round is periodic.
+    /// Counts fully and propagates, unless a timer or an election started the round.
     HeartbeatRound,
 }
 

@@ -22,7 +22,7 @@ pub struct SeriesBucket {
     pub latency_max: u64,
     /// Elections won.
     pub elections: u32,
-    /// Log entries known to be committed.
+    /// Total number of log entries known to be committed so far, including earlier buckets.
     pub committed: u64,
     /// Length of the longest Raft log.
     pub max_log_len: u64,

@@ -258,7 +258,8 @@ pub struct TrafficSpec {
     pub cluster: Option<String>,
     /// Total operations per second, in millionths.
     pub rate_millionths: u64,
-    /// Mean think time. If set, the loop is closed and `rate_millionths` is ignored.
+    /// Mean pause between a response and the client's next request. If set, clients run in a closed
+    /// loop and `rate_millionths` is ignored.
     pub think_time: Option<Duration>,
     pub gets: u32,
     pub puts: u32,
@@ -438,7 +439,7 @@ impl Command {
 /// Changes to a disk profile; `None` leaves a property unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskChange {
-    /// Write latency.
+    /// Latency per seek; sets `DiskProfile::access_latency`.
     pub write_latency: Option<DelayDistribution>,
     /// Fsync latency.
     pub sync_latency: Option<DelayDistribution>,
@@ -448,11 +449,12 @@ pub struct DiskChange {
     pub group_commit: Option<bool>,
     /// Bytes per second; 0 for no limit.
     pub bandwidth: Option<u64>,
-    /// Delay between acknowledging a write and making it durable; `Some(None)` removes the delay.
+    /// Makes fsync lie: writes are acknowledged before their sync and become durable this long
+    /// after it. `Some(None)` makes the disk honest again.
     pub durability_lag: Option<Option<Duration>>,
     /// Capacity in bytes; `Some(None)` for no limit.
     pub size: Option<Option<u64>>,
-    /// Failing writes, in parts per million.
+    /// Probability that a write fails, in parts per million.
     pub failure_rate: Option<u32>,
 }
 

@@ -10,11 +10,11 @@ use shardlab_placement::slots::{hash_tag, redis_slot};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyLookupView {
-    /// Name of the cluster or real system.
+    /// Name of the simulated cluster, or of a real system shown for comparison, such as Cassandra.
     pub system: String,
     /// Cluster index; `None` for a real system.
     pub cluster: Option<usize>,
-    /// Ring position, slot or range index, depending on the strategy.
+    /// Ring position, slot or range index, depending on the strategy; zero for a real system.
     pub position: u64,
     /// The steps of the lookup as `(label, value)`.
     pub steps: Vec<(&'static str, String)>,

@@ -110,7 +110,7 @@ pub struct Session {
     cache_builder: Option<KeyCacheBuilder>,
     /// A seek target that has not been reached yet.
     pending_seek: Option<Time>,
-    /// The last seek target, if it lies beyond a halt.
+    /// The last seek target, if the run halted before it at an event that took too long to compute.
     seek_beyond_halt: Option<Time>,
 }
 

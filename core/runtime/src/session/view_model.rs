@@ -49,11 +49,11 @@ pub struct ClusterSnapshot {
     pub epoch: u32,
     /// Current activity, such as `joining n5`; `None` in steady state.
     pub activity: Option<String>,
-    /// Distinct keys with an acknowledged write.
+    /// Number of keys whose latest acknowledged write is not a deletion.
     pub keys: u64,
-    /// Keys that no running node can serve.
+    /// Number of keys whose latest acknowledged write is on no running replica.
     pub unavailable: u64,
-    /// Keys with no surviving replica.
+    /// Number of keys whose latest acknowledged write has no surviving copy.
     pub lost: u64,
     /// Keys moved by rebalancing so far.
     pub moved: u64,
@@ -93,7 +93,7 @@ pub struct NodeSnapshot {
     pub bytes: u64,
     /// Owned share of the key space, in millionths.
     pub share: u32,
-    /// Clock offset in microseconds; positive if ahead.
+    /// The node's wall clock minus true time; positive if the clock is ahead.
     pub clock_error: i64,
     /// Writes that are not yet durable.
     pub unsynced_writes: u32,
@@ -269,7 +269,7 @@ pub struct Verdict {
     pub measured: String,
     /// One-sentence explanation.
     pub reason: String,
-    /// `reason` without its leading measurement, if it has one.
+    /// `reason` without its leading measurement; `None` if there is no such shorter form.
     pub short_reason: Option<String>,
     /// Decision time.
     pub at: Option<Time>,
@@ -381,7 +381,6 @@ pub struct PeriodStats {
     pub completed: u64,
     /// Operations that got no response.
     pub failed: u64,
-    /// Mean latency.
     pub mean: Duration,
     /// p50, p99 and p99.9; `None` without any response.
     pub percentiles: Option<[Duration; 3]>,

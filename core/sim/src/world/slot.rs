@@ -103,7 +103,7 @@ pub(super) struct NodeSlot<M: Machine> {
     pub(super) write_seq: u32,
     /// Number of writes completed since the last boot.
     pub(super) completed_writes: u32,
-    /// A crash leaves an in-flight write partly applied.
+    /// On the next crash, each write that is not yet durable is lost, applied or partly applied.
     pub(super) tear_on_crash: bool,
     /// Active timers with their sequence numbers. A queued timer that is not listed is stale.
     pub(super) timers: Vec<(M::Timer, u32)>,

@@ -63,8 +63,8 @@ pub enum StageKind {
     Remote { physical_plan: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
     /// Runs at the gateway.
     Local(PhysicalPlan),
-    /// Evaluates a recursive CTE: repeats the stages after `work_table` until `physical_plan`, the
-    /// recursive term, yields no rows. Outputs the rows of all iterations.
+    /// Evaluates a recursive CTE: repeats the stages after `work_table` until
+    /// `physical_plan`, the recursive term, yields no rows. Outputs the rows of all iterations.
     Iterate {
         physical_plan: PhysicalPlan,
         /// Stage holding the previous iteration's rows; initially the non-recursive term.
@@ -134,7 +134,7 @@ pub struct Planner<'p> {
     pub dialect: Dialect,
     /// Whether to build EXPLAIN output.
     pub explain_enabled: bool,
-    /// Overrides the cost model where applicable.
+    /// The strategy for every join that supports it, overriding the cost model's choice.
     pub forced_join: Option<JoinStrategy>,
     pub rewrites: Rewrites,
     stages: Vec<Stage>,

@@ -19,7 +19,6 @@ const ESTIMATED_ITERATIONS: u64 = 10;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActiveCte {
     id: u32,
-    /// Stage that holds the work table.
     stage: usize,
     estimated_rows: u64,
 }

@@ -28,7 +28,7 @@ pub(super) struct BatchInterner(Vec<Level>);
 /// Maps (ID of the key's earlier columns, this column's value) to the ID of the longer prefix.
 #[derive(Clone, Debug, Default)]
 struct Level {
-    /// If `None`, values are encoded as their ID in `values`.
+    /// If `None`, a value's code is its ID in `dictionary`; otherwise it is the raw `i64`.
     primitive_type: Option<PrimitiveType>,
     dictionary: KeyInterner,
     /// IDs indexed by code, for small non-NULL codes with prefix 0, as in the first column.

@@ -141,7 +141,7 @@ impl<'p> WindowPartition<'p> {
     }
 }
 
-/// A key plus an offset, widened against overflow.
+/// The edge of a RANGE frame: an ORDER BY value plus or minus an offset, widened against overflow.
 enum RangeBound {
     Integer(i128),
     Decimal(Decimal),

@@ -14,9 +14,9 @@ const GUARD_DIGITS: i64 = 12;
 #[derive(Clone, Debug)]
 pub(super) struct Moments {
     count: i64,
-    /// The sum, and the sum of squares.
+    /// For exact (non-floating-point) inputs: their sum, and the sum of their squares.
     decimal_sums: (Decimal, Decimal),
-    /// The mean, and the sum of squared distances from it.
+    /// For floating-point inputs: their mean, and the sum of their squared deviations from it.
     float_moments: Option<(f64, f64)>,
 }
 

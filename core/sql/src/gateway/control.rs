@@ -31,7 +31,7 @@ pub(super) struct LockingSelect {
     /// OFFSET and LIMIT count only rows that were locked.
     pub(super) offset: u64,
     pub(super) limit: Option<u64>,
-    /// Set without ORDER BY, so that the locking order does not depend on row placement.
+    /// True if the query has no ORDER BY, so that locking order does not depend on row placement.
     pub(super) sort_by_row_id: bool,
 }
 

@@ -57,7 +57,8 @@ pub(super) struct RowLocker {
     /// Output rows for each input row processed so far. An entry is empty while its recheck is
     /// pending, or if the row's latest version no longer matches the query.
     locked: Vec<Vec<Row>>,
-    /// Concurrently updated rows: the slot in `locked` and the row ID for each target.
+    /// For each concurrently updated input row: its position in `locked`, and its row ID in each
+    /// of `targets`.
     pending_rechecks: Vec<(usize, Vec<i64>)>,
 }
 

@@ -32,7 +32,7 @@ pub(super) struct RowChanges {
     pub(super) inserted: Vec<Row>,
     /// For each inserted row, the `UPDATE ... FROM` values that RETURNING may reference.
     pub(super) joined_values: Vec<Row>,
-    /// Before images for DELETE; filled only when needed.
+    /// The rows that a DELETE removes; empty unless `WriteOptions::reads_full_rows` is set.
     pub(super) deleted_rows: Vec<Row>,
     /// Before images for UPDATE; filled only when needed.
     pub(super) before_update: Vec<Row>,
@@ -81,7 +81,7 @@ pub(super) struct WriteExecution {
     /// Locks are numbered as they are acquired. This write's locks start at this number, so it can
     /// release them and keep the transaction's earlier ones. Zero until it locks a key.
     pub(super) first_lock_sequence: u64,
-    /// Keys locked by other transactions, each with those transactions.
+    /// Unique keys of new rows that this write could not lock, each with the blocking transactions.
     pub(super) contended_keys: Vec<(KeyPosition, Vec<TxnId>)>,
 }
 

@@ -154,7 +154,7 @@ pub enum FrameExclusion {
     CurrentRow,
     /// The current row and its peers.
     Group,
-    /// The peers of the current row only.
+    /// The peers of the current row, but not the row itself.
     Ties,
 }
 

@@ -98,7 +98,7 @@ pub struct Snapshot {
 pub struct GcWatermark {
     /// All transactions with lower IDs have finished.
     pub min_active_txn: TxnId,
-    /// The old row versions that commits up to and including this one replaced can be dropped.
+    /// Row versions replaced at or before this commit sequence number can be dropped.
     pub commit_horizon: CommitSeq,
 }
 
@@ -124,7 +124,7 @@ pub struct TxnContext {
 pub enum ShardResponse {
     Done,
     Rows(Vec<Row>),
-    /// Partial aggregates, one row per group.
+    /// One row per group.
     Groups(RowBlock),
     Failed(SqlError),
 }

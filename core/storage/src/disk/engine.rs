@@ -39,7 +39,7 @@ impl StorageOp {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StorageResponse {
-    /// The result of a `Get`; `None` if the key is absent.
+    /// `None` if the key is absent.
     Found(Option<Entry>),
     /// The write is durable.
     Written(Entry),
@@ -52,7 +52,7 @@ tagged!(StorageResponse { 0 Found(payload), 1 Written(payload), 2 Scanned(payloa
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IoCost {
     pub blocks_accessed: u32,
-    /// Accesses that missed the cache.
+    /// How many of `blocks_accessed` had to wait for a disk read.
     pub blocks_read: u32,
 }
 

@@ -28,7 +28,6 @@ pub enum Block {
     WalRecord(Rc<[Entry]>),
     /// A sorted SSTable data block.
     Data(Rc<[Entry]>),
-    /// An SSTable footer.
     Table(Rc<SsTable>),
     Manifest(Rc<Manifest>),
     Page(Rc<Page>),

@@ -56,7 +56,7 @@ pub struct Mvcc {
     /// Unacknowledged writes, oldest first: the caller's operation ID, the version, and its I/O
     /// cost, which is `None` until the write is durable.
     unacked_writes: VecDeque<(u32, Entry, Option<IoCost>)>,
-    /// Acknowledged writes above the watermark. Their keys become due for GC when it passes them.
+    /// Acknowledged writes above `gc_watermark`. Once it passes a write, that key is due for GC.
     acked_writes: VecDeque<(Timestamp, Key)>,
     /// The set of keys that may have obsolete versions.
     gc_pending: BTreeMap<Key, ()>,

@@ -55,7 +55,6 @@ struct Analysis {
 #[derive(Clone, Copy)]
 struct AdvisorState {
     sample: StoredValue<Option<TableSample>, LocalStorage>,
-    /// The table's name and the fraction of it that was read.
     table: RwSignal<(String, f64)>,
     nodes: RwSignal<u32>,
     nodes_after_resize: RwSignal<u32>,

@@ -60,7 +60,7 @@ pub struct LearningPath {
     pub title: &'static str,
     /// Completes the sentence "You will learn ...".
     pub learning_outcome: &'static str,
-    /// Scenario names. A scenario is on at most one path, so its successor is unique.
+    /// A scenario is on at most one path, so its successor is unique.
     pub steps: &'static [&'static str],
     /// Label and route of a page that accepts the user's own data.
     pub own_data_link: Option<(&'static str, &'static str)>,

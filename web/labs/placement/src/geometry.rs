@@ -42,7 +42,7 @@ pub struct Geometry {
     pub baseline: f64,
     /// The panel has room for labels on nodes and partitions, its title and its metrics.
     pub has_labels: bool,
-    /// The panel is too small for labels; only its title and one metric fit.
+    /// The panel is too small for labels but has room for its title and one metric.
     pub compact: bool,
     /// Center and radius of the ring after zooming.
     pub ring: (Point, f64),

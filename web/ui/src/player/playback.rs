@@ -73,7 +73,7 @@ pub struct FrameState {
     refreshed_seq: u32,
     /// No refresh has happened since playback started.
     just_started: bool,
-    /// When textual views were last updated while throttled.
+    /// When `poll_coarse_refresh` last allowed an update of labels and tables.
     text_refreshed_at: f64,
     /// Another player drives the clock.
     is_follower: bool,

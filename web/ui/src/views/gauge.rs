@@ -9,6 +9,7 @@ use shardlab_layout::point::format_px;
 #[derive(Clone, Copy, PartialEq)]
 struct Load {
     utilization_percent: u32,
+    /// Number of lines drawn for the node's queue; grows with the logarithm of its length.
     queue_lines: u32,
 }
 

@@ -1,7 +1,7 @@
 //! Tracks disk contents to check durability and convergence.
 //!
 //! `Cells` holds a key's sibling values and causal context, and a *dot* identifies one write. A
-//! key's `holders` are the nodes that store it, and `superseded_dots` are its overwritten writes.
+//! key's holders are the nodes that store it, and `superseded_dots` are its overwritten writes.
 //! `seq` is the sequence number of the trace event being checked.
 //! `coverage` counts the situations that a run exercised, to show that the checks were not vacuous.
 

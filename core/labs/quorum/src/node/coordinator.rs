@@ -59,7 +59,6 @@ pub(super) struct PendingPut {
     op: u32,
     record: Record,
     started_at: Time,
-    /// Replicas that have not acknowledged.
     waiting: Vec<NodeId>,
     /// Pairs of hint holder (possibly the coordinator) and intended replica. Entries outlive their
     /// acknowledgement so that no peer is asked twice: two hints on one disk are one copy.

@@ -32,7 +32,6 @@ const MIN_GC_INTERVAL: Duration = Duration::millis(250);
 #[derive(Clone, Debug)]
 pub(super) struct PendingPurge {
     record: Record,
-    /// The nodes that have not confirmed yet.
     waiting: Vec<NodeId>,
 }
 

@@ -37,7 +37,7 @@ struct CartWorkload {
 
 struct TestCluster {
     world: World<Process>,
-    /// Reads by the number of versions that they returned.
+    /// Maps a number of versions to the number of reads that returned that many.
     reads_by_version_count: BTreeMap<usize, u64>,
     failed_ops: u64,
 }

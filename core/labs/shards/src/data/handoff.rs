@@ -16,7 +16,7 @@ const READ_WINDOW_BYTES: u64 = 16;
 /// The metadata a target needs before it can serve.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HandoffState {
-    /// Clients not sent in earlier chunks.
+    /// The state of the clients that earlier chunks did not cover.
     pub clients: ClientStates,
     /// Version of the shard's latest write.
     version: u64,

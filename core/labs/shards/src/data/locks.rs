@@ -38,8 +38,8 @@ pub type TxnId = (ClientId, u32);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TxnStep {
-    /// Locks a key. `unresolved` lists the sequence numbers of the client's unresolved
-    /// transactions.
+    /// Locks a key. `unresolved` lists the sequence numbers of the client's earlier transactions
+    /// whose secondary key may still be locked, so that the shard keeps their records.
     Prewrite {
         primary: Key,
         unresolved: Rc<[u32]>,

@@ -38,9 +38,11 @@ impl KeyHistory {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SnapshotChecker {
     writes: CowMap<KeyHistory>,
-    /// Answered reads, with their trace event and the running maximum read timestamp.
+    /// Each answered read, the sequence number of its trace event, and the highest timestamp of
+    /// that read and all earlier ones.
     pub(super) reads: CowLog<(Rc<SnapshotRead>, u32, MvccTimestamp)>,
-    /// The first violation, with the `seq` of the read and of the late write (or the read again).
+    /// The first violation's message, and the trace sequence numbers of the read and of the write
+    /// that later committed into its snapshot. If there is no such write, both are the read's.
     pub(super) violation: Option<(Rc<str>, [u32; 2])>,
 }
 

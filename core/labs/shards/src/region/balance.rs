@@ -16,7 +16,7 @@ pub struct RegionLoad<R, S> {
     pub id: R,
     /// Load on the owner, such as operations per second.
     pub load: u64,
-    /// A second measure, balanced separately: the load on every replica, including the owner.
+    /// Load that every replica bears, including the owner. It is balanced separately from `load`.
     pub replica_load: u64,
     pub owner: S,
     pub followers: Vec<S>,

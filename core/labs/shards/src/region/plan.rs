@@ -58,9 +58,9 @@ const SIZE_GAP_REGIONS: u64 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SplitCause {
     Manual,
-    /// Bytes.
+    /// The region was too large, at this many bytes.
     Size(u64),
-    /// Operations per second.
+    /// The region was too busy, at this many operations per second.
     Load(u64),
 }
 // Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.

@@ -27,8 +27,8 @@ pub struct OperationHistoryView {
     pub operations: u32,
     /// Number of keys in the whole history.
     pub keys: u32,
-    /// Label and operation count of up to `MAX_LISTED_KEYS` partitions: the one with the violation,
-    /// if any, then the others by descending count.
+    /// Label and operation count of up to `MAX_LISTED_KEYS` keys or key groups: the one with the
+    /// violation, if any, then the others by descending count.
     pub busiest_keys: Vec<(String, u32)>,
     /// The selected key, or group of keys connected by batches.
     pub key: String,

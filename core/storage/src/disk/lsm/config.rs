@@ -14,7 +14,7 @@ pub enum CompactionStyle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LsmConfig {
     pub compaction: CompactionStyle,
-    /// Memtable and SSTable size in bytes.
+    /// The size at which a memtable is flushed, and at which compaction starts a new SSTable.
     pub memtable_bytes: u64,
     /// Size ratio between levels (levelled) or runs per level (tiered).
     pub fanout: u32,

@@ -14,7 +14,7 @@ use std::vec::Vec;
 pub(super) struct Driver {
     pub(super) engine: DiskEngine,
     pub(super) durable: Files,
-    /// Includes in-flight writes; serves reads.
+    /// The files as reads see them: `durable` plus the in-flight writes.
     visible: Files,
     pub(super) in_flight_writes: VecDeque<Vec<FileChange>>,
     in_flight_reads: Vec<BlockRead>,

@@ -38,7 +38,7 @@ struct HistoryState {
     counterexample_only: RwSignal<bool>,
     /// The operation whose details are shown.
     focused: RwSignal<Option<OperationBar>>,
-    /// The view was opened to import a history, so the run's own is hidden.
+    /// The panel was opened to import a history, so the simulation's history is hidden.
     is_awaiting_import: RwSignal<bool>,
 }
 
