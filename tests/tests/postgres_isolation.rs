@@ -28,7 +28,7 @@ fn condition(filter: Filter) -> String {
                 (0..64).filter(|key| key_set.contains(*key)).map(|key| key.to_string()).collect();
             format!("id in ({})", keys.join(", "))
         }
-        Filter::Value(value) => format!("value = {value}"),
+        Filter::ValueEquals(value) => format!("value = {value}"),
         Filter::MultipleOf(divisor) => format!("value % {divisor} = 0"),
     }
 }
@@ -83,7 +83,7 @@ fn format_status(status: &StatementStatus) -> String {
 fn random_statement(rng: &mut Rng) -> Statement {
     let filter = |rng: &mut Rng| match rng.below(7) {
         0 => Filter::All,
-        1 => Filter::Value(10 * rng.between(1, 4) as i64),
+        1 => Filter::ValueEquals(10 * rng.between(1, 4) as i64),
         2 => Filter::MultipleOf(rng.between(3, 4) as i64),
         3 => {
             let keys = KeySet::default().with(rng.between(1, 2) as i64);

@@ -71,10 +71,10 @@ fn tpcc_cross_shard_rates_are_as_specified() {
             _ => 0..1,
         };
         // `multi_shard_commits` counts transactions that committed on several shards, and
-        // `scatters` counts statements that read from all shards.
+        // `all_shard_reads` counts statements that read from all shards.
         assert!(
             expected_percent.contains(&(100 * cost.multi_shard_commits / cost.count))
-                && cost.scatters == 0,
+                && cost.all_shard_reads == 0,
             "{kind}: {cost:?}"
         );
     }

@@ -14,12 +14,14 @@ use shardlab_worker::Request;
 use wasm_bindgen::prelude::*;
 
 /// The start page's demo needs only the consistent hashing ring lab.
-pub(crate) static START_PAGE: Labs =
-    Labs { engines: Registry::new(&[&shardlab::labs::ring::LAB]), views: &[&shardlab_ui_ring::UI] };
+pub(crate) static START_PAGE: Labs = Labs {
+    simulation_registry: Registry::new(&[&shardlab::labs::ring::LAB]),
+    views: &[&shardlab_ui_ring::UI],
+};
 
 /// All labs. Their drawing layers and panels appear in the order of `views`.
 pub static LABS: Labs = Labs {
-    engines: shardlab::LABS,
+    simulation_registry: shardlab::LABS,
     views: &[
         &shardlab_ui_placement::UI,
         &shardlab_ui_ring::UI,
@@ -66,5 +68,5 @@ pub(crate) fn loaded() -> EntryPoints {
 }
 
 pub(crate) fn engines() -> Registry {
-    loaded().labs.engines
+    loaded().labs.simulation_registry
 }

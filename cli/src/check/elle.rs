@@ -14,7 +14,7 @@ pub(super) const FORMATS: [(&str, bool); 2] = [("elle-append", true), ("elle-reg
 #[derive(Debug)]
 pub(crate) struct ElleReport {
     name: String,
-    transactions: usize,
+    transaction_count: usize,
     analysis: IsolationReport,
 }
 
@@ -29,7 +29,11 @@ pub(crate) fn check_history(
             line: error.line.into(),
             reason: error.message,
         })?;
-    Ok(ElleReport { name, transactions: history.transactions.len(), analysis: check(&history) })
+    Ok(ElleReport {
+        name,
+        transaction_count: history.transactions.len(),
+        analysis: check(&history),
+    })
 }
 
 impl ElleReport {
@@ -42,7 +46,7 @@ impl ElleReport {
     }
 
     pub(crate) fn render(&self, explain: bool) -> String {
-        let Self { name, transactions, analysis } = self;
+        let Self { name, transaction_count, analysis } = self;
         let (weakest_violated, also_violated) = analysis.violated_levels();
         // `LEVELS` lists the isolation levels from weakest to strongest.
         let strongest_satisfied = LEVELS.iter().rev().find(|level| analysis.allows(level));
@@ -59,8 +63,8 @@ impl ElleReport {
                 )
             }
         };
-        let committed = analysis.committed;
-        let _ = writeln!(text, "  {transactions} transactions, {committed} committed");
+        let committed = analysis.committed_count;
+        let _ = writeln!(text, "  {transaction_count} transactions, {committed} committed");
         for anomaly in &analysis.anomalies {
             let _ = writeln!(text, "  {}", anomaly.name);
             if explain {
@@ -101,8 +105,8 @@ impl ElleReport {
         });
         json!({
             "file": self.name,
-            "transactions": self.transactions,
-            "committed": self.analysis.committed,
+            "transactions": self.transaction_count,
+            "committed": self.analysis.committed_count,
             "not": not, "also-not": also_not, "anomalies": anomalies.collect::<Vec<_>>(),
             "hit_work_limit": self.analysis.hit_work_limit,
         })

@@ -68,7 +68,7 @@ pub(super) struct Listing {
     level: IsolationLevel,
     steps: Vec<ListingStep>,
     /// Sessions that are not listed here commit each statement.
-    in_transaction: Vec<String>,
+    sessions_in_transaction: Vec<String>,
 }
 
 /// Translates a SQL statement to a scenario step.
@@ -144,8 +144,11 @@ pub(super) fn parse_listings(
     text: &str,
     dbms: DatabaseProduct,
 ) -> Result<Vec<Listing>, ListingError> {
-    let new_listing =
-        || Listing { level: dbms.default_level(), steps: Vec::new(), in_transaction: Vec::new() };
+    let new_listing = || Listing {
+        level: dbms.default_level(),
+        steps: Vec::new(),
+        sessions_in_transaction: Vec::new(),
+    };
     let (mut listings, mut listing) = (Vec::new(), new_listing());
     for (line_number, line) in (1..).zip(text.to_lowercase().lines()) {
         // A listing ends with its code block, or with its `case` branch in the shell script.
@@ -153,12 +156,12 @@ pub(super) fn parse_listings(
             listings.push(std::mem::replace(&mut listing, new_listing()));
         }
         let Some((session, sql, comment)) = split_line(line) else { continue };
-        let autocommit = !listing.in_transaction.contains(&session);
+        let autocommit = !listing.sessions_in_transaction.contains(&session);
         for sql in sql.split(';').map(str::trim).filter(|sql| !sql.is_empty()) {
             listing.add(dbms, line_number, &session, sql)?;
         }
         listing.parse_comment(&session, comment);
-        if autocommit && !listing.in_transaction.contains(&session) {
+        if autocommit && !listing.sessions_in_transaction.contains(&session) {
             listing.add(dbms, line_number, &session, "commit")?;
         }
     }
@@ -186,11 +189,11 @@ impl Listing {
         }
         // Some listings open a transaction with SET TRANSACTION alone.
         if sql.starts_with("begin") || sql.starts_with("set ") {
-            self.in_transaction.push(session.to_owned());
+            self.sessions_in_transaction.push(session.to_owned());
             return Ok(());
         }
         if matches!(sql, "commit" | "abort" | "rollback") {
-            self.in_transaction.retain(|open| open != session);
+            self.sessions_in_transaction.retain(|open| open != session);
         }
         self.steps.push(ListingStep {
             line_number,

@@ -195,7 +195,7 @@ impl StrategyReport {
     fn json(&self) -> Value {
         let distribution = |view: &AnalysisView| -> BTreeMap<String, Value> {
             let nodes = view.nodes.iter().map(|node| {
-                let share = f64::from(node.share) / 1e6;
+                let share = f64::from(node.key_space_ppm) / 1e6;
                 // `arc` is the node's fraction of the hash space.
                 (node.name.clone(), json!({ "keys": node.keys, "arc": share }))
             });
@@ -211,7 +211,7 @@ impl StrategyReport {
             "after": distribution(&self.after),
             "moved": self.moved_fraction(),
             // The fraction of keys that should move in theory.
-            "expected": self.after.total_expected as f64 / 1e6,
+            "expected": self.after.expected_total_moved_ppm as f64 / 1e6,
             // The maximum-to-mean ratio and the coefficient of variation of the load.
             "balance": cell(0),
             "load_cv": cell(1),
@@ -241,7 +241,7 @@ fn render_table(reports: &[StrategyReport]) -> String {
     let percent = |share: f64| format!("{:.1} %", share * 100.0);
     let mut rows: Vec<Vec<String>> = vec![headers.map(String::from).to_vec()];
     for report in reports {
-        let expected = report.after.total_expected as f64 / 1e6;
+        let expected = report.after.expected_total_moved_ppm as f64 / 1e6;
         let mut row = vec![
             report.strategy.clone(),
             report.after.keys.to_string(),

@@ -128,7 +128,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
                 "headline": advice.headline,
                 "reasons": advice.reasons,
                 // Actions needed to adopt the recommended key.
-                "steps": advice.steps,
+                "steps": advice.adoption_steps,
                 "caveats": advice.caveats,
                 "candidates": ranked,
             })
@@ -136,7 +136,7 @@ pub fn recommend(args: &ShardKeyArgs) -> Result<bool, ShardKeyError> {
         return Ok(true);
     }
     println!("{}", advice.headline);
-    for sentence in advice.reasons.iter().chain(&advice.steps).chain(&advice.caveats) {
+    for sentence in advice.reasons.iter().chain(&advice.adoption_steps).chain(&advice.caveats) {
         println!("  {sentence}");
     }
     let sampling_note = match sample.has_all_rows() {

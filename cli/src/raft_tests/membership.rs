@@ -106,8 +106,8 @@ fn parse_changes(entry: &TestEntry) -> Result<Vec<MembershipChange>, EntryError>
         let change = match kind {
             _ if node == 0 => continue,
             Some('u') => continue,
-            Some('v') => MembershipChange::Voter(NodeId(node)),
-            Some('l') => MembershipChange::Learner(NodeId(node)),
+            Some('v') => MembershipChange::MakeVoter(NodeId(node)),
+            Some('l') => MembershipChange::MakeLearner(NodeId(node)),
             Some('r') => MembershipChange::Remove(NodeId(node)),
             _ => return Err(unexpected("a change such as `v1`", token)),
         };

@@ -76,7 +76,7 @@ pub(super) struct Clients {
     logical_time: u32,
     history_lines: Vec<String>,
     /// Completions by Jepsen type: ok, fail, info (outcome unknown).
-    counts: [u64; 3],
+    completion_counts: [u64; 3],
     /// Writes generated in transactions. Also serves as the written value, which is thus unique.
     write_count: u64,
 }
@@ -99,7 +99,7 @@ impl Clients {
             recorder: HistoryRecorder::new(/* initial_value */ None),
             logical_time: 0,
             history_lines: Vec::new(),
-            counts: [0; 3],
+            completion_counts: [0; 3],
             write_count: 0,
         }
     }
@@ -110,7 +110,7 @@ impl Clients {
     }
 
     pub(super) fn completed(&self) -> u64 {
-        self.counts.iter().sum()
+        self.completion_counts.iter().sum()
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
@@ -209,7 +209,7 @@ impl Clients {
     }
 
     pub(super) fn succeeded(&self) -> u64 {
-        let [ok, ..] = self.counts;
+        let [ok, ..] = self.completion_counts;
         ok
     }
 
@@ -260,7 +260,7 @@ impl Clients {
             Output::Failed | Output::Mismatch => (1, "fail"),
             _ => (0, "ok"),
         };
-        self.counts[slot] += 1;
+        self.completion_counts[slot] += 1;
         self.logical_time += 1;
         // The recorder rejects a reply of the wrong type, such as `read_ok` for a write.
         if self.config.workload == Workload::LinKv
@@ -286,7 +286,7 @@ impl Clients {
     }
 
     pub(super) fn summary(&self) -> String {
-        let [ok, failed, unknown] = self.counts;
+        let [ok, failed, unknown] = self.completion_counts;
         format!("{ok} ok, {failed} failed, {unknown} indeterminate")
     }
 

@@ -120,7 +120,7 @@ struct Network {
     mean_latency_ms: f64,
     loss_percent: f64,
     /// One side of the current partition; empty when healed.
-    partition: Vec<String>,
+    partition_side: Vec<String>,
     in_flight: BinaryHeap<InFlightMessage>,
     sent: u64,
     lost: u64,
@@ -133,8 +133,8 @@ impl Network {
         // Maelstrom names nodes `n1`, `n2`, … and clients `c1`, `c2`, …; `c0` is this router.
         let between_nodes = from.starts_with('n') && to.starts_with('n');
         self.sent += 1;
-        let partitioned =
-            between_nodes && self.partition.contains(&from) != self.partition.contains(&to);
+        let partitioned = between_nodes
+            && self.partition_side.contains(&from) != self.partition_side.contains(&to);
         let loss_ppm = (self.loss_percent * 10_000.0) as u32;
         let dropped = between_nodes && self.rng.bernoulli(loss_ppm);
         if partitioned || dropped {
@@ -158,7 +158,7 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
         rng: Rng::derive(args.seed, /* stream */ 1),
         mean_latency_ms: args.latency.max(0.0),
         loss_percent: args.loss.clamp(0.0, 100.0),
-        partition: Vec::new(),
+        partition_side: Vec::new(),
         in_flight: BinaryHeap::new(),
         sent: 0,
         lost: 0,
@@ -204,7 +204,7 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, RouterError> {
         if args.partition_interval > 0.0 && now - start >= next_partition_toggle {
             // The network is partitioned for half of each interval and healed for the other half.
             next_partition_toggle += Duration::from_secs_f64(args.partition_interval / 2.0);
-            network.partition = match network.partition.is_empty() {
+            network.partition_side = match network.partition_side.is_empty() {
                 true => random_partition(&names, &mut network.rng),
                 false => Vec::new(),
             };

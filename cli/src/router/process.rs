@@ -24,7 +24,7 @@ pub(super) enum NodeOutput {
 /// Kills the processes on drop.
 pub(super) struct NodeProcesses {
     processes: BTreeMap<String, (Child, ChildStdin)>,
-    ready: BTreeSet<String>,
+    initialized_nodes: BTreeSet<String>,
 }
 
 impl NodeProcesses {
@@ -37,7 +37,7 @@ impl NodeProcesses {
         sender: &Sender<NodeOutput>,
     ) -> Result<Self, RouterError> {
         let current_exe = std::env::current_exe().map_err(RouterError::CurrentExe)?;
-        let mut nodes = Self { processes: BTreeMap::new(), ready: BTreeSet::new() };
+        let mut nodes = Self { processes: BTreeMap::new(), initialized_nodes: BTreeSet::new() };
         for number in 1..=count {
             let name = format!("n{number}");
             let mut command = Command::new(program.unwrap_or(&current_exe));
@@ -83,12 +83,12 @@ impl NodeProcesses {
     }
 
     pub(super) fn mark_ready(&mut self, name: &str) {
-        self.ready.insert(name.to_owned());
+        self.initialized_nodes.insert(name.to_owned());
     }
 
     /// Whether every node has acknowledged Maelstrom's `init` message.
     pub(super) fn all_ready(&self) -> bool {
-        self.ready.len() == self.processes.len()
+        self.initialized_nodes.len() == self.processes.len()
     }
 }
 

@@ -62,7 +62,7 @@ fn table_row(point: &SweepPoint, metrics: &[String]) -> Vec<String> {
         let metric = point.metrics.iter().find(|metric| metric.name == *name);
         metric.map_or_else(|| "–".to_owned(), |metric| metric.formatted.clone())
     };
-    let suffix = if point.truncation.is_some() { " (truncated)" } else { "" };
+    let suffix = if point.truncation_reason.is_some() { " (truncated)" } else { "" };
     std::iter::once(format!("{}{suffix}", point.value))
         .chain(metrics.iter().map(formatted))
         .collect()

@@ -19,7 +19,7 @@ pub struct VectorFile {
 
 #[derive(Debug, Clone, Default)]
 pub struct VectorReport {
-    pub vectors: usize,
+    pub vector_count: usize,
     pub matching_fields: u64,
     /// One message per failed vector.
     pub failures: Vec<String>,
@@ -66,7 +66,8 @@ impl VectorFile {
     /// Tallies the responses to [`Self::requests`]. Fails if no vector was recognized.
     pub fn tally(&self, responses: &[String]) -> Result<VectorReport, VectorError> {
         let entries = self.entries();
-        let mut report = VectorReport { vectors: self.vectors.len(), ..VectorReport::default() };
+        let mut report =
+            VectorReport { vector_count: self.vectors.len(), ..VectorReport::default() };
         let mut unknown = 0;
         for (entry, response) in entries.iter().zip(responses) {
             match response.strip_prefix("ok ").and_then(|fields| fields.parse::<u64>().ok()) {
@@ -100,7 +101,7 @@ impl VectorReport {
         format!(
             "{:<36} {:>4} vectors, {:>4} fields  {status}",
             file.name(),
-            self.vectors,
+            self.vector_count,
             self.matching_fields
         )
     }
@@ -109,7 +110,7 @@ impl VectorReport {
     pub fn json(&self, file: &VectorFile) -> Value {
         json!({
             "file": file.name(),
-            "vectors": self.vectors,
+            "vectors": self.vector_count,
             "fields": self.matching_fields,
             "failed": self.failures.len(),
         })

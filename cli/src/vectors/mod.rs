@@ -44,7 +44,7 @@ pub fn vectors(args: &VectorsArgs) -> Result<bool, VectorError> {
     let (mut total, mut failed) = (0, 0);
     for file in &files {
         let report = file.check()?;
-        total += report.vectors;
+        total += report.vector_count;
         failed += report.failures.len();
         if args.json {
             println!("{}", report.json(file));

@@ -15,7 +15,7 @@ fn golden() -> String {
 fn check(content: &str) -> Result<(usize, Vec<String>), VectorError> {
     let file = VectorFile::parse(Path::new("some.json"), content)?;
     let report = file.check()?;
-    Ok((report.vectors, report.failures))
+    Ok((report.vector_count, report.failures))
 }
 
 #[test]

@@ -20,7 +20,7 @@ pub struct ExecutionBudget {
     /// Returns the time in milliseconds. Its argument is the number of rows being charged, which
     /// lets a test's fake clock advance in proportion to the work done.
     clock: fn(u32) -> u32,
-    rows: AtomicU32,
+    charged_rows: AtomicU32,
     /// Time of the first charge.
     started_ms: AtomicU32,
     interruptible: AtomicBool,
@@ -35,7 +35,7 @@ impl ExecutionBudget {
     pub const fn new(clock: fn(u32) -> u32) -> Self {
         Self {
             clock,
-            rows: AtomicU32::new(0),
+            charged_rows: AtomicU32::new(0),
             started_ms: AtomicU32::new(0),
             interruptible: AtomicBool::new(false),
             interrupted: AtomicBool::new(false),
@@ -44,7 +44,7 @@ impl ExecutionBudget {
 
     /// Starts an interruptible computation.
     pub fn begin(&self) {
-        self.rows.store(0, Relaxed);
+        self.charged_rows.store(0, Relaxed);
         self.interruptible.store(true, Relaxed);
     }
 
@@ -52,7 +52,7 @@ impl ExecutionBudget {
     #[must_use]
     pub fn end(&self) -> bool {
         let interrupted = self.interrupted.load(Relaxed);
-        self.rows.store(0, Relaxed);
+        self.charged_rows.store(0, Relaxed);
         self.interruptible.store(false, Relaxed);
         self.interrupted.store(false, Relaxed);
         interrupted
@@ -61,12 +61,12 @@ impl ExecutionBudget {
     /// Accounts for processed rows; returns false if the computation must stop.
     #[must_use]
     pub fn charge(&self, new_rows: u32) -> bool {
-        let (previous_rows, now) = (self.rows.load(Relaxed), (self.clock)(new_rows));
+        let (previous_rows, now) = (self.charged_rows.load(Relaxed), (self.clock)(new_rows));
         if previous_rows == 0 {
             self.started_ms.store(now, Relaxed);
         }
         let rows = previous_rows.saturating_add(new_rows);
-        self.rows.store(rows, Relaxed);
+        self.charged_rows.store(rows, Relaxed);
         let elapsed = now.wrapping_sub(self.started_ms.load(Relaxed));
         let limit = if rows > ROW_THRESHOLD { LARGE_JOB_LIMIT_MS } else { HARD_LIMIT_MS };
         if elapsed > limit && self.interruptible.load(Relaxed) {
@@ -78,8 +78,8 @@ impl ExecutionBudget {
     /// Returns and resets the row count.
     #[must_use]
     pub fn take_rows(&self) -> u32 {
-        let rows = self.rows.load(Relaxed);
-        self.rows.store(0, Relaxed);
+        let rows = self.charged_rows.load(Relaxed);
+        self.charged_rows.store(0, Relaxed);
         rows
     }
 }

@@ -43,7 +43,7 @@ pub enum TimelineMarker {
     /// Labelled with the node name and the event's `text`.
     LabelledWithNode,
     /// Like `LabelledWithNode`, for a rejected admin command.
-    Rejected,
+    RejectedCommand,
     /// Like `LabelledWithNode`, but hidden unless the node lost its leadership in this event.
-    IfWasLeader,
+    IfLostLeadership,
 }

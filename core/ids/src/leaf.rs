@@ -25,7 +25,7 @@ pub struct LeafPages {
     splits: u64,
     rightmost_inserts: u64,
     /// Distinct leaves touched per window of `WINDOW_INSERTS` inserts, summed over all windows.
-    touches: u64,
+    leaf_touches: u64,
     /// `touches` just before the first insert of the latest window.
     touches_before_latest_window: u64,
 }
@@ -56,7 +56,7 @@ impl LeafPages {
             len: 0,
             splits: 0,
             rightmost_inserts: 0,
-            touches: 0,
+            leaf_touches: 0,
             touches_before_latest_window: 0,
         }
     }
@@ -69,13 +69,13 @@ impl LeafPages {
             return LeafInsert::Duplicate;
         };
         if self.inserts.is_multiple_of(WINDOW_INSERTS) {
-            self.touches_before_latest_window = self.touches;
+            self.touches_before_latest_window = self.leaf_touches;
         }
         self.inserts += 1;
         let window = self.inserts.div_ceil(WINDOW_INSERTS);
         if leaf.last_window != window {
             leaf.last_window = window;
-            self.touches += 1;
+            self.leaf_touches += 1;
         }
         let Err(index) = leaf.keys.binary_search(&key) else { return LeafInsert::Duplicate };
         self.len += 1;
@@ -100,7 +100,7 @@ impl LeafPages {
         }
         let separator = upper[0];
         self.splits += 1;
-        self.touches += 1;
+        self.leaf_touches += 1;
         self.leaves.insert(separator, Leaf { keys: Rc::new(upper), last_window: window });
         LeafInsert::Split
     }
@@ -144,11 +144,11 @@ impl LeafPages {
     pub fn leaves_per_window_millionths(&self) -> u64 {
         let windows = self.inserts / WINDOW_INSERTS;
         let full_window_touches = if self.inserts.is_multiple_of(WINDOW_INSERTS) {
-            self.touches
+            self.leaf_touches
         } else {
             self.touches_before_latest_window
         };
-        let touches = if windows == 0 { self.touches } else { full_window_touches };
+        let touches = if windows == 0 { self.leaf_touches } else { full_window_touches };
         (u128::from(touches) * 1_000_000 / u128::from(windows.max(1))) as u64
     }
 

@@ -81,9 +81,9 @@ impl Engine {
         let (validates_reads, ignores_deletes) =
             (self.rules(id).validates_reads, self.bugs.has(Bug::IgnoreConcurrentDeletes));
         let has_own_write = |row: &Row| row.versions.iter().any(|version| version.writer == id);
-        // At a level that does not validate reads, `txn.reads` holds only the reads for update.
+        // At a level that does not validate reads, `txn.read_predicates` holds only the reads for update.
         let needs_validation = |(key, _): &RowId, row: &Row| {
-            txn.reads.iter().any(|filter| filter.covers_key(*key))
+            txn.read_predicates.iter().any(|filter| filter.covers_key(*key))
                 || !validates_reads && has_own_write(row)
         };
         let is_after_snapshot = |version: &&Version| {

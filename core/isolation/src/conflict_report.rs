@@ -16,11 +16,11 @@ pub struct ConflictReport {
     pub key: Key,
     /// The aborted transaction's statement.
     pub statement: Statement,
-    pub other: TransactionId,
+    pub other_txn: TransactionId,
     pub other_statement: Statement,
     /// For a deadlock, the wait-for cycle starting at the victim: each transaction with the key it
     /// waits on. Empty for any other conflict.
-    pub cycle: Vec<(TransactionId, Key)>,
+    pub deadlock_cycle: Vec<(TransactionId, Key)>,
 }
 
 /// A statement and its writes, each with the old and new value (`None` if the row is absent).
@@ -103,14 +103,20 @@ impl StatementJournal {
     fn add_report(
         &mut self,
         id: TransactionId,
-        other: TransactionId,
+        other_txn: TransactionId,
         key: Key,
         statements: [Option<Statement>; 2],
     ) {
         if let [Some(statement), Some(other_statement)] = statements {
             self.reports.push((
                 id,
-                ConflictReport { key, statement, other, other_statement, cycle: Vec::new() },
+                ConflictReport {
+                    key,
+                    statement,
+                    other_txn,
+                    other_statement,
+                    deadlock_cycle: Vec::new(),
+                },
             ));
         }
     }
@@ -175,7 +181,7 @@ impl Engine {
         if let Some((_, report)) =
             self.journal.as_mut().and_then(|journal| journal.reports.last_mut())
         {
-            report.cycle =
+            report.deadlock_cycle =
                 path.iter().map(|txn| (*txn, self.transactions[txn.index()].current_key)).collect();
         }
     }

@@ -158,7 +158,7 @@ impl Engine {
             (rules.write_policy, read_filter(statement))
             && rules.validates_reads
         {
-            transaction.reads.push(filter);
+            transaction.read_predicates.push(filter);
         }
         if let Statement::Insert(key, _) = statement {
             transaction.current_key = key;
@@ -166,7 +166,7 @@ impl Engine {
         if let Some(journal) = &mut self.journal {
             journal.record_statement(id, statement);
         }
-        if transaction.read_only.is_some()
+        if transaction.read_only_safety.is_some()
             && let Some(status) = self.reject_or_defer_read_only(id, statement)
         {
             return status;
@@ -264,7 +264,7 @@ impl Engine {
         let active_statement = self.transactions[id.index()].active_statement.take()?;
         // A deferrable read-only transaction waited for a snapshot that is safe from SSI anomalies,
         // not for a lock. Its statement has not started yet.
-        if self.transactions[id.index()].read_only == Some(SnapshotSafety::Deferred) {
+        if self.transactions[id.index()].read_only_safety == Some(SnapshotSafety::Deferred) {
             return Some((id, self.execute_general(id, active_statement.statement)));
         }
         Some((id, self.run_statement(id, *active_statement)))
@@ -292,7 +292,8 @@ impl Engine {
 
     pub(super) fn is_ssi_tracked(&self, id: TransactionId) -> bool {
         let txn = &self.transactions[id.index()];
-        txn.level == IsolationLevel::Serializable && txn.read_only != Some(SnapshotSafety::Safe)
+        txn.level == IsolationLevel::Serializable
+            && txn.read_only_safety != Some(SnapshotSafety::Safe)
     }
 
     /// Fails the current statement and rolls back the whole transaction. The exception is a level

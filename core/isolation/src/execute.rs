@@ -219,7 +219,7 @@ impl Engine {
                 self.lock_row(id, row_id);
                 if optimistic {
                     // Optimistic locks block no one, so validate the row at commit.
-                    self.transactions[id.index()].reads.push(Filter::Key(row_id.0));
+                    self.transactions[id.index()].read_predicates.push(Filter::Key(row_id.0));
                 }
                 Ok(())
             }

@@ -39,7 +39,7 @@ impl Engine {
         let is_ready = txn.state == TxnState::Active
             && txn.active_statement.is_none()
             && !txn.has_failed_statement;
-        if !is_ready || txn.read_only.is_some() {
+        if !is_ready || txn.read_only_safety.is_some() {
             return None;
         }
         txn.snapshot = match txn.level {

@@ -42,9 +42,9 @@ impl Engine {
         }
         for id in self.wait_queue.iter().copied().filter(uses_implicit_locks) {
             let waiter = &self.transactions[id.index()];
-            // `read_only` is set for a transaction declared read-only, which waits for a snapshot
+            // `read_only_safety` is set for a transaction declared read-only, which waits for a snapshot
             // that is safe from serialization anomalies, not for a row.
-            let (waits_for_row, granted) = (waiter.read_only.is_none(), false);
+            let (waits_for_row, granted) = (waiter.read_only_safety.is_none(), false);
             locks.extend(waits_for_row.then(|| lock(id, waiter.current_key, granted)));
         }
         locks

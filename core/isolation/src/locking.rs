@@ -172,7 +172,7 @@ impl Engine {
                 (Vec::new(), (0..KeySet::CAPACITY).filter(|key| key_set.contains(*key)).collect())
             }
             Filter::Range { .. } => (Vec::new(), Vec::from([filter.bounds().1])),
-            Filter::All | Filter::Value(_) | Filter::MultipleOf(_) => {
+            Filter::All | Filter::ValueEquals(_) | Filter::MultipleOf(_) => {
                 let last = self.rows.last().map_or(Key::MIN, |((key, _), _)| *key);
                 (Vec::from([(last, Key::MAX)]), Vec::new())
             }

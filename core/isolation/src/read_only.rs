@@ -60,7 +60,7 @@ impl Engine {
         let defers = mode == ReadOnlyMode::Deferrable && level == IsolationLevel::Serializable;
         let txn = &mut self.transactions[id.index()];
         txn.snapshot = snapshot;
-        txn.read_only =
+        txn.read_only_safety =
             Some(if defers { SnapshotSafety::Deferred } else { SnapshotSafety::Tracked });
         Ok(id)
     }
@@ -77,7 +77,8 @@ impl Engine {
         if !self.is_ssi_tracked(id) {
             return None;
         }
-        let defers = self.transactions[id.index()].read_only == Some(SnapshotSafety::Deferred);
+        let defers =
+            self.transactions[id.index()].read_only_safety == Some(SnapshotSafety::Deferred);
         let mut snapshot = self.transactions[id.index()].snapshot?;
         if self.is_snapshot_unsafe(snapshot) {
             if !defers {
@@ -89,13 +90,14 @@ impl Engine {
         // Only a writer with an older snapshot can still make this one unsafe: an rw-antidependency
         // on a commit inside this snapshot requires that the writer did not see that commit.
         let active_writer = self.transactions.entries().find(|(_, txn)| {
-            let may_write = txn.level == IsolationLevel::Serializable && txn.read_only.is_none();
+            let may_write =
+                txn.level == IsolationLevel::Serializable && txn.read_only_safety.is_none();
             may_write
                 && txn.state == TxnState::Active
                 && txn.snapshot.is_some_and(|ts| ts < snapshot)
         });
         let Some((writer, _)) = active_writer else {
-            self.transactions[id.index()].read_only = Some(SnapshotSafety::Safe);
+            self.transactions[id.index()].read_only_safety = Some(SnapshotSafety::Safe);
             return None;
         };
         defers.then(|| {

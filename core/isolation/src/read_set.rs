@@ -61,7 +61,7 @@ impl ReadSet {
         let sequence = self.total_added() + 1;
         let (bucket, last_predicate_read) = match filter {
             Filter::Key(key) => (bucket_of(key), self.last_predicate_read),
-            Filter::Value(value) => (bucket_of(!value), sequence),
+            Filter::ValueEquals(value) => (bucket_of(!value), sequence),
             Filter::All | Filter::Keys(_) | Filter::Range { .. } | Filter::MultipleOf(_) => {
                 (OTHER_FILTERS_BUCKET, sequence)
             }
@@ -97,7 +97,7 @@ impl ReadSet {
         for value in old_and_new_values {
             let Some(value) = value else { continue };
             for read in self.bucket_reads(bucket_of(!value)) {
-                if read.filter == Filter::Value(value) {
+                if read.filter == Filter::ValueEquals(value) {
                     visit(read.txn);
                 }
             }

@@ -63,7 +63,8 @@ fn commit_ts(id: TransactionId, txns: &TxnTable) -> Option<u64> {
 /// predates `ts`. Such a T1 is harmless if T3 committed at `ts`, as it can be serialized first.
 fn is_read_only_before(id: TransactionId, ts: u64, txns: &TxnTable) -> bool {
     let txn = &txns[id.index()];
-    let read_only = txn.read_only.is_some() || commit_ts(id, txns).is_some() && !txn.has_writes;
+    let read_only =
+        txn.read_only_safety.is_some() || commit_ts(id, txns).is_some() && !txn.has_writes;
     read_only && txn.snapshot.is_some_and(|snapshot| snapshot < ts)
 }
 
@@ -218,7 +219,7 @@ impl SsiTracker {
                 t1 == id
                     || !self.two_cycles_only
                         && txns[t1.index()].state == TxnState::Active
-                        && txns[t1.index()].read_only.is_none()
+                        && txns[t1.index()].read_only_safety.is_none()
                         && !self.is_doomed(t1)
             });
             if dangerous {

@@ -42,7 +42,7 @@ pub enum Filter {
         first: Key,
         count: u32,
     },
-    Value(Value),
+    ValueEquals(Value),
     /// Rows whose value is divisible by this number.
     MultipleOf(Value),
 }
@@ -52,7 +52,7 @@ impl Filter {
     #[must_use]
     pub fn covers_key(self, key: Key) -> bool {
         match self {
-            Self::All | Self::Value(_) | Self::MultipleOf(_) => true,
+            Self::All | Self::ValueEquals(_) | Self::MultipleOf(_) => true,
             Self::Key(wanted) => key == wanted,
             Self::Keys(keys) => keys.contains(key),
             Self::Range { first, count } => first <= key && key.abs_diff(first) < u64::from(count),
@@ -65,7 +65,7 @@ impl Filter {
             Self::Key(key) => (key, key),
             Self::Keys(_) => (0, KeySet::CAPACITY - 1),
             Self::Range { first, count } => (first, first.saturating_add(i64::from(count) - 1)),
-            Self::All | Self::Value(_) | Self::MultipleOf(_) => (Key::MIN, Key::MAX),
+            Self::All | Self::ValueEquals(_) | Self::MultipleOf(_) => (Key::MIN, Key::MAX),
         }
     }
 
@@ -79,7 +79,7 @@ impl Filter {
         match self {
             Self::All => true,
             Self::Key(_) | Self::Keys(_) | Self::Range { .. } => self.covers_key(key),
-            Self::Value(wanted) => value == wanted,
+            Self::ValueEquals(wanted) => value == wanted,
             Self::MultipleOf(divisor) => value.checked_rem(divisor) == Some(0),
         }
     }

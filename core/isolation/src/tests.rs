@@ -94,7 +94,7 @@ impl Schedule {
             let id = txns[session];
             let number = |text: &str| text.parse::<i64>().expect("a number");
             let filter = |text: &str| match (text.split_once(':'), text.split_once("..")) {
-                (Some(("value", value)), _) => Filter::Value(number(value)),
+                (Some(("value", value)), _) => Filter::ValueEquals(number(value)),
                 (Some(("multiple-of", divisor)), _) => Filter::MultipleOf(number(divisor)),
                 (_, Some((first, end))) => Filter::Range {
                     first: number(first),
@@ -358,7 +358,7 @@ fn random_statement(rng: &mut Rng) -> Statement {
     let filter = match rng.below(6) {
         5 => Filter::Range { first: key(rng), count: 2 },
         0 => Filter::All,
-        1 => Filter::Value(10 * key(rng)),
+        1 => Filter::ValueEquals(10 * key(rng)),
         2 => Filter::MultipleOf(rng.between(3, 4) as i64),
         _ => Filter::Key(key(rng)),
     };

@@ -87,7 +87,7 @@ impl Engine {
             self.push_writers(filter);
         }
         if rules.validates_reads || pushes_writers {
-            self.transactions[id.index()].reads.push(filter);
+            self.transactions[id.index()].read_predicates.push(filter);
         }
         active_statement.affected_rows = changes.len() as u32;
         for (row_id, old, new) in changes {
@@ -233,7 +233,7 @@ impl Engine {
         others.any(|(other, txn)| {
             let is_later_reader =
                 other != id && txn.state != TxnState::Aborted && txn.snapshot >= write_ts;
-            is_later_reader && txn.reads.iter().any(|filter| filter.covers_key(key))
+            is_later_reader && txn.read_predicates.iter().any(|filter| filter.covers_key(key))
         })
     }
 
@@ -259,7 +259,7 @@ impl Engine {
         (txn.state, txn.snapshot) = (TxnState::Committed(commit_ts), Some(commit_ts));
         // The reads now count as made at `commit_ts` and did not see uncommitted writes. Push the
         // writers of those keys, so that they commit after `commit_ts`.
-        for filter in txn.reads.clone() {
+        for filter in txn.read_predicates.clone() {
             self.push_writers(filter);
         }
         self.release_locks(id);

@@ -89,7 +89,7 @@ pub(super) struct Transaction {
     /// Rows written or locked.
     pub(super) touched_rows: Vec<RowId>,
     /// Predicates for commit-time validation.
-    pub(super) reads: Vec<Filter>,
+    pub(super) read_predicates: Vec<Filter>,
     /// Oldest first.
     pub(super) savepoints: Vec<Savepoint>,
     /// A statement failed, but work before the last savepoint is intact.
@@ -99,7 +99,7 @@ pub(super) struct Transaction {
     /// The error of an abort that happened between statements. The next statement returns it.
     pub(super) pending_failure: Option<TxnError>,
     /// Set if declared read-only. Tracks whether the snapshot is safe from SSI anomalies.
-    pub(super) read_only: Option<SnapshotSafety>,
+    pub(super) read_only_safety: Option<SnapshotSafety>,
     /// The key that the current statement is processing or waiting on.
     pub(super) current_key: Key,
 }
@@ -117,12 +117,12 @@ impl Transaction {
             is_commit_ts_pushed: false,
             has_row_locks: false,
             touched_rows: Vec::new(),
-            reads: Vec::new(),
+            read_predicates: Vec::new(),
             savepoints: Vec::new(),
             has_failed_statement: false,
             first_attempt: None,
             pending_failure: None,
-            read_only: None,
+            read_only_safety: None,
             current_key: 0,
         }
     }

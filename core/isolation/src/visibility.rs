@@ -138,7 +138,9 @@ impl Engine {
             Filter::Range { count, .. } => {
                 self.scan(&mut scan, self.rows.len().min(count as usize));
             }
-            Filter::Value(wanted) => self.scan_filtered(&mut scan, |_, value| value == wanted),
+            Filter::ValueEquals(wanted) => {
+                self.scan_filtered(&mut scan, |_, value| value == wanted)
+            }
             Filter::Keys(_) | Filter::MultipleOf(_) => {
                 self.scan_filtered(&mut scan, |key, value| filter.matches(key, value));
             }
@@ -217,7 +219,7 @@ impl Engine {
     ) -> Option<Value> {
         // For SSI, an invisible writer matters only if some version of the row matches the filter.
         let may_match = |filter| match filter {
-            Filter::Value(wanted) => row.versions.iter().any(|it| it.value == Some(wanted)),
+            Filter::ValueEquals(wanted) => row.versions.iter().any(|it| it.value == Some(wanted)),
             filter => filter.covers_key(*key),
         };
         if scan.is_ssi_tracked && may_match(scan.filter) {

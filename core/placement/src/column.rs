@@ -30,7 +30,7 @@ pub struct Query {
     pub columns: Vec<usize>,
     pub access: AccessPattern,
     /// Share of all queries, in millionths.
-    pub share: u32,
+    pub share_ppm: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,9 +101,9 @@ impl Table {
 
     #[must_use]
     pub fn mean_bytes_read(&self, groups: &[Vec<usize>], mix: &[Query]) -> u64 {
-        let shares: u128 = mix.iter().map(|query| u128::from(query.share)).sum();
+        let shares: u128 = mix.iter().map(|query| u128::from(query.share_ppm)).sum();
         let bytes = mix.iter().map(|query| {
-            u128::from(self.bytes_read(groups, query)).saturating_mul(u128::from(query.share))
+            u128::from(self.bytes_read(groups, query)).saturating_mul(u128::from(query.share_ppm))
         });
         let bytes = bytes.fold(0, u128::saturating_add);
         u64::try_from(bytes / shares.max(1)).unwrap_or(u64::MAX)
@@ -136,8 +136,8 @@ mod tests {
         }
     }
 
-    fn query(columns: &[usize], access: AccessPattern, share: u32) -> Query {
-        Query { columns: columns.to_vec(), access, share }
+    fn query(columns: &[usize], access: AccessPattern, share_ppm: u32) -> Query {
+        Query { columns: columns.to_vec(), access, share_ppm }
     }
 
     #[test]

@@ -49,7 +49,7 @@ impl Directory {
         let mut loads = self.loads();
         for (key_count, tenant) in by_size {
             let Some(target) = least_loaded(&mut loads) else { return };
-            target.keys += u64::from(key_count);
+            target.key_count += u64::from(key_count);
             let entry = Entry { tenant: tenant.into(), node: target.node, key_count };
             self.entries.insert(HashFunction::Xxh3.hash_bytes(tenant), entry);
         }
@@ -78,7 +78,7 @@ impl Directory {
         }
         let load = |(node, weight): &(NodeId, u32)| NodeLoad {
             node: *node,
-            keys: keys.get(node).copied().unwrap_or(0),
+            key_count: keys.get(node).copied().unwrap_or(0),
             weight: u64::from(*weight),
         };
         self.nodes.iter().map(load).collect()
@@ -150,7 +150,7 @@ impl Placement for Directory {
             .collect();
         by_size.sort_by(|a, b| b.cmp(a));
         let mut loads: BTreeMap<NodeId, u64> =
-            self.loads().into_iter().map(|load| (load.node, load.keys)).collect();
+            self.loads().into_iter().map(|load| (load.node, load.key_count)).collect();
         let mut new_node_keys = loads.get(&spec.node).copied().unwrap_or(0);
         // A tenant above the mean load fills a node by itself and would inflate the quota. Leave it
         // out of the totals, together with one node of average weight.
@@ -187,7 +187,7 @@ impl Placement for Directory {
         for entry in self.entries.values_mut().filter(|entry| entry.node == node) {
             let Some(target) = least_loaded(&mut loads) else { break };
             entry.node = target.node;
-            target.keys += u64::from(entry.key_count);
+            target.key_count += u64::from(entry.key_count);
         }
         // Entries still point here only if the last node left.
         self.entries.retain(|_, entry| entry.node != node);
@@ -196,13 +196,13 @@ impl Placement for Directory {
 
 struct NodeLoad {
     node: NodeId,
-    keys: u64,
+    key_count: u64,
     weight: u64,
 }
 
 fn least_loaded(loads: &mut [NodeLoad]) -> Option<&mut NodeLoad> {
     // The factor preserves precision in the integer division.
-    loads.iter_mut().min_by_key(|load| load.keys * 100_000 / load.weight)
+    loads.iter_mut().min_by_key(|load| load.key_count * 100_000 / load.weight)
 }
 
 #[cfg(test)]

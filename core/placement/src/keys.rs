@@ -13,7 +13,7 @@ pub struct KeySet {
     ends: Vec<u32>,
     /// The hash of each key.
     positions: Vec<u64>,
-    sorted_sample: Vec<u32>,
+    sorted_sample_indexes: Vec<u32>,
     hash_histogram: Vec<u32>,
     distinct_count: u64,
     max_frequency: u64,
@@ -72,7 +72,7 @@ impl KeySetBuilder {
         let step = set.len().div_ceil(SAMPLE_SIZE).max(1);
         let mut sorted_sample: Vec<u32> = (0..set.len() as u32).step_by(step).collect();
         sorted_sample.sort_unstable_by(|a, b| set.key(*a as usize).cmp(set.key(*b as usize)));
-        set.sorted_sample = sorted_sample;
+        set.sorted_sample_indexes = sorted_sample;
         // Count duplicates by hash, ignoring the rare 64-bit collisions.
         let mut positions = set.positions.clone();
         positions.sort_unstable();
@@ -147,6 +147,6 @@ impl KeySet {
     /// Indexes of a sample of keys, in key order.
     #[must_use]
     pub fn sorted_sample_indexes(&self) -> &[u32] {
-        &self.sorted_sample
+        &self.sorted_sample_indexes
     }
 }

@@ -41,7 +41,7 @@ struct TableBuilder {
     /// Accumulated weight of each node; claiming a slot costs `max_weight`.
     credit: Vec<u32>,
     /// The node whose turn is next.
-    node: usize,
+    next_node_index: usize,
     free_slots: u32,
 }
 
@@ -58,7 +58,7 @@ impl TableBuilder {
             equal_weights: weights.iter().all(|weight| *weight == max_weight),
             next_slots: permutations.iter().map(|(offset, _)| offset % size.max(1)).collect(),
             credit: alloc::vec![0; permutations.len()],
-            node: 0,
+            next_node_index: 0,
             free_slots: if empty { 0 } else { size },
         }
     }
@@ -78,7 +78,7 @@ impl TableBuilder {
         let (size, max_weight, equal_weights) =
             (table.len() as u32, self.max_weight, self.equal_weights);
         let (mut next_node, mut free_slots, mut budget) =
-            (self.node, self.free_slots, *work_budget);
+            (self.next_node_index, self.free_slots, *work_budget);
         while free_slots > 0 && budget > 0 {
             budget -= 1;
             let node = next_node;
@@ -111,7 +111,7 @@ impl TableBuilder {
             next_slots[node] = if slot >= size { slot - size } else { slot };
             free_slots -= 1;
         }
-        (self.node, self.free_slots, *work_budget) = (next_node, free_slots, budget);
+        (self.next_node_index, self.free_slots, *work_budget) = (next_node, free_slots, budget);
         free_slots == 0
     }
 }

@@ -37,7 +37,7 @@ pub struct Condition {
 pub struct PrunedLevel {
     pub column: Rc<str>,
     /// The number of partitions at this level before pruning.
-    pub total: u32,
+    pub total_partitions: u32,
     /// Index and name of each partition that may contain a match.
     pub remaining: Vec<(u32, String)>,
     /// Why the column's last condition did or did not exclude partitions, for display.
@@ -49,8 +49,8 @@ pub struct PruningPlan {
     /// The levels, the outermost first.
     pub levels: Vec<PrunedLevel>,
     /// Number of innermost partitions that must be read, out of `total_partitions`.
-    pub touched: u32,
-    pub total: u32,
+    pub scanned_partitions: u32,
+    pub total_partitions: u32,
 }
 
 #[must_use]
@@ -59,9 +59,9 @@ pub fn prune(levels: &[PartitionLevel], conditions: &[Condition]) -> PruningPlan
         levels.iter().map(|level| prune_level(level, conditions)).collect();
     let product =
         |count: &dyn Fn(&PrunedLevel) -> u32| levels.iter().map(count).fold(1, u32::saturating_mul);
-    let (touched, total) =
-        (product(&|level| level.remaining.len() as u32), product(&|level| level.total));
-    PruningPlan { levels, touched, total }
+    let (scanned_partitions, total_partitions) =
+        (product(&|level| level.remaining.len() as u32), product(&|level| level.total_partitions));
+    PruningPlan { levels, scanned_partitions, total_partitions }
 }
 
 fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel {
@@ -83,7 +83,7 @@ fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel 
         .into_iter()
         .map(|partition| (partition, partition_name(level, partition)))
         .collect();
-    PrunedLevel { column: level.column.clone(), total: level.len(), remaining, reason }
+    PrunedLevel { column: level.column.clone(), total_partitions: level.len(), remaining, reason }
 }
 
 fn may_match(level: &PartitionLevel, partition: u32, predicate: &ColumnPredicate) -> bool {
@@ -140,7 +140,8 @@ impl PruningPlan {
     /// Renders an EXPLAIN-style tree.
     #[must_use]
     pub fn render(&self) -> String {
-        let mut text = format!("read {} of {} partitions\n", self.touched, self.total);
+        let mut text =
+            format!("read {} of {} partitions\n", self.scanned_partitions, self.total_partitions);
         for (depth, level) in self.levels.iter().enumerate() {
             const MAX_NAMES: usize = 6;
             let names: Vec<&str> =
@@ -151,7 +152,7 @@ impl PruningPlan {
                 "{indent}└ {}: {} of {} ({}{more}), {}\n",
                 level.column,
                 level.remaining.len(),
-                level.total,
+                level.total_partitions,
                 names.join(", "),
                 level.reason
             ));
@@ -286,7 +287,7 @@ mod tests {
 
     fn touched_and_total(text: &str) -> (u32, u32) {
         let found = prune(&levels(), &parse_conditions(text).expect("conditions should parse"));
-        (found.touched, found.total)
+        (found.scanned_partitions, found.total_partitions)
     }
 
     #[test]

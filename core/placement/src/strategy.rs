@@ -107,7 +107,7 @@ pub struct PlacementCost {
     /// Joining all initial nodes.
     pub build: u64,
     /// One join or leave.
-    pub change: u64,
+    pub membership_change: u64,
     pub lookup: u64,
 }
 
@@ -121,7 +121,7 @@ impl PlacementCost {
     /// The work to apply one join or leave and then place `keys` keys again.
     #[must_use]
     pub fn after_change(&self, keys: u64) -> u64 {
-        self.change.saturating_add(keys.saturating_mul(self.lookup))
+        self.membership_change.saturating_add(keys.saturating_mul(self.lookup))
     }
 }
 
@@ -142,13 +142,16 @@ impl Strategy {
     #[must_use]
     pub fn estimate_cost(&self, nodes: u64) -> PlacementCost {
         // Nodes join one by one, and the average join costs half as much as the last.
-        let incremental =
-            |change: u64, lookup| PlacementCost { build: nodes * change / 2, change, lookup };
+        let incremental = |membership_change: u64, lookup| PlacementCost {
+            build: nodes * membership_change / 2,
+            membership_change,
+            lookup,
+        };
         match self {
             // Populating takes about log(size) random probes per slot, budgeted as 40 units.
             Self::Maglev { size } => {
                 let fill = 40 * u64::from(*size) + nodes;
-                PlacementCost { build: fill, change: fill, lookup: TABLE_LOOKUP }
+                PlacementCost { build: fill, membership_change: fill, lookup: TABLE_LOOKUP }
             }
             Self::Ring { vnodes, .. } => {
                 incremental(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP)

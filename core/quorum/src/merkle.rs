@@ -19,7 +19,7 @@ pub struct MerkleTree {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MerkleDiff {
     /// Indexes of the differing leaves.
-    pub leaves: Vec<u32>,
+    pub differing_leaves: Vec<u32>,
     /// Number of hashes compared.
     pub hashes_compared: u32,
 }
@@ -71,7 +71,8 @@ impl MerkleTree {
         if self.depth != other.depth {
             return None;
         }
-        let (mut leaves, mut hashes_compared, first_leaf) = (Vec::new(), 0, 1 << self.depth);
+        let (mut differing_leaves, mut hashes_compared, first_leaf) =
+            (Vec::new(), 0, 1 << self.depth);
         let mut stack = alloc::vec![1_usize];
         while let Some(index) = stack.pop() {
             hashes_compared += 1;
@@ -79,12 +80,12 @@ impl MerkleTree {
                 continue;
             }
             if index >= first_leaf {
-                leaves.push((index - first_leaf) as u32);
+                differing_leaves.push((index - first_leaf) as u32);
             } else {
                 stack.extend([2 * index + 1, 2 * index]);
             }
         }
-        Some(MerkleDiff { leaves, hashes_compared })
+        Some(MerkleDiff { differing_leaves, hashes_compared })
     }
 
     fn update(&mut self, position: u64, update: impl FnOnce(u64) -> u64) {
@@ -151,7 +152,7 @@ mod tests {
             let expected: BTreeSet<u32> =
                 differing_positions.map(|position| left.leaf(*position)).collect();
             let difference = left.difference(&right).expect("the trees should have equal depths");
-            assert!(expected.iter().eq(&difference.leaves), "seed {seed}");
+            assert!(expected.iter().eq(&difference.differing_leaves), "seed {seed}");
             let bound = 2 * expected.len() as u32 * depth + 1;
             assert!(
                 difference.hashes_compared <= bound,

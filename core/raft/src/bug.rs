@@ -14,7 +14,7 @@ pub enum Bug {
     /// Serves reads before committing an entry in the current term.
     EarlyRead = 4,
     /// Uses the client's id as the ReadIndex context, so a stale reply can confirm a new read.
-    ReusedRead = 5,
+    ReusedReadContext = 5,
     /// Truncates the log on append even without a conflict.
     TruncateMatching = 6,
     /// Stores the initial membership in snapshots instead of the one at the snapshot index.
@@ -24,7 +24,7 @@ pub enum Bug {
     /// Accepts appends from an earlier term.
     StaleAppend = 9,
     /// Counts learners toward the commit quorum.
-    LearnerCounts = 10,
+    CountLearnersInQuorum = 10,
     /// Keeps voting and counting toward quorums after losing acknowledged data.
     Amnesia = 11,
 }

@@ -153,7 +153,7 @@ pub fn describe_event<P: Payload>(
             "installed",
             format!("installs the leader's snapshot at {last_included}"),
         ),
-        RaftEvent::Members { members, index } => (
+        RaftEvent::MembershipChanged { members, index } => (
             TimelineLane::Protocol,
             "members",
             format!("membership as of entry {}: {}", index.0, format_membership(members, nodes)),
@@ -217,7 +217,7 @@ pub fn event_keyword<P: Payload>(event: &RaftEvent<P>) -> Option<&'static str> {
         RaftEvent::Truncated { .. } => "truncated",
         RaftEvent::Compacted { .. } => "compacted",
         RaftEvent::SnapshotInstalled { .. } => "installed",
-        RaftEvent::Members { .. } => "members",
+        RaftEvent::MembershipChanged { .. } => "members",
         RaftEvent::DiskLost { .. } => "disk-lost",
         _ => return None,
     })

@@ -69,7 +69,7 @@ impl<P: Payload> Node<P> {
             let prev = EntryId::new(after, self.log.term(after).unwrap_or(prev.term));
             let write_seq =
                 self.queue_write(Write::Append { hard_state, prev, entries: new_entries });
-            self.write_state.appends.push_back((write_seq, self.log.last()));
+            self.write_state.inflight_appends.push_back((write_seq, self.log.last()));
             if self.has_bug(Bug::AckUnsynced) {
                 ctx.send(from, self.message(from, Body::Appended { upto }));
             } else {

@@ -34,7 +34,7 @@ impl<P: Payload> Node<P> {
             ..LeaderState::default()
         };
         // With no local disk append pending, the whole log is durable.
-        self.leader_state.durable_index = match self.write_state.appends.is_empty() {
+        self.leader_state.durable_index = match self.write_state.inflight_appends.is_empty() {
             true => self.log.last().index,
             false => durable_index,
         };
@@ -85,7 +85,7 @@ impl<P: Payload> Node<P> {
             return Err(RaftError::Transferring);
         }
         if self.leader_state.uncommitted_bytes > self.config.max_uncommitted_bytes {
-            return Err(RaftError::Full);
+            return Err(RaftError::BacklogFull);
         }
         self.append_as_leader(commands.into_iter().map(EntryData::Command).collect(), ctx);
         self.flush(ctx);
@@ -122,7 +122,7 @@ impl<P: Payload> Node<P> {
             self.leader_state.durable_index = last.index;
             self.maybe_commit(ctx);
         } else {
-            self.write_state.appends.push_back((write_seq, last));
+            self.write_state.inflight_appends.push_back((write_seq, last));
         }
     }
 
@@ -319,14 +319,14 @@ impl<P: Payload> Node<P> {
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(ctx.now);
         progress.on_heartbeat_reply(max_appends, max_bytes, last);
-        if round <= progress.acked_heartbeat_round && self.has_bug(Bug::ReusedRead) {
+        if round <= progress.acked_heartbeat_round && self.has_bug(Bug::ReusedReadContext) {
             // The planted bug labels a read's round with a token that the client reuses, so a stale
             // reply can confirm a new read.
             self.confirm_by_client_token(from, round, ctx);
         }
-        // Ignore replies to rounds that have not started. The planted bug `ReusedRead` numbers
+        // Ignore replies to rounds that have not started. The planted bug `ReusedReadContext` numbers
         // rounds by client token instead of a counter, so it has to accept any round.
-        let valid_round = round <= self.leader_state.round || self.has_bug(Bug::ReusedRead);
+        let valid_round = round <= self.leader_state.round || self.has_bug(Bug::ReusedReadContext);
         let Some(progress) = self.progress_mut(from) else { return };
         // Common case: nothing to send.
         let caught_up =
@@ -369,13 +369,13 @@ impl<P: Payload> Node<P> {
             peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
                 .map_or(0, |(_, progress)| progress.matched.0)
         };
-        if self.has_bug(Bug::LearnerCounts) {
+        if self.has_bug(Bug::CountLearnersInQuorum) {
             return self.quorum_index_with_learners(matched);
         }
         quorum::joint_majority_index(&members.voters, &members.outgoing, matched)
     }
 
-    /// Implements `Bug::LearnerCounts`: learners' copies count toward a majority of the voters.
+    /// Implements `Bug::CountLearnersInQuorum`: learners' copies count toward a majority of the voters.
     #[cold]
     fn quorum_index_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();

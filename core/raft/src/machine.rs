@@ -24,11 +24,11 @@ pub enum Request<P: Payload> {
         lease: bool,
     },
     /// Sets the voters and learners.
-    Members {
+    ChangeMembership {
         voters: Vec<NodeId>,
         learners: Vec<NodeId>,
     },
-    Transfer(NodeId),
+    TransferLeadership(NodeId),
 }
 
 // Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
@@ -36,8 +36,8 @@ tagged!(Request<P> where P: Payload {
     0 Campaign,
     1 Propose(payload),
     2 Read { lease },
-    3 Members { voters, learners },
-    4 Transfer(payload),
+    3 ChangeMembership { voters, learners },
+    4 TransferLeadership(payload),
 });
 
 #[derive(Clone, Debug, PartialEq)]
@@ -79,10 +79,12 @@ impl<P: Payload> Node<P> {
                 self.request_read_index(read_id, client_token, lease, ctx);
                 Ok(Reply::Accepted)
             }
-            Request::Members { voters, learners } => {
+            Request::ChangeMembership { voters, learners } => {
                 self.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
             }
-            Request::Transfer(to) => self.transfer_leadership(to, ctx).map(|()| Reply::Accepted),
+            Request::TransferLeadership(to) => {
+                self.transfer_leadership(to, ctx).map(|()| Reply::Accepted)
+            }
         };
         result.unwrap_or_else(Reply::Refused)
     }

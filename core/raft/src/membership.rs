@@ -52,8 +52,8 @@ pub struct Membership {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MembershipChange {
-    Voter(NodeId),
-    Learner(NodeId),
+    MakeVoter(NodeId),
+    MakeLearner(NodeId),
     Remove(NodeId),
     /// Assigns a new replica id. A voter is demoted to learner until it has caught up.
     Readmit(NodeId, ReplicaId),
@@ -61,8 +61,8 @@ pub enum MembershipChange {
 
 // Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
 tagged!(MembershipChange {
-    0 Voter(payload),
-    1 Learner(payload),
+    0 MakeVoter(payload),
+    1 MakeLearner(payload),
     2 Remove(payload),
     3 Readmit(node, replica),
 });
@@ -138,16 +138,16 @@ impl Membership {
     fn apply_changes(&mut self, changes: &[MembershipChange]) -> Result<(), MembershipError> {
         for change in changes {
             match *change {
-                MembershipChange::Voter(node) => {
+                MembershipChange::MakeVoter(node) => {
                     remove_node(&mut self.learners, node);
                     remove_node(&mut self.learners_next, node);
                     insert_sorted(&mut self.voters, node);
                     self.clear_pending_promotion(node);
                 }
-                MembershipChange::Learner(node) if self.learners.contains(&node) => {
+                MembershipChange::MakeLearner(node) if self.learners.contains(&node) => {
                     self.clear_pending_promotion(node);
                 }
-                MembershipChange::Learner(node) => {
+                MembershipChange::MakeLearner(node) => {
                     self.clear_pending_promotion(node);
                     remove_node(&mut self.voters, node);
                     // A demoted voter stays in the outgoing quorum until joint consensus ends.
@@ -317,7 +317,7 @@ impl Membership {
         target.sort();
         for node in target {
             if !self.voters.contains(&node) {
-                changes.push(MembershipChange::Voter(node));
+                changes.push(MembershipChange::MakeVoter(node));
             }
         }
         // A readmitted learner needs an explicit change to cancel its promotion.
@@ -327,7 +327,7 @@ impl Membership {
         for node in learners {
             if (!self.learners.contains(node) || pending_promotion(node)) && !voters.contains(node)
             {
-                changes.push(MembershipChange::Learner(*node));
+                changes.push(MembershipChange::MakeLearner(*node));
             }
         }
         changes
@@ -346,8 +346,8 @@ mod tests {
         let random_change = |rng: &mut Rng| {
             let node = NodeId(rng.below(6) as u32);
             match rng.below(3) {
-                0 => MembershipChange::Voter(node),
-                1 => MembershipChange::Learner(node),
+                0 => MembershipChange::MakeVoter(node),
+                1 => MembershipChange::MakeLearner(node),
                 _ => MembershipChange::Remove(node),
             }
         };

@@ -197,21 +197,21 @@ pub enum RaftError {
     /// A leadership transfer is in progress.
     Transferring,
     /// Too many uncommitted bytes or forwarded reads.
-    Full,
+    BacklogFull,
     /// A membership change is pending, or the leader has not yet committed in its term.
-    Busy,
-    Members(super::membership::MembershipError),
+    NotReadyToReconfigure,
+    InvalidMembership(super::membership::MembershipError),
     /// The transfer target cannot become leader.
-    NotVoter,
+    IneligibleTransferTarget,
 }
 
 tagged!(RaftError {
     0 NotLeader(payload),
     1 Transferring,
-    2 Full,
-    3 Busy,
-    4 Members(payload),
-    5 NotVoter,
+    2 BacklogFull,
+    3 NotReadyToReconfigure,
+    4 InvalidMembership(payload),
+    5 IneligibleTransferTarget,
 });
 
 /// Trace events of a node.
@@ -267,7 +267,7 @@ pub enum RaftEvent<P: Payload> {
         digest: u64,
     },
     /// A membership took effect at `index`.
-    Members {
+    MembershipChanged {
         index: Index,
         members: Rc<Membership>,
     },
@@ -302,7 +302,7 @@ tagged!(RaftEvent<P> where P: Payload {
     6 DiskLost { replica, last },
     7 FollowerLostData { node, upto },
     8 SnapshotInstalled { last_included, digest },
-    9 Members { index, members },
+    9 MembershipChanged { index, members },
     10 Transferring { to },
     11 TransferAborted,
     12 QuorumLost { term },

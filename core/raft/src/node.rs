@@ -434,7 +434,7 @@ impl<P: Payload> Node<P> {
         self.leader_state.durable_index = self.leader_state.durable_index.min(after);
         // In-flight writes of truncated entries must not count as durable, even if the same entries
         // are appended again.
-        self.write_state.appends.retain(|(_, entry_id)| entry_id.index <= after);
+        self.write_state.inflight_appends.retain(|(_, entry_id)| entry_id.index <= after);
         while self.memberships.len() > 1 && self.membership_index() > after {
             self.memberships.pop();
         }

@@ -4,7 +4,7 @@
 //! The read may be served once that index is applied. Followers request the index from the leader.
 //!
 //! Two planted bugs can be enabled to test the checkers. `Bug::EarlyRead` serves reads before the
-//! leader has committed in its term. `Bug::ReusedRead` tags heartbeats with a caller's token (the
+//! leader has committed in its term. `Bug::ReusedReadContext` tags heartbeats with a caller's token (the
 //! client ID) instead of a fresh round number, so old acknowledgements confirm new reads.
 
 use super::bug::Bug;
@@ -33,7 +33,7 @@ struct PendingRead {
     /// The confirming heartbeat round; `None` until the leader has committed in its term.
     round: Option<u64>,
     index: Index,
-    /// Used only by `Bug::ReusedRead`.
+    /// Used only by `Bug::ReusedReadContext`.
     client_token: u64,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct PendingReads {
     incarnation: u64,
     /// Counter that supplies the low bits of message ids.
     last_seq: u64,
-    /// For `Bug::ReusedRead`: client tokens and the nodes that acknowledged them.
+    /// For `Bug::ReusedReadContext`: client tokens and the nodes that acknowledged them.
     token_acks: Vec<(u64, NodeId)>,
 }
 
@@ -86,7 +86,7 @@ impl PendingReads {
 
 impl<P: Payload> Node<P> {
     /// Requests a read index, which `next_read` returns under `read_id`. With `lease`, a leader
-    /// whose lease is valid skips the heartbeat round. Only `Bug::ReusedRead` uses `client_token`.
+    /// whose lease is valid skips the heartbeat round. Only `Bug::ReusedReadContext` uses `client_token`.
     pub fn request_read_index(
         &mut self,
         read_id: u64,
@@ -106,7 +106,7 @@ impl<P: Payload> Node<P> {
             let id = self.reads.incarnation | self.reads.last_seq;
             if self.reads.forwarded.len() >= MAX_FORWARDED_READS {
                 let (_, oldest) = self.reads.forwarded.remove(0);
-                self.reads.completed.push_back((oldest, Err(RaftError::Full)));
+                self.reads.completed.push_back((oldest, Err(RaftError::BacklogFull)));
             }
             self.reads.forwarded.push((id, read_id));
             self.send(leader, Body::ReadIndex { id }, ctx);
@@ -151,7 +151,7 @@ impl<P: Payload> Node<P> {
             self.reads.pending.push_back(pending);
             return;
         }
-        if self.has_bug(Bug::ReusedRead) {
+        if self.has_bug(Bug::ReusedReadContext) {
             pending.round = Some(CONFIRMED_BY_TOKEN);
             self.reads.pending.push_back(pending);
             // A heartbeat with round 0 would request no reply.
@@ -251,7 +251,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Implements `Bug::ReusedRead`: any past acknowledgement of a token counts for every read with
+    /// Implements `Bug::ReusedReadContext`: any past acknowledgement of a token counts for every read with
     /// that token.
     #[cold]
     pub(super) fn confirm_by_client_token(
@@ -286,5 +286,5 @@ impl<P: Payload> Node<P> {
 const MAX_FORWARDED_READS: usize = 1_024;
 
 const MAX_CONCURRENT_READ_ROUNDS: usize = 4;
-/// Placeholder round of a read under `Bug::ReusedRead`, which no heartbeat round confirms.
+/// Placeholder round of a read under `Bug::ReusedReadContext`, which no heartbeat round confirms.
 const CONFIRMED_BY_TOKEN: u64 = u64::MAX;

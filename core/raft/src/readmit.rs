@@ -178,7 +178,7 @@ impl<P: Payload> Node<P> {
             let mut pending = members.readmitted.iter().filter(|member| member.pending_promotion);
             pending
                 .find(|member| self.is_caught_up(member.node, now))
-                .map(|member| MembershipChange::Voter(member.node))
+                .map(|member| MembershipChange::MakeVoter(member.node))
         };
         if let Some(change) = readmit.or_else(promote) {
             let auto_leave_joint = true;

@@ -19,7 +19,7 @@ use shardlab_base::{NodeId, Time};
 impl<P: Payload> Node<P> {
     pub(super) fn trace_membership(&self, ctx: &mut NodeContext<'_, P>) {
         let (index, members) = (self.membership_index(), self.members().clone());
-        ctx.trace(RaftEvent::Members { index, members });
+        ctx.trace(RaftEvent::MembershipChanged { index, members });
     }
 
     /// Sets the voters and learners, using joint consensus if more than one voter changes. New
@@ -40,7 +40,7 @@ impl<P: Payload> Node<P> {
         if !adds_voters || current.is_joint() || self.has_bug(Bug::SkipJointConsensus) {
             return self.reconfigure_now(voters, learners, ctx);
         }
-        let next = current.with_target(voters, learners).map_err(RaftError::Members)?;
+        let next = current.with_target(voters, learners).map_err(RaftError::InvalidMembership)?;
         if next == **current {
             return Ok(self.membership_index());
         }
@@ -126,7 +126,7 @@ impl<P: Payload> Node<P> {
             Err(MembershipError::RequiresJoint) => current.enter_joint(changes, auto_leave),
             other => other,
         };
-        let next = next.map_err(RaftError::Members)?;
+        let next = next.map_err(RaftError::InvalidMembership)?;
         Ok(self.append_members(next, ctx))
     }
 
@@ -137,7 +137,7 @@ impl<P: Payload> Node<P> {
     /// Fails if the node is not the leader or the membership is not joint and committed.
     pub fn leave_joint(&mut self, ctx: &mut NodeContext<'_, P>) -> Result<Index, RaftError> {
         self.ensure_can_reconfigure()?;
-        let next = self.members().leave_joint().map_err(RaftError::Members)?;
+        let next = self.members().leave_joint().map_err(RaftError::InvalidMembership)?;
         Ok(self.append_members(next, ctx))
     }
 
@@ -151,7 +151,7 @@ impl<P: Payload> Node<P> {
         }
         if self.membership_index() > self.commit || self.commit < self.leader_state.term_start_index
         {
-            return Err(RaftError::Busy);
+            return Err(RaftError::NotReadyToReconfigure);
         }
         Ok(())
     }
@@ -204,7 +204,7 @@ impl<P: Payload> Node<P> {
         let eligible = |progress: &Progress<P>| self.counts_toward_quorum(to, progress);
         let peer = self.leader_state.progress.iter().find(|(node, _)| *node == to);
         if !self.members().is_voter(to) || !peer.is_some_and(|(_, progress)| eligible(progress)) {
-            return Err(RaftError::NotVoter);
+            return Err(RaftError::IneligibleTransferTarget);
         }
         if self.leader_state.transfer.is_some_and(|transfer| transfer.to == to) {
             return Ok(());

@@ -18,7 +18,7 @@ const MAX_SILENCE_PERCENT: u32 = 1_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IncomingSnapshot {
     pub last_included: EntryId,
-    pub offset: u64,
+    pub received_bytes: u64,
 }
 
 impl<P: Payload> Node<P> {
@@ -148,7 +148,7 @@ impl<P: Payload> Node<P> {
         let received = self
             .incoming_snapshot
             .filter(|incoming| incoming.last_included == last_included)
-            .map_or(0, |incoming| incoming.offset);
+            .map_or(0, |incoming| incoming.received_bytes);
         if offset > received {
             // A chunk is missing: tell the leader where to resume.
             self.send_snapshot_ack(from, last_included, received, offset, ctx);
@@ -160,7 +160,8 @@ impl<P: Payload> Node<P> {
                 self.install_snapshot(from, &snapshot, ctx);
             }
             _ => {
-                self.incoming_snapshot = Some(IncomingSnapshot { last_included, offset: received });
+                self.incoming_snapshot =
+                    Some(IncomingSnapshot { last_included, received_bytes: received });
                 self.send_snapshot_ack(from, last_included, received, offset, ctx);
             }
         }
@@ -192,7 +193,7 @@ impl<P: Payload> Node<P> {
         ctx.trace(RaftEvent::SnapshotInstalled { last_included, digest: snapshot.digest() });
         self.log.reset(last_included);
         // In-flight disk appends refer to the log that was just discarded.
-        self.write_state.appends.clear();
+        self.write_state.inflight_appends.clear();
         self.leader_state.durable_index = last_included.index;
         self.memberships = [(last_included.index, snapshot.members.clone())].into();
         self.trace_membership(ctx);

@@ -68,7 +68,7 @@ pub enum LossReason {
     /// Blocked by a partition.
     Partitioned = 1,
     /// The receiver was down.
-    Down = 2,
+    ReceiverDown = 2,
     /// Dropped explicitly by the scenario.
     Dropped = 3,
 }
@@ -143,13 +143,13 @@ pub enum Fault {
         after: Unhashed,
     },
     /// An in-flight message was delayed.
-    Delayed {
+    MessageDelayed {
         delay_micros: u64,
     },
     /// An in-flight message was duplicated.
-    Duplicated,
+    MessageDuplicated,
     /// An in-flight message was mutated, which is outside the protocols' fault model.
-    Mutated,
+    MessageMutated,
     /// CPU cost or network bandwidth changed. The fields are `Unhashed::severity` scores.
     NodeCostChanged {
         before: Unhashed,
@@ -176,9 +176,9 @@ tagged!(Fault {
     14 Healed,
     15 LinkRuleAdded { rule_index },
     16 DiskChanged { before, after },
-    17 Delayed { delay_micros },
-    18 Duplicated,
-    19 Mutated,
+    17 MessageDelayed { delay_micros },
+    18 MessageDuplicated,
+    19 MessageMutated,
     20 NodeCostChanged { before, after },
 });
 

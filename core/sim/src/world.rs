@@ -91,7 +91,7 @@ impl<M: Machine> World<M> {
             queue: EventQueue::default(),
             nodes: Vec::new(),
             network: Network::new(seed, links),
-            trace: TraceWriter { seq: 0, hash: seed },
+            trace: TraceWriter { next_seq: 0, hash: seed },
             next_request_id: 0,
             effects: Vec::new(),
             buffer_pool: Vec::new(),
@@ -135,7 +135,7 @@ impl<M: Machine> World<M> {
     /// Sequence number of the next event.
     #[must_use]
     pub fn next_event_seq(&self) -> u32 {
-        self.trace.seq
+        self.trace.next_seq
     }
 
     /// Running hash of all events so far.
@@ -252,7 +252,7 @@ impl<M: Machine> World<M> {
                 let reason = if self.network.blocks(from, to) {
                     Some(LossReason::Partitioned)
                 } else if slot.power == PowerState::Down {
-                    Some(LossReason::Down)
+                    Some(LossReason::ReceiverDown)
                 } else {
                     None
                 };

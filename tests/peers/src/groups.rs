@@ -64,15 +64,20 @@ fn cpu_time() -> std::time::Duration {
 
 /// A group quiesces after `quiesce_after` idle heartbeats, or never if that is zero. Hosts batch
 /// writes and messages for `linger`.
-fn build_world(groups: u32, quiesce_after: u32, linger: Duration) -> HostWorld {
+fn build_world(groups: u32, quiesce_after_heartbeats: u32, linger: Duration) -> HostWorld {
     let mut world = World::new(/* seed */ 1, LinkProfile::default());
     let members = Rc::new(Membership::from_voters((0..HOSTS).map(NodeId)));
     let groups: Vec<_> = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
     let mut out = Vec::new();
     for host in 0..HOSTS {
         let seed = Rng::derive(/* seed */ 1, u64::from(host)).next_u64();
-        let config =
-            Config { groups: groups.clone(), seed, quiesce_after, linger, ..Config::default() };
+        let config = Config {
+            groups: groups.clone(),
+            seed,
+            quiesce_after_heartbeats,
+            linger,
+            ..Config::default()
+        };
         world.add_node(u64::from(host), Rc::new(config), DiskProfile::default());
     }
     for host in 0..HOSTS {
@@ -108,7 +113,7 @@ fn idle_event_rate(groups: u32, quiesce_after: u32) -> u64 {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct LoadStats {
-    rate: f64,
+    proposals_per_cpu_second: f64,
     messages_per_proposal: f64,
     writes_per_proposal: f64,
     /// Whether host 0 had applied every proposal by the end of the run.
@@ -125,7 +130,8 @@ fn leader(world: &HostWorld, group: u32) -> Option<NodeId> {
 fn measure_load(groups: u32) -> LoadStats {
     let mut best = LoadStats::default();
     for _ in 0..TIMED_RUNS {
-        let mut world = build_world(groups, Config::default().quiesce_after, Duration::micros(500));
+        let mut world =
+            build_world(groups, Config::default().quiesce_after_heartbeats, Duration::micros(500));
         let mut out = Vec::new();
         // Let the groups elect leaders.
         advance(&mut world, Duration::seconds(4), &mut out, |_| {});
@@ -158,9 +164,9 @@ fn measure_load(groups: u32) -> LoadStats {
             .filter_map(|group| world.machine(NodeId(0)).and_then(|it| it.replica(GroupId(group))))
             .map(|member| *member.state())
             .sum();
-        if proposals / spent > best.rate {
+        if proposals / spent > best.proposals_per_cpu_second {
             best = LoadStats {
-                rate: proposals / spent,
+                proposals_per_cpu_second: proposals / spent,
                 messages_per_proposal: messages as f64 / proposals,
                 writes_per_proposal: writes as f64 / proposals,
                 all_committed: applied == LOAD_MILLIS * PROPOSALS_PER_MILLI,
@@ -172,7 +178,7 @@ fn measure_load(groups: u32) -> LoadStats {
 
 /// Runs the benchmark and returns whether it met all targets.
 pub(crate) fn run_benchmark() -> bool {
-    let quiesce_after = Config::default().quiesce_after;
+    let quiesce_after = Config::default().quiesce_after_heartbeats;
     let (one_group, unquiesced_100) =
         (idle_event_rate(1, NEVER_QUIESCE), idle_event_rate(100, NEVER_QUIESCE));
     let (quiesced_100, quiesced_1000) =
@@ -207,7 +213,7 @@ pub(crate) fn run_benchmark() -> bool {
     for groups in [1, 100, 1_000] {
         let load = measure_load(groups);
         let label = format!("loaded: {groups} groups");
-        let measured = format!("{:.0} /s", load.rate);
+        let measured = format!("{:.0} /s", load.proposals_per_cpu_second);
         let details = format!(
             "proposals per CPU second; {:.2} messages and {:.2} writes each",
             load.messages_per_proposal, load.writes_per_proposal

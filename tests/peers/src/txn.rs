@@ -208,7 +208,7 @@ fn sibench(level: IsolationLevel) -> f64 {
     run_interleaved(level, SIBENCH_ROWS, |rng, statements| {
         let key = rng.below(SIBENCH_ROWS as u64) as i64;
         statements.push(match rng.bernoulli(FIFTY_PERCENT) {
-            true => Statement::Read(Filter::Value(key)),
+            true => Statement::Read(Filter::ValueEquals(key)),
             false => Statement::Update(Filter::Key(key), Assignment::By(1)),
         });
     })

@@ -9,7 +9,7 @@ use super::unit;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RequestStats {
     pub name: String,
-    pub completed: u64,
+    pub succeeded: u64,
     pub failed: u64,
     pub stale_reads: u64,
     pub p50: f64,
@@ -39,24 +39,24 @@ pub fn join_names(names: &[&str]) -> String {
 #[must_use]
 pub fn summarize_requests(clusters: &[RequestStats]) -> String {
     let responsive: Vec<&RequestStats> =
-        clusters.iter().filter(|cluster| cluster.completed > 0).collect();
+        clusters.iter().filter(|cluster| cluster.succeeded > 0).collect();
     // Above 1% failures, lead with them: the latency of the rest would mislead.
-    let many_failed = |cluster: &RequestStats| cluster.failed * 100 > cluster.completed;
+    let many_failed = |cluster: &RequestStats| cluster.failed * 100 > cluster.succeeded;
     let mut text = match responsive.as_slice() {
         [] if clusters.iter().any(|cluster| cluster.failed > 0) => {
             "No request completed.".to_owned()
         }
         [] => String::new(),
-        [cluster] if cluster.completed < MIN_QUANTILE_SAMPLES => {
-            let noun = if cluster.completed == 1 { "request" } else { "requests" };
+        [cluster] if cluster.succeeded < MIN_QUANTILE_SAMPLES => {
+            let noun = if cluster.succeeded == 1 { "request" } else { "requests" };
             format!(
                 "{} {noun} completed; max latency {}.",
-                cluster.completed,
+                cluster.succeeded,
                 unit::time(cluster.p99)
             )
         }
         [cluster] if clusters.len() == 1 && many_failed(cluster) => {
-            let total = cluster.completed + cluster.failed;
+            let total = cluster.succeeded + cluster.failed;
             format!(
                 "{} % of {} requests failed; the rest had a p99 latency of {} and a median of {}.",
                 unit::significant((cluster.failed * 1000 / total) as f64 / 10.0),
@@ -67,7 +67,7 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
         }
         [cluster] => format!(
             "{} requests completed with a p99 latency of {} and a median of {}.",
-            unit::with_commas(cluster.completed),
+            unit::with_commas(cluster.succeeded),
             unit::time(cluster.p99),
             unit::time(cluster.p50),
         ),
@@ -86,7 +86,7 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
         text += &format!(" Stale reads came from {}.", join_names(&stale_reads));
     }
     let failed: u64 = clusters.iter().map(|cluster| cluster.failed).sum();
-    let already_reported = matches!(clusters, [cluster] if cluster.completed >= MIN_QUANTILE_SAMPLES && many_failed(cluster));
+    let already_reported = matches!(clusters, [cluster] if cluster.succeeded >= MIN_QUANTILE_SAMPLES && many_failed(cluster));
     if failed > 0 && !responsive.is_empty() && !already_reported {
         let attribution = if clusters.len() > 1 {
             format!(" on {}", join_names(&names_with(|it| it.failed)))
@@ -101,7 +101,7 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
 
 fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
     let well_sampled =
-        responsive.iter().filter(|cluster| cluster.completed >= MIN_QUANTILE_SAMPLES);
+        responsive.iter().filter(|cluster| cluster.succeeded >= MIN_QUANTILE_SAMPLES);
     let named_timeouts =
         well_sampled.filter_map(|cluster| Some((cluster.name.as_str(), cluster.timeout_in_p99?)));
     let (names, timeouts): (Vec<&str>, Vec<f64>) = named_timeouts.unzip();
@@ -258,7 +258,7 @@ mod tests {
     fn cluster(name: &str, p99: f64, stale_reads: u64, failed: u64) -> RequestStats {
         RequestStats {
             name: name.into(),
-            completed: 1_000,
+            succeeded: 1_000,
             failed,
             stale_reads,
             p50: 1_000.0,
@@ -314,7 +314,7 @@ mod tests {
              of 1 ms."
         );
         assert_eq!(summarize_requests(&[]), "");
-        let few = RequestStats { completed: 2, ..cluster("a", 20_000.0, 1, 0) };
+        let few = RequestStats { succeeded: 2, ..cluster("a", 20_000.0, 1, 0) };
         assert_eq!(
             summarize_requests(&[few]),
             "2 requests completed; max latency 20 ms. 1 read returned stale data."

@@ -23,7 +23,7 @@ pub(super) async fn run(job: ParameterSweepJob) {
         respond::<ParameterSweepJob>(ParameterSweepResponse::Variant(VariantResult {
             value: variant.value,
             numeric_value: variant.numeric_value.filter(|numeric_value| numeric_value.is_finite()),
-            scenario: variant.text,
+            scenario: variant.scenario_text,
             metrics: variant.metrics.into_iter().map(metric).collect(),
         }));
         yield_now().await;

@@ -95,9 +95,9 @@ impl Case {
 
 #[wasm_bindgen_test]
 fn every_registered_lab_has_a_case() {
-    assert_eq!(LABS.views.len(), LABS.engines.iter().count(), "a lab has no view");
+    assert_eq!(LABS.views.len(), LABS.simulation_registry.iter().count(), "a lab has no view");
     let sessions: Vec<_> =
-        CASES.iter().map(|case| Session::open(LABS.engines, case.scenario())).collect();
+        CASES.iter().map(|case| Session::open(LABS.simulation_registry, case.scenario())).collect();
     for view in LABS.views {
         assert!(
             sessions.iter().any(|session| view.is_used_by(session)),

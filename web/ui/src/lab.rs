@@ -17,7 +17,7 @@ use shardlab_runtime::lab::Registry;
 /// The labs that the application offers.
 pub struct Labs {
     /// The labs' simulation code, as opposed to their views.
-    pub engines: Registry,
+    pub simulation_registry: Registry,
     /// In the order in which layers and panels appear.
     pub views: &'static [&'static LabUi],
 }
@@ -56,7 +56,7 @@ pub struct LabUi {
     /// The lab's label for each class of message drawn on the stage.
     pub legend: &'static [(MessageClass, &'static str)],
     /// Metrics plotted over time, default first. Empty if the lab does not simulate time.
-    pub time_series: &'static [&'static str],
+    pub time_series_metrics: &'static [&'static str],
     /// Panels in the inspector.
     pub inspector_panels: &'static [Panel],
     /// Panels shown above the verdicts, which are the results of the scenario's `expect` lines.
@@ -100,7 +100,7 @@ impl LabUi {
         stage_label: None,
         starter_declaration: "",
         legend: &[],
-        time_series: &[],
+        time_series_metrics: &[],
         inspector_panels: &[],
         result_panels: &[],
         shard_key_panels: &[],

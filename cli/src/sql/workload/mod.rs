@@ -89,9 +89,9 @@ pub struct TxnStats {
     /// Transactions that committed on more than one shard.
     pub multi_shard_commits: u64,
     /// Statements that read from all shards.
-    pub scatters: u64,
+    pub all_shard_reads: u64,
     /// Round trips between the gateway and shards.
-    pub rounds: u64,
+    pub round_trips: u64,
     /// Messages between gateway and shards.
     pub messages: u64,
 }
@@ -106,7 +106,7 @@ struct Client<'w> {
     rng: Rng,
     costs: BTreeMap<&'static str, TxnStats>,
     /// The kind of transaction that is running. While `None`, statement costs are not recorded.
-    kind: Option<&'static str>,
+    current_txn_kind: Option<&'static str>,
     observer: StatementObserver<'w>,
 }
 
@@ -115,7 +115,7 @@ type WorkloadResult = Result<(), WorkloadError>;
 impl Client<'_> {
     /// Attributes subsequent statements to a new transaction of type `kind`.
     fn start_txn_accounting(&mut self, kind: &'static str) {
-        self.kind = Some(kind);
+        self.current_txn_kind = Some(kind);
         self.costs.entry(kind).or_default().count += 1;
     }
 
@@ -123,10 +123,10 @@ impl Client<'_> {
     fn query(&mut self, sql: &str) -> Result<Rows, WorkloadError> {
         let mut rows = Rows::new();
         for reply in execute(&mut self.cluster, sql)? {
-            if let Some(cost) = self.kind.and_then(|it| self.costs.get_mut(it)) {
-                cost.rounds += reply.traffic.rounds;
+            if let Some(cost) = self.current_txn_kind.and_then(|it| self.costs.get_mut(it)) {
+                cost.round_trips += reply.traffic.rounds;
                 cost.messages += reply.traffic.messages;
-                cost.scatters += u64::from(reply.traffic.scatters);
+                cost.all_shard_reads += u64::from(reply.traffic.scatters);
                 cost.rolled_back += u64::from(reply.command_tag == "ROLLBACK");
                 // Two-phase commit takes four messages per written shard (prepare, vote, commit
                 // and acknowledgement), so more than four imply several shards.
@@ -158,7 +158,7 @@ impl Client<'_> {
 
     /// Checks a consistency condition, given as a query that must return no rows.
     fn expect_no_rows(&mut self, sql: &str) -> WorkloadResult {
-        self.kind = None;
+        self.current_txn_kind = None;
         self.query(sql)?.first().map_or(Ok(()), |row| {
             Err(WorkloadError::Inconsistent { sql: sql.into(), row: row.clone() })
         })
@@ -182,7 +182,7 @@ pub fn run(
         cluster,
         rng: Rng::derive(args.seed, RNG_STREAM),
         costs: BTreeMap::new(),
-        kind: None,
+        current_txn_kind: None,
         observer,
     };
     match args.name {
@@ -205,13 +205,22 @@ pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     println!(
         "transaction         count  rolled back  distributed  scatters   rounds/txn   messages/txn"
     );
-    for (kind, TxnStats { count, rolled_back, multi_shard_commits, scatters, rounds, messages }) in
-        costs
+    for (
+        kind,
+        TxnStats {
+            count,
+            rolled_back,
+            multi_shard_commits,
+            all_shard_reads,
+            round_trips,
+            messages,
+        },
+    ) in costs
     {
         let [distributed_percent, rounds, messages] =
-            [100 * multi_shard_commits, rounds, messages].map(|it| it as f64 / count as f64);
+            [100 * multi_shard_commits, round_trips, messages].map(|it| it as f64 / count as f64);
         println!(
-            "{kind:18}{count:7}{rolled_back:13}{distributed_percent:11.1} %{scatters:10}{rounds:13.1}{messages:15.1}"
+            "{kind:18}{count:7}{rolled_back:13}{distributed_percent:11.1} %{all_shard_reads:10}{rounds:13.1}{messages:15.1}"
         );
     }
     println!("the tables are consistent");

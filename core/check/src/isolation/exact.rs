@@ -138,9 +138,9 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     checker.graph.build_index();
     let (graph, mut anomalies) = (checker.graph, checker.anomalies);
     let hit_work_limit = cycle::find(history, &graph, &mut anomalies);
-    let committed =
+    let committed_count =
         history.transactions.iter().filter(|it| it.outcome == TxnOutcome::Committed).count();
-    IsolationReport { anomalies, committed, hit_work_limit }
+    IsolationReport { anomalies, committed_count, hit_work_limit }
 }
 
 fn version_chains(

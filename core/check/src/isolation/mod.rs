@@ -116,7 +116,7 @@ pub struct IsolationReport {
     /// At most one of each kind.
     pub anomalies: Vec<Anomaly>,
     /// Number of committed transactions.
-    pub committed: usize,
+    pub committed_count: usize,
     /// The search hit its work limit, so `anomalies` may be incomplete.
     pub hit_work_limit: bool,
 }
@@ -143,7 +143,7 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let inferred = versions::infer_dependencies(history);
     let mut anomalies = inferred.anomalies;
     let hit_work_limit = cycle::find(history, &inferred.graph, &mut anomalies);
-    IsolationReport { anomalies, committed: inferred.committed_count, hit_work_limit }
+    IsolationReport { anomalies, committed_count: inferred.committed_count, hit_work_limit }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@
 //!
 //! A state is a value of the key, and `space` numbers the states. `UNOBSERVED` stands for every
 //! value that is not a prefix of an observed one: no further appends can make it match a read. An
-//! operation *requires* the state that it read or compared against, and `consumers` counts the
+//! operation *requires* the state that it read or compared against, and `consumer_counts` counts the
 //! completed operations that require each state. An *open* operation never returned. A *class* is a
 //! group of operations with the same effect.
 
@@ -102,14 +102,16 @@ impl KeyHistory {
         if appends.texts.is_empty() {
             return producers;
         }
-        if appends.lookup_count(self.consumers.len()) > MAX_WORK {
+        if appends.lookup_count(self.consumer_counts.len()) > MAX_WORK {
             self.producers_known = false;
             return producers;
         }
         let written = self.directly_written(self.class_effects.iter());
-        for state in 0..self.consumers.len() {
-            let text =
-                self.space.text(state as StateId, symbols).filter(|_| self.consumers[state] > 0);
+        for state in 0..self.consumer_counts.len() {
+            let text = self
+                .space
+                .text(state as StateId, symbols)
+                .filter(|_| self.consumer_counts[state] > 0);
             let mut candidates =
                 text.into_iter().flat_map(|text| appends.suffix_matches(text, symbols)).peekable();
             while let Some((class, prefix)) = candidates.next() {

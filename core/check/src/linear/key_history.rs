@@ -86,15 +86,15 @@ pub(super) struct KeyHistory {
     produced_offsets: Vec<u32>,
     produced_states: Vec<StateId>,
     /// Per state, the number of completed operations that require it.
-    pub(super) consumers: Vec<u32>,
+    pub(super) consumer_counts: Vec<u32>,
     /// Per state, the number of operations that may produce it.
-    pub(super) producers: Vec<u32>,
+    pub(super) producer_counts: Vec<u32>,
     /// Per class, whether it becomes a dead write once its value has no consumers. A dead write can
     /// be linearized directly before any overwrite, where nothing can observe it.
     pub(super) may_be_dead: Vec<bool>,
     /// Number of operations that may move the key out of the `UNOBSERVED` state.
     pub(super) unobserved_exit_count: u32,
-    /// False if `producers` is incomplete and must not be used for pruning.
+    /// False if `producer_counts` is incomplete and must not be used for pruning.
     pub(super) producers_known: bool,
     /// Whether any `Append` remains after `bind_appends` has replaced those whose result is known.
     has_appends: bool,
@@ -161,8 +161,8 @@ impl KeyHistory {
             sequences: Vec::new(),
             produced_offsets: Vec::new(),
             produced_states: Vec::new(),
-            consumers: Vec::new(),
-            producers: Vec::new(),
+            consumer_counts: Vec::new(),
+            producer_counts: Vec::new(),
             may_be_dead: Vec::new(),
             unobserved_exit_count: 0,
             producers_known: true,
@@ -384,10 +384,10 @@ impl KeyHistory {
                 self.space.versioned_state(version.saturating_add(1), value);
             }
         }
-        self.consumers = alloc::vec![0; self.space.len()];
+        self.consumer_counts = alloc::vec![0; self.space.len()];
         for effect in &self.effects {
             if let Some(state) = effect.required_state() {
-                self.consumers[state as usize] += 1;
+                self.consumer_counts[state as usize] += 1;
             }
         }
         let append_producers = self.append_producers(&history.symbols);
@@ -413,16 +413,16 @@ impl KeyHistory {
             }
         }
         self.produced_offsets.push(self.produced_states.len() as u32);
-        self.producers = alloc::vec![0; self.space.len()];
+        self.producer_counts = alloc::vec![0; self.space.len()];
         // Open operations are stored in groups, one per class.
-        let open_groups = self.rows.groups.iter();
+        let open_groups = self.rows.open_groups.iter();
         let open_counts = open_groups.map(|group| (group.class, group.call_times.len() as u32));
         let completed_counts = self.rows.classes.iter().map(|class| (*class, 1));
         for (class, op_count) in completed_counts.chain(open_counts) {
             let (from, to) =
                 (self.produced_offsets[class as usize], self.produced_offsets[class as usize + 1]);
             for state in &self.produced_states[from as usize..to as usize] {
-                self.producers[*state as usize] += op_count;
+                self.producer_counts[*state as usize] += op_count;
             }
             if self.class_effects[class as usize].may_exit_unobserved_state() {
                 self.unobserved_exit_count += op_count;

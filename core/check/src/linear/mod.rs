@@ -141,10 +141,10 @@ pub struct LinearizabilityChecker {
     /// Pending searches. One that exceeds `FIRST_ATTEMPT_WORK` starts over after all the others.
     tasks: VecDeque<Task>,
     /// Number of tasks that have not had a first attempt.
-    untried: usize,
+    untried_task_count: usize,
     work: u64,
     /// Number of search states (linearized operations plus model state) visited.
-    configurations: u64,
+    configurations_visited: u64,
     search: Option<PartitionSearch>,
     explainer: Option<Explainer>,
     verdict: Option<Verdict>,
@@ -177,10 +177,10 @@ impl LinearizabilityChecker {
             history,
             budget,
             partitions,
-            untried: tasks.len(),
+            untried_task_count: tasks.len(),
             tasks,
             work: 0,
-            configurations: 0,
+            configurations_visited: 0,
             search: None,
             explainer: None,
             verdict: None,
@@ -255,7 +255,7 @@ impl LinearizabilityChecker {
     /// Work done and configurations visited.
     #[must_use]
     pub fn search_cost(&self) -> (u64, u64) {
-        (self.work, self.configurations)
+        (self.work, self.configurations_visited)
     }
 
     /// The number of operations in partitions that have a verdict, and the number of all
@@ -278,7 +278,7 @@ impl LinearizabilityChecker {
         let is_already_linearizable =
             |task: &Task| self.partitions[task.partition()].verdict == Some(Verdict::Linearizable);
         if self.search.is_none() && self.tasks.front().is_some_and(is_already_linearizable) {
-            self.untried = self.untried.saturating_sub(1);
+            self.untried_task_count = self.untried_task_count.saturating_sub(1);
             self.tasks.pop_front();
             return;
         }
@@ -298,7 +298,7 @@ impl LinearizabilityChecker {
             PartitionSearch::new(history, keys, operations, OPEN, max_memory_words)
         });
         let work_before = search.work();
-        let attempt_work_left = if self.untried > 0 {
+        let attempt_work_left = if self.untried_task_count > 0 {
             FIRST_ATTEMPT_WORK.saturating_sub(work_before)
         } else {
             u64::MAX
@@ -309,11 +309,12 @@ impl LinearizabilityChecker {
         );
         // The extra unit ensures that `advance` terminates even if the search reports no work.
         self.work += search.work() - work_before + 1;
-        let first_attempt_exhausted = self.untried > 0 && search.work() >= FIRST_ATTEMPT_WORK;
+        let first_attempt_exhausted =
+            self.untried_task_count > 0 && search.work() >= FIRST_ATTEMPT_WORK;
         if outcome.is_none() && !first_attempt_exhausted {
             return;
         }
-        self.untried = self.untried.saturating_sub(1);
+        self.untried_task_count = self.untried_task_count.saturating_sub(1);
         let (Some(search), Some(task)) = (self.search.take(), self.tasks.pop_front()) else {
             return;
         };
@@ -321,7 +322,7 @@ impl LinearizabilityChecker {
             self.tasks.push_back(task);
             return;
         };
-        self.configurations += search.configurations_visited();
+        self.configurations_visited += search.configurations_visited();
         match (outcome, &task) {
             (SearchOutcome::NotLinearizable, task) => {
                 let (keys, operations) = task.scope(&self.partitions);

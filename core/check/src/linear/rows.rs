@@ -24,7 +24,7 @@ pub(super) struct OperationTable {
     pub(super) operations: Vec<u32>,
     /// Suffix minima of `return_times`, followed by `OPEN`, which is later than any time.
     pub(super) earliest_return: Vec<u32>,
-    pub(super) groups: Vec<OpenGroup>,
+    pub(super) open_groups: Vec<OpenGroup>,
 }
 
 impl OperationTable {
@@ -39,7 +39,7 @@ impl OperationTable {
         self.operations.push(operation);
     }
 
-    /// Fills `classes`, `groups` and `earliest_return`.
+    /// Fills `classes`, `open_groups` and `earliest_return`.
     ///
     /// `effects` has one element per row, followed by one per open operation.
     /// `open` yields the history index and call time of each open operation. Returns each class's
@@ -61,15 +61,15 @@ impl OperationTable {
             classes[index as usize] = effects.len() as u32 - 1;
         }
         let open_classes = classes.split_off(count);
-        // Each class's index in `groups`, or `u32::MAX` if it has no group yet.
+        // Each class's index in `open_groups`, or `u32::MAX` if it has no group yet.
         let mut group_of = alloc::vec![u32::MAX; effects.len()];
         for ((operation, call_time), class) in open.zip(&open_classes) {
             let group = &mut group_of[*class as usize];
             if *group == u32::MAX {
-                *group = self.groups.len() as u32;
-                self.groups.push(OpenGroup { class: *class, ..OpenGroup::default() });
+                *group = self.open_groups.len() as u32;
+                self.open_groups.push(OpenGroup { class: *class, ..OpenGroup::default() });
             }
-            let group = &mut self.groups[*group as usize];
+            let group = &mut self.open_groups[*group as usize];
             group.call_times.push(call_time);
             group.operations.push(operation);
         }

@@ -121,7 +121,7 @@ pub(super) struct Search<S> {
     candidates: Vec<(u64, u32)>,
     memo: Memo,
     work: u64,
-    configurations: u64,
+    configurations_visited: u64,
     outcome: Option<SearchOutcome>,
 }
 
@@ -129,7 +129,7 @@ impl<S: SearchModel> Search<S> {
     /// `max_memory_words` is in 32-bit words.
     pub(super) fn new(model: S, history: &History, max_memory_words: usize) -> Self {
         let rows = model.rows();
-        let groups = rows.groups.iter().map(|group| &group.class);
+        let groups = rows.open_groups.iter().map(|group| &group.class);
         let class_count =
             rows.classes.iter().chain(groups).max().map_or(0, |max_class| *max_class as usize + 1);
         let mut search = Self {
@@ -137,7 +137,7 @@ impl<S: SearchModel> Search<S> {
             state: model.initial_state(),
             holes: Vec::new(),
             holes_hash: 0,
-            use_counts: alloc::vec![0; rows.groups.len()],
+            use_counts: alloc::vec![0; rows.open_groups.len()],
             trail: Vec::new(),
             frames: Vec::new(),
             moves: Vec::new(),
@@ -147,7 +147,7 @@ impl<S: SearchModel> Search<S> {
             candidates: Vec::new(),
             memo: Memo::new(max_memory_words),
             work: 0,
-            configurations: 0,
+            configurations_visited: 0,
             outcome: None,
             model,
         };
@@ -165,7 +165,7 @@ impl<S: SearchModel> Search<S> {
 
     /// Number of configurations visited.
     pub(super) fn configurations_visited(&self) -> u64 {
-        self.configurations
+        self.configurations_visited
     }
 
     /// Runs for about `work` units. Returns `None` if unfinished.
@@ -205,7 +205,7 @@ impl<S: SearchModel> Search<S> {
             None => rows.operations[*move_id as usize],
             Some(group) => {
                 use_counts[group] += 1;
-                rows.groups[group].operations[use_counts[group] - 1]
+                rows.open_groups[group].operations[use_counts[group] - 1]
             }
         };
         self.trail.iter().map(operation).collect()
@@ -215,7 +215,7 @@ impl<S: SearchModel> Search<S> {
         let rows = self.model.rows();
         match (move_id as usize).checked_sub(rows.len()) {
             None => rows.classes[move_id as usize],
-            Some(group) => rows.groups[group].class,
+            Some(group) => rows.open_groups[group].class,
         }
     }
 
@@ -243,7 +243,7 @@ impl<S: SearchModel> Search<S> {
             MemoInsert::Dominated => {}
             MemoInsert::Full => self.outcome = Some(SearchOutcome::OutOfMemory),
             MemoInsert::New(config) => {
-                self.configurations += 1;
+                self.configurations_visited += 1;
                 let moves_start = self.moves.len() as u32;
                 self.generate_moves(history);
                 let (trail_len, moves_end) = (self.trail.len() as u32, self.moves.len() as u32);
@@ -408,7 +408,7 @@ impl<S: SearchModel> Search<S> {
         }
         for group in 0..self.use_counts.len() {
             let use_count = self.use_counts[group] as usize;
-            let OpenGroup { class, ref call_times, .. } = self.model.rows().groups[group];
+            let OpenGroup { class, ref call_times, .. } = self.model.rows().open_groups[group];
             // A group's operations are used in call order. Its next one must have been called
             // before the blocking row returns.
             if call_times.get(use_count).is_none_or(|call| *call >= min_return) {

@@ -24,8 +24,8 @@ use alloc::vec::Vec;
 pub(super) struct SingleKeyModel {
     pub(super) key_history: KeyHistory,
     /// Per state, the number of consumers and producers that are not yet linearized.
-    consumers: Vec<u32>,
-    producers: Vec<u32>,
+    remaining_consumers: Vec<u32>,
+    remaining_producers: Vec<u32>,
     total_consumers: u32,
     /// Remaining operations that may move the key out of the `UNOBSERVED` state.
     remaining_unobserved_exits: u32,
@@ -41,9 +41,9 @@ pub(super) struct SingleKeyModel {
 impl SingleKeyModel {
     pub(super) fn new(key_history: KeyHistory) -> Self {
         let mut model = Self {
-            consumers: key_history.consumers.clone(),
-            producers: key_history.producers.clone(),
-            total_consumers: key_history.consumers.iter().sum(),
+            remaining_consumers: key_history.consumer_counts.clone(),
+            remaining_producers: key_history.producer_counts.clone(),
+            total_consumers: key_history.consumer_counts.iter().sum(),
             remaining_unobserved_exits: key_history.unobserved_exit_count,
             unproducible_count: 0,
             zones: Zones::new(&key_history),
@@ -51,7 +51,7 @@ impl SingleKeyModel {
             target_reachable: true,
             key_history,
         };
-        let states = 0..model.consumers.len() as StateId;
+        let states = 0..model.remaining_consumers.len() as StateId;
         model.unproducible_count =
             states.filter(|state| model.is_unproducible(*state)).count() as u32;
         model
@@ -69,13 +69,13 @@ impl SingleKeyModel {
     /// Whether no remaining operation observes the value that the class writes.
     pub(super) fn is_dead_write(&self, class: u32) -> bool {
         self.key_history.may_be_dead[class as usize]
-            && matches!(self.effect(class), Effect::Set(to) if self.consumers[to as usize] == 0)
+            && matches!(self.effect(class), Effect::Set(to) if self.remaining_consumers[to as usize] == 0)
     }
 
     fn is_unproducible(&self, state: StateId) -> bool {
         let index = state as usize;
-        self.consumers.get(index).is_some_and(|consumers| *consumers > 0)
-            && self.producers[index] == 0
+        self.remaining_consumers.get(index).is_some_and(|consumers| *consumers > 0)
+            && self.remaining_producers[index] == 0
     }
 
     fn update_unproducible(&mut self, state: StateId, was_unproducible: bool) {
@@ -159,7 +159,7 @@ impl SearchModel for SingleKeyModel {
         let effect = self.effect(class);
         if let Some(state) = effect.required_state().filter(|_| is_completed) {
             let was_unproducible = self.is_unproducible(state);
-            adjust_count(&mut self.consumers[state as usize], is_linearized);
+            adjust_count(&mut self.remaining_consumers[state as usize], is_linearized);
             adjust_count(&mut self.total_consumers, is_linearized);
             self.update_unproducible(state, was_unproducible);
         }
@@ -172,7 +172,7 @@ impl SearchModel for SingleKeyModel {
         for index in 0..self.key_history.producible_states(class).len() {
             let state = self.key_history.producible_states(class)[index];
             let was_unproducible = self.is_unproducible(state);
-            adjust_count(&mut self.producers[state as usize], is_linearized);
+            adjust_count(&mut self.remaining_producers[state as usize], is_linearized);
             self.zones.set_begun(state, is_linearized);
             self.update_unproducible(state, was_unproducible);
         }

@@ -32,10 +32,10 @@ const NONE: u32 = u32::MAX;
 impl Zones {
     /// Creates a zone for each state with a consumer and exactly one producer. The initial state
     /// gets none, because it is also current before its producer runs. In `key_history`,
-    /// `producers` and `consumers` count operations by state. If the producer counts are
+    /// `producer_counts` and `consumers` count operations by state. If the producer counts are
     /// incomplete (`producers_known` is false), no zones are created.
     pub(super) fn new(key_history: &KeyHistory) -> Self {
-        let state_count = key_history.producers.len();
+        let state_count = key_history.producer_counts.len();
         // (earliest return, latest call) by state. `OPEN` is later than any real time.
         let mut bounds = alloc::vec![(OPEN, 0); state_count];
         let mut include = |state: StateId, call_time: u32, return_time: u32| {
@@ -54,19 +54,19 @@ impl Zones {
                 include(state, call_time, return_time);
             }
         }
-        // Operations that never returned have no row and are kept in `groups`, by class. `OPEN` is
+        // Operations that never returned have no row and are kept in `open_groups`, by class. `OPEN` is
         // their infinite return time.
-        for group in &key_history.rows.groups {
+        for group in &key_history.rows.open_groups {
             for state in key_history.producible_states(group.class) {
                 group.call_times.iter().for_each(|call_time| include(*state, *call_time, OPEN));
             }
         }
         let has_zone = |state: &usize| {
             let required =
-                key_history.consumers.get(*state).is_some_and(|consumers| *consumers > 0);
+                key_history.consumer_counts.get(*state).is_some_and(|consumers| *consumers > 0);
             key_history.producers_known
                 && required
-                && key_history.producers[*state] == 1
+                && key_history.producer_counts[*state] == 1
                 && *state != key_history.initial_state as usize
         };
         let mut sorted: Vec<(u32, u32)> = (0..state_count)

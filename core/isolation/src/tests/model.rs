@@ -62,7 +62,7 @@ fn historical_reads_match_model() {
             let filters = [
                 Filter::Key(key),
                 Filter::Range { first: key - 40, count: 2 * value as u32 },
-                Filter::Value(value),
+                Filter::ValueEquals(value),
                 Filter::All,
             ];
             if let Some((id, read_ts)) = readers.get(rng.below(4) as usize) {

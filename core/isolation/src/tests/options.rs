@@ -180,13 +180,13 @@ fn run_random_transactions(
                     .take_conflict_report(id)
                     .unwrap_or_else(|| panic!("{level:?} {seed}: {failure:?}"));
                 assert!(
-                    report.other != id
-                        && clients[client_index(report.other)]
+                    report.other_txn != id
+                        && clients[client_index(report.other_txn)]
                             .statements
                             .contains(&report.other_statement)
                 );
                 assert!(clients[index].statements.contains(&report.statement));
-                assert_eq!(report.cycle.len() > 1, failure == TxnError::Deadlock);
+                assert_eq!(report.deadlock_cycle.len() > 1, failure == TxnError::Deadlock);
                 let reported_statements = [report.statement, report.other_statement];
                 let covering = reported_statements
                     .iter()

@@ -24,16 +24,16 @@ pub(super) struct AuditChecker {
     /// Lower bound on each shard's write count, from acknowledged commits and completed audits.
     min_writes: Vec<u64>,
     /// For each client's latest transfer: each shard's index and its `min_writes` at that time.
-    transfers: BTreeMap<u32, Vec<(usize, u64)>>,
+    min_writes_at_transfer_start: BTreeMap<u32, Vec<(usize, u64)>>,
     /// For each auditing client: `min_writes` when its current audit began.
-    min_writes_at_start: BTreeMap<u32, Vec<u64>>,
+    min_writes_at_audit_start: BTreeMap<u32, Vec<u64>>,
     previous_audit: Option<Rc<AuditResult>>,
     /// Number of audits that ended after some transfer began. Shows that the check was exercised.
     pub(super) audits_after_transfer_began: u64,
     /// Number of audits that began after some transfer committed.
     pub(super) audits_after_commit: u64,
-    pub(super) fractured: FirstViolation,
-    pub(super) stale: FirstViolation,
+    pub(super) fractured_audit: FirstViolation,
+    pub(super) stale_audit: FirstViolation,
 }
 
 impl AuditChecker {
@@ -47,11 +47,13 @@ impl AuditChecker {
                 let participants = settings.shards_of(&transfer.legs);
                 let indexes = (0..self.min_writes.len())
                     .filter(|index| participants.contains(&settings.shards[*index]));
-                self.transfers
+                self.min_writes_at_transfer_start
                     .insert(client, indexes.map(|index| (index, self.min_writes[index])).collect());
             }
             BankEventKind::Completed(TransferOutcome::Committed, _) => {
-                for &(index, writes_at_start) in self.transfers.get(&client).into_iter().flatten() {
+                for &(index, writes_at_start) in
+                    self.min_writes_at_transfer_start.get(&client).into_iter().flatten()
+                {
                     self.acked_commits[index] += 1;
                     // The shard holds this write on top of those known when the transfer began, and
                     // at least one write per acknowledged commit.
@@ -61,7 +63,7 @@ impl AuditChecker {
                 }
             }
             BankEventKind::AuditStarted => {
-                self.min_writes_at_start.insert(client, self.min_writes.clone());
+                self.min_writes_at_audit_start.insert(client, self.min_writes.clone());
             }
             BankEventKind::AuditCompleted(audit) => {
                 return self.check_audit(seq, event, audit, settings.initial_total);
@@ -78,10 +80,10 @@ impl AuditChecker {
         audit: &Rc<AuditResult>,
         total: i64,
     ) -> bool {
-        let violations_before = (self.fractured.is_some(), self.stale.is_some());
+        let violations_before = (self.fractured_audit.is_some(), self.stale_audit.is_some());
         let (name, sum) = (audit_name(event.txn), audit.sum());
         if sum != total {
-            self.fractured
+            self.fractured_audit
                 .get_or_insert((seq, format!("{name} read a total of {sum} instead of {total}")));
         }
         let is_ahead = |one: &AuditResult, other: &AuditResult| {
@@ -94,10 +96,10 @@ impl AuditChecker {
         if previous_audit.is_some_and(|last| is_ahead(&last, audit) && is_ahead(audit, &last)) {
             let description =
                 format!("{name} and the previous audit saw transfers in different orders");
-            self.fractured.get_or_insert((seq, description));
+            self.fractured_audit.get_or_insert((seq, description));
         }
         let min_writes_at_start =
-            self.min_writes_at_start.remove(&event.txn.client).unwrap_or_default();
+            self.min_writes_at_audit_start.remove(&event.txn.client).unwrap_or_default();
         if audit
             .subtotals
             .iter()
@@ -106,14 +108,15 @@ impl AuditChecker {
         {
             let description =
                 format!("{name} missed a transfer that committed before the audit began");
-            self.stale.get_or_insert((seq, description));
+            self.stale_audit.get_or_insert((seq, description));
         }
         for (min_writes, subtotal) in self.min_writes.iter_mut().zip(&audit.subtotals) {
             *min_writes = subtotal.write_count.max(*min_writes);
         }
-        self.audits_after_transfer_began += u64::from(!self.transfers.is_empty());
+        self.audits_after_transfer_began +=
+            u64::from(!self.min_writes_at_transfer_start.is_empty());
         self.audits_after_commit +=
             u64::from(min_writes_at_start.iter().any(|lower_bound| *lower_bound > 0));
-        violations_before != (self.fractured.is_some(), self.stale.is_some())
+        violations_before != (self.fractured_audit.is_some(), self.stale_audit.is_some())
     }
 }

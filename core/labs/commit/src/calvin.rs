@@ -87,7 +87,8 @@ impl BankNode {
     }
 
     pub(super) fn request_missing_reads(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
-        let Some(sequenced) = self.state.queue.iter().find(|it| it.transfer.txn == txn) else {
+        let Some(sequenced) = self.state.execution_queue.iter().find(|it| it.transfer.txn == txn)
+        else {
             return;
         };
         for shard in self.missing_reads(&sequenced.transfer) {
@@ -116,7 +117,7 @@ impl BankNode {
         let (mut accounts_of_earlier_transfers, mut events, mut acks) =
             (Vec::new(), Vec::new(), Vec::new());
         let (settings, this_node) = (self.settings.clone(), ctx.id);
-        for sequenced in self.state.queue.clone() {
+        for sequenced in self.state.execution_queue.clone() {
             let accounts = sequenced.transfer.legs.iter().map(|leg| leg.account);
             let accounts = accounts.filter(|account| settings.initial_shard(*account) == this_node);
             let is_blocked =

@@ -28,14 +28,14 @@ pub struct TransferCost {
     /// The cluster name, or the protocol if unnamed.
     pub name: String,
     /// Minimum and maximum participant count of recent transfers.
-    pub shards: (u32, u32),
+    pub participant_count_range: (u32, u32),
     /// Messages and forced writes of all attempts, each divided by the committed transfer count.
-    pub counts: [Number; 2],
+    pub messages_and_writes: [Number; 2],
     /// Formula and value of each count without conflicts or faults. `None` if transfers vary in
     /// size or accounts migrate.
     pub formulas: Option<[(&'static str, u32); 2]>,
     /// Measured over committed transfers, including their retries.
-    pub latencies: [Duration; 2],
+    pub mean_and_p99_latency: [Duration; 2],
 }
 
 /// Expected messages and forced writes, as (formula, value), for `n` participants. `debited_shards`
@@ -94,11 +94,11 @@ impl TransferCost {
             .unwrap_or(spec.protocol.keyword());
         Some(Self {
             name: name.into(),
-            shards: (min_shards, max_shards),
-            counts: [metrics.messages, metrics.forced_writes]
+            participant_count_range: (min_shards, max_shards),
+            messages_and_writes: [metrics.messages, metrics.forced_writes]
                 .map(|total| Number::ratio(fraction_millionths(total, metrics.committed()))),
             formulas: formulas(spec, min_shards, debited_shards).filter(|_| is_uniform),
-            latencies: [metrics.latency.mean(), metrics.latency.quantile(P99_PER_MILLE)],
+            mean_and_p99_latency: [metrics.latency.mean(), metrics.latency.quantile(P99_PER_MILLE)],
         })
     }
 }

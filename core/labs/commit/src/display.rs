@@ -338,7 +338,7 @@ pub fn marker(event: &BankEvent) -> TimelineMarker {
         BankEventKind::BecameLeader(ref takeover) if takeover.term > 1 => {
             TimelineMarker::LabelledWithNode
         }
-        BankEventKind::NothingToResolve => TimelineMarker::Rejected,
+        BankEventKind::NothingToResolve => TimelineMarker::RejectedCommand,
         _ => TimelineMarker::Hidden,
     }
 }

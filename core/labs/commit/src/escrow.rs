@@ -47,8 +47,8 @@ impl DurableState {
         ShareSummary {
             share: self.accounts.get(&SHARED_ACCOUNT).map_or(0, |it| it.balance),
             withdrawn: self.withdrawn,
-            peers_withdrawn: self.peers.values().map(|peer| peer.withdrawn).sum(),
-            net_granted: self.peers.values().map(|peer| peer.granted - peer.received).sum(),
+            peers_withdrawn: self.peer_counters.values().map(|peer| peer.withdrawn).sum(),
+            net_granted: self.peer_counters.values().map(|peer| peer.granted - peer.received).sum(),
         }
     }
 }
@@ -108,7 +108,7 @@ impl BankNode {
     }
 
     fn send_counters(&mut self, to: NodeId, ctx: Ctx<'_, '_>) {
-        let peer = self.state.peers.get(&to).copied().unwrap_or_default();
+        let peer = self.state.peer_counters.get(&to).copied().unwrap_or_default();
         self.send(to, Message::Counters(Rc::new((self.state.share_summary(), peer))), ctx);
     }
 
@@ -121,7 +121,7 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let (their_summary, their_counters) = counters;
-        let previous = self.state.peers.get(&from).copied().unwrap_or_default();
+        let previous = self.state.peer_counters.get(&from).copied().unwrap_or_default();
         let mut peer = PeerCounters {
             withdrawn: previous.withdrawn.max(their_summary.withdrawn),
             received: previous.received.max(their_counters.granted),

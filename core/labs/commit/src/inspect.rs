@@ -83,19 +83,19 @@ pub struct BankView {
     pub name: String,
     pub protocol: &'static str,
     /// A label for how audits get their snapshot timestamp; `None` if they use no snapshots.
-    pub clock: Option<&'static str>,
+    pub timestamp_source_label: Option<&'static str>,
     /// One list of replicas per non-shard node, that is, the coordinator or the timestamp oracle.
     pub control_groups: Vec<Vec<BankNodeView>>,
     /// Per-shard subtotals of the last audit.
     pub audit_subtotals: Vec<i64>,
     /// Names of two transfers in a waits-for cycle.
-    pub deadlock: Option<[String; 2]>,
+    pub deadlocked_transfers: Option<[String; 2]>,
     /// Remaining balance of the shared account, and the total of the withdrawals that the least
     /// up-to-date shard has not heard of.
     pub shared_account: Option<(i64, u64)>,
     pub shards: Vec<BankShardView>,
     /// Initial sum of all balances.
-    pub total: i64,
+    pub initial_total: i64,
     /// The sum seen by a reader that waits for locks.
     pub observed_total: i64,
     /// Recent transfers, newest first.
@@ -113,7 +113,7 @@ pub struct BankNodeView {
 pub struct BankShardView {
     pub nodes: Vec<BankNodeView>,
     /// Calvin transfers waiting for locks.
-    pub queued: usize,
+    pub queued_transfers: usize,
     pub accounts: Vec<AccountView>,
 }
 
@@ -167,8 +167,8 @@ fn shard_view(
     };
     let accounts = state.accounts.iter().map(account).collect();
     // Calvin's queue holds all unfinished transfers; the prepared ones already have their locks.
-    let queued = state.queue.len().saturating_sub(state.prepared.len());
-    BankShardView { nodes: replica_views(view, ledger, node_state), queued, accounts }
+    let queued_transfers = state.execution_queue.len().saturating_sub(state.prepared.len());
+    BankShardView { nodes: replica_views(view, ledger, node_state), queued_transfers, accounts }
 }
 
 #[must_use]
@@ -187,7 +187,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
         )
     };
     let metrics = view.lab_metrics()?;
-    let clock = match spec.timestamp_source {
+    let timestamp_source_label = match spec.timestamp_source {
         TimestampSource::Oracle => spec.snapshot_reads.then_some("snapshot reads"),
         TimestampSource::Hybrid(_) => Some("hybrid clocks"),
         TimestampSource::CommitWait(_) => Some("commit wait"),
@@ -195,7 +195,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
     Some(BankView {
         name: view.spec.name.clone(),
         protocol: spec.protocol.keyword(),
-        clock,
+        timestamp_source_label,
         control_groups: control_groups.iter().map(|it| replica_views(view, &ledger, it)).collect(),
         audit_subtotals: metrics
             .last_audit
@@ -203,7 +203,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
             .flat_map(|it| &it.subtotals)
             .map(|subtotal| subtotal.sum)
             .collect(),
-        deadlock: metrics
+        deadlocked_transfers: metrics
             .waits_for
             .deadlock()
             .map(|(one, other)| [one, other].map(display::txn_name)),
@@ -212,7 +212,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
             .has_shared_account()
             .then(|| (ledger.shared_balance(), metrics.unseen_withdrawals())),
         shards: shards.iter().map(|it| shard_view(view, &ledger, it)).collect(),
-        total: ledger.settings.initial_total,
+        initial_total: ledger.settings.initial_total,
         observed_total: ledger.observed_total(),
         transfers: metrics.timelines.iter().rev().map(transfer).collect(),
     })

@@ -91,7 +91,7 @@ pub struct BankMonitor {
     audits: Box<AuditChecker>,
     serializability: Box<SerializabilityChecker>,
     /// Serializability does not apply to an account split into shares.
-    has_shares: bool,
+    has_shared_account: bool,
     /// Latest term and leader of each Raft group, which is identified by its first replica.
     leaders: BTreeMap<NodeId, (u32, NodeId)>,
 }
@@ -195,7 +195,7 @@ impl BankMonitor {
         ledger: &GlobalLedger<'_>,
     ) {
         let settings = ledger.settings;
-        self.has_shares = settings.protocol.has_shared_account();
+        self.has_shared_account = settings.protocol.has_shared_account();
         let is_participant_event = matches!(
             event.kind,
             BankEventKind::Prepared
@@ -211,7 +211,7 @@ impl BankMonitor {
         // A deposed leader may emit its events long after its successor has moved on.
         let is_stale_leader =
             self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
-        if !is_participant_event || self.has_shares || is_stale_leader {
+        if !is_participant_event || self.has_shared_account || is_stale_leader {
             return;
         }
         let legs = self.transfer_record_mut(event.txn, ledger).legs.clone();
@@ -391,13 +391,13 @@ impl BankInvariant {
             Self::Atomic => monitor.partial_commit.clone(),
             Self::TruthfulResponses => monitor.false_response.clone(),
             Self::NoOverdraft => monitor.overdrawn.clone(),
-            Self::ConsistentAudits => monitor.audits.fractured.clone(),
-            Self::FreshAudits => monitor.audits.stale.clone(),
+            Self::ConsistentAudits => monitor.audits.fractured_audit.clone(),
+            Self::FreshAudits => monitor.audits.stale_audit.clone(),
             Self::Serializable => {
                 let violations = [
                     &monitor.serializability.anomaly,
                     &monitor.partial_commit,
-                    &monitor.audits.fractured,
+                    &monitor.audits.fractured_audit,
                 ];
                 // No serial execution changes the total.
                 violations
@@ -454,7 +454,7 @@ impl Invariant<Process> for BankInvariant {
             Self::FreshAudits => {
                 (monitor.audits.audits_after_commit == 0).then_some("no audit began after a commit")
             }
-            Self::Serializable if monitor.has_shares => {
+            Self::Serializable if monitor.has_shared_account => {
                 Some("serializability does not apply to an account split into shares")
             }
             Self::Serializable if monitor.serializability.completed_transfers == 0 => {

@@ -54,12 +54,12 @@ struct PartialTransfer {
     /// Sum of the balance changes applied so far.
     net_delta: i64,
     /// Number of shards whose locks hide the partial state from readers.
-    locks: u32,
+    locked_shard_count: u32,
 }
 
 impl PartialTransfer {
     fn is_imbalanced(self) -> bool {
-        self.net_delta != 0 && self.locks == 0
+        self.net_delta != 0 && self.locked_shard_count == 0
     }
 }
 
@@ -120,7 +120,7 @@ impl ImbalanceTracker {
         let before = visible_delta(partial);
         update(partial);
         let (after, is_finished) =
-            (visible_delta(partial), partial.net_delta == 0 && partial.locks == 0);
+            (visible_delta(partial), partial.net_delta == 0 && partial.locked_shard_count == 0);
         if is_finished {
             self.partials.remove(&txn);
         }
@@ -405,7 +405,7 @@ impl MetricsCollector for BankMetrics {
         match &event.kind {
             BankEventKind::Prepared => {
                 self.locks.insert((txn, node), HeldLock { since: at, in_doubt_since: None });
-                self.imbalance.update(txn, at, |partial| partial.locks += 1);
+                self.imbalance.update(txn, at, |partial| partial.locked_shard_count += 1);
             }
             BankEventKind::InDoubt => {
                 if let Some(lock) = self.locks.get_mut(&(txn, node)) {
@@ -417,13 +417,14 @@ impl MetricsCollector for BankMetrics {
                 let unlocked = u32::from(self.unlock(txn, node, at));
                 self.imbalance.update(txn, at, |partial| {
                     partial.net_delta += delta;
-                    partial.locks -= unlocked.min(partial.locks);
+                    partial.locked_shard_count -= unlocked.min(partial.locked_shard_count);
                 });
             }
             BankEventKind::Aborted => {
                 let unlocked = u32::from(self.unlock(txn, node, at));
-                self.imbalance
-                    .update(txn, at, |partial| partial.locks -= unlocked.min(partial.locks));
+                self.imbalance.update(txn, at, |partial| {
+                    partial.locked_shard_count -= unlocked.min(partial.locked_shard_count)
+                });
             }
             BankEventKind::Compensated { delta, .. } => {
                 self.imbalance.update(txn, at, |partial| partial.net_delta += delta);

@@ -91,7 +91,7 @@ impl BankNode {
                 // Calvin's timestamps are sequence numbers: wait until every transfer up to
                 // `read_ts` has arrived and finished.
                 state.max_timestamp < query.read_ts
-                    || state.queue.iter().any(|it| it.sequence <= query.read_ts)
+                    || state.execution_queue.iter().any(|it| it.sequence <= query.read_ts)
             } else {
                 blockers.iter().any(|txn| state.prepared.contains_key(txn))
             };

@@ -24,7 +24,7 @@ pub enum TransferStatus {
 pub struct TransferView {
     pub name: String,
     pub description: String,
-    pub state: TransferStatus,
+    pub status: TransferStatus,
     pub summary: String,
     /// Time until the last participant finished, or until now.
     pub duration: Duration,
@@ -40,7 +40,7 @@ pub struct ParticipantLane {
     pub lock_interval: Option<(Duration, Duration)>,
     /// When this participant last changed its balances, relative to the transfer's start. A saga's
     /// compensation counts as a change.
-    pub applied_at: Option<Duration>,
+    pub last_write_at: Option<Duration>,
     pub was_in_doubt: bool,
     pub summary: String,
 }
@@ -108,7 +108,7 @@ fn lane(
     ParticipantLane {
         name: nodes.name(node),
         lock_interval,
-        applied_at: compensated_at.or(applied_at),
+        last_write_at: compensated_at.or(applied_at),
         was_in_doubt,
         summary,
     }
@@ -127,7 +127,7 @@ impl TransferView {
             BankEventKind::Completed(outcome, duration) => Some((outcome, duration)),
             _ => None,
         });
-        let state = match completion {
+        let status = match completion {
             None => TransferStatus::InFlight,
             Some((TransferOutcome::Committed, _)) => TransferStatus::Committed,
             Some((TransferOutcome::Unknown, _)) => TransferStatus::Unknown,
@@ -145,10 +145,10 @@ impl TransferView {
             shards.iter().map(|shard| lane(timeline, *shard, start, now, nodes)).collect();
         let holds_locks = |lane: &ParticipantLane| {
             lane.lock_interval.is_some_and(|(_, until)| until == now.since(start))
-                && lane.applied_at.is_none()
+                && lane.last_write_at.is_none()
         };
         let last = timeline.steps.last().map_or(now, |step| step.at);
-        let end = if lanes.iter().any(holds_locks) || state == TransferStatus::InFlight {
+        let end = if lanes.iter().any(holds_locks) || status == TransferStatus::InFlight {
             now
         } else {
             last
@@ -157,7 +157,7 @@ impl TransferView {
             name: display::txn_name(timeline.transfer.txn),
             // A leg is the debit or credit of one account.
             description: display::format_legs(&timeline.transfer.legs),
-            state,
+            status,
             summary,
             duration: end.since(start),
             decided_at: decision.map(|step| step.at.since(start)),
@@ -174,7 +174,7 @@ impl BankView {
         let in_doubt = accounts().filter(|account| account.in_doubt).count();
         // `total` is the initial sum of all balances, which transfers must preserve.
         // `observed_total` is the sum that a reader would see now.
-        let imbalance = match self.observed_total - self.total {
+        let imbalance = match self.observed_total - self.initial_total {
             0 => String::new(),
             surplus if surplus > 0 => format!(" The observed total is {surplus} too high."),
             deficit => format!(" The observed total is {} too low.", -deficit),
@@ -187,7 +187,7 @@ impl BankView {
         // The escrow and counter protocols have one account, shown as number 1, that all shards
         // share. `unseen_withdrawals` is the amount that the least up-to-date shard has not heard
         // of.
-        match (&self.deadlock, self.shared_account) {
+        match (&self.deadlocked_transfers, self.shared_account) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
             (_, Some((balance, 0))) => {
                 format!("Account 1 holds {balance}; all shards agree.{imbalance}")
@@ -205,7 +205,7 @@ impl BankView {
     #[must_use]
     pub fn audit_summary(&self) -> Option<(String, bool)> {
         let subtotals: Vec<String> = self.audit_subtotals.iter().map(ToString::to_string).collect();
-        let (sum, total) = (self.audit_subtotals.iter().sum::<i64>(), self.total);
+        let (sum, total) = (self.audit_subtotals.iter().sum::<i64>(), self.initial_total);
         let mismatch = if sum == total { String::new() } else { format!(", not {total}") };
         let summary = format!("The last audit found {} = {sum}{mismatch}.", subtotals.join(" + "));
         (!subtotals.is_empty()).then_some((summary, sum == total))

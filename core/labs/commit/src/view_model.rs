@@ -16,7 +16,7 @@ pub struct Imbalance {
     /// Cluster name.
     pub name: String,
     /// Width of a time bucket.
-    pub interval: Duration,
+    pub bucket_width: Duration,
     /// The largest difference in each bucket.
     pub peaks: Vec<u64>,
 }
@@ -34,7 +34,7 @@ pub fn imbalances(session: &Session) -> Vec<Imbalance> {
         let series = view.lab_metrics()?.imbalance_series(view.cluster.now());
         Some(Imbalance {
             name: view.cluster.name().into(),
-            interval: series.bucket_width(),
+            bucket_width: series.bucket_width(),
             peaks: series.peaks.to_vec(),
         })
     });

@@ -99,11 +99,11 @@ pub struct DurableState {
     /// Sequencer: the last sequence number assigned to each shard.
     pub last_sequence: BTreeMap<NodeId, u64>,
     /// Calvin shard: unfinished transfers in sequence order.
-    pub queue: Vec<Rc<SequencedTransfer>>,
+    pub execution_queue: Vec<Rc<SequencedTransfer>>,
     /// Total withdrawn from the shared account on this shard.
     pub withdrawn: i64,
     /// For each other shard: its withdrawals from the shared account and the funds exchanged.
-    pub peers: BTreeMap<NodeId, PeerCounters>,
+    pub peer_counters: BTreeMap<NodeId, PeerCounters>,
     pub next_lsn: u64,
 }
 
@@ -213,7 +213,7 @@ impl DurableState {
                 self.prepared.insert(prepared.branch.txn, prepared.clone());
             }
             WalRecord::Committed { txn, commit_ts: timestamp, keep_outcome } => {
-                self.queue.retain(|it| it.transfer.txn != *txn);
+                self.execution_queue.retain(|it| it.transfer.txn != *txn);
                 if let Some(prepared) = self.prepared.remove(txn) {
                     self.apply_legs(&prepared.branch.legs, APPLY, *timestamp);
                 }
@@ -222,7 +222,7 @@ impl DurableState {
                 }
             }
             WalRecord::Aborted { txn, keep_outcome } => {
-                self.queue.retain(|it| it.transfer.txn != *txn);
+                self.execution_queue.retain(|it| it.transfer.txn != *txn);
                 self.mark_seen(*txn);
                 self.prepared.remove(txn);
                 if *keep_outcome {
@@ -273,7 +273,7 @@ impl DurableState {
             }
             WalRecord::Queued(sequenced) => {
                 self.max_timestamp = sequenced.sequence;
-                self.queue.push(sequenced.clone());
+                self.execution_queue.push(sequenced.clone());
             }
             WalRecord::Withdrawn(transfer) => {
                 self.try_begin(transfer.txn);
@@ -282,7 +282,7 @@ impl DurableState {
                 self.withdrawn += transfer.legs.last().map_or(0, |leg| leg.delta);
             }
             WalRecord::Reconciled { peer, counters } => {
-                let previous = self.peers.insert(*peer, **counters).unwrap_or_default();
+                let previous = self.peer_counters.insert(*peer, **counters).unwrap_or_default();
                 self.adjust_balance(
                     SHARED_ACCOUNT,
                     (counters.received - previous.received) - (counters.granted - previous.granted),
@@ -348,7 +348,7 @@ impl DurableState {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let active = self.prepared.len() + self.unacked_commits.len() + self.sagas.len();
-        let sequenced = self.unacked_sequenced.len() + self.queue.len();
+        let sequenced = self.unacked_sequenced.len() + self.execution_queue.len();
         (self.accounts.len() + self.forwarding_shards.len()) as u64 * ACCOUNT_BYTES
             + (active + sequenced) as u64 * HEADER_BYTES
     }

@@ -54,12 +54,12 @@ pub struct GeneratorsView {
     pub page_capacity: u32,
     /// The fill factor of each sampled leaf, in thousandths. At most `MAX_SAMPLED_LEAVES` leaves
     /// are sampled, evenly and in key order.
-    pub leaf_fill: Vec<u32>,
+    pub leaf_fill_per_mille: Vec<u32>,
     pub leaf_count: u64,
     /// Number of leaf page splits.
     pub splits: u64,
     /// Insert locality: the mean number of distinct leaves per 1,000 inserts, times 1,000,000.
-    pub leaves_touched: u64,
+    pub leaves_per_window_millionths: u64,
 }
 
 pub const MAX_SAMPLED_LEAVES: usize = 400;
@@ -87,11 +87,11 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
         deferred: metrics.deferred,
         last_ids: last_ids.collect(),
         page_capacity: spec.page_capacity,
-        leaf_fill: fills
+        leaf_fill_per_mille: fills
             .map(|len| (len as u64 * 1_000 / u64::from(spec.page_capacity)) as u32)
             .collect(),
         leaf_count,
         splits: metrics.leaves.splits(),
-        leaves_touched: metrics.leaves.leaves_per_window_millionths(),
+        leaves_per_window_millionths: metrics.leaves.leaves_per_window_millionths(),
     })
 }

@@ -35,7 +35,7 @@ pub struct AnalyzerConfig {
     pub keys: Rc<KeySet>,
     pub initial_placement: Rc<InitialPlacement>,
     /// Fraction of all keys that a range query covers, in millionths.
-    pub scan_fraction: u32,
+    pub scan_fraction_ppm: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -339,7 +339,7 @@ impl PlacementAnalyzer {
                 .map(|((from, to), count)| (index_of(from), index_of(to), count))
                 .collect(),
             nodes,
-            fan_out: self.fan_out(),
+            fan_out_thousandths: self.fan_out(),
             routing_bytes: self.placement.memory_bytes(),
             distinct_keys: self.config.keys.distinct(),
             hottest_key_count: self.config.keys.max_frequency(),
@@ -359,8 +359,8 @@ impl PlacementAnalyzer {
             return 0;
         }
         let node_count = self.nodes.len() as u64;
-        let width = (ordered.len() as u64 * u64::from(self.config.scan_fraction) / 1_000_000).max(1)
-            as usize;
+        let width = (ordered.len() as u64 * u64::from(self.config.scan_fraction_ppm) / 1_000_000)
+            .max(1) as usize;
         let width = width.min(ordered.len() - 1);
         // Each query runs from one sampled key to the one `width` places later in key order.
         let (mut nodes_queried, mut queries) = (0, 0);
@@ -414,7 +414,7 @@ impl PlacementAnalyzer {
             return None;
         }
         let width =
-            (count as u64 * u64::from(self.config.scan_fraction) / 1_000_000).max(2) as usize;
+            (count as u64 * u64::from(self.config.scan_fraction_ppm) / 1_000_000).max(2) as usize;
         let (mut nodes_queried, mut queries) = (0, 0);
         for window in self.owners[..count].chunks_exact(width.min(count)) {
             let mut nodes = window.to_vec();
@@ -466,7 +466,8 @@ impl PendingChange {
     fn apply_to(&mut self, mut placement: PlacementMap) -> Option<PlacementMap> {
         match self.change.clone() {
             PlacementChange::Initial => {}
-            PlacementChange::Join { name, weight } | PlacementChange::Weight { name, weight } => {
+            PlacementChange::Join { name, weight }
+            | PlacementChange::SetWeight { name, weight } => {
                 let weight = weight.max(1);
                 let is_join = matches!(self.change, PlacementChange::Join { .. });
                 let known = self.names.iter().position(|known| *known == name);

@@ -41,7 +41,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     holds_keys: true,
     has_clients: false,
     // Storage nodes are not simulated.
-    has_machines: false,
+    simulates_nodes: false,
     precomputes_placement: true,
     ..LabInfo::DEFAULT
 };
@@ -93,7 +93,7 @@ impl Setup for Spec {
             }
             TopologyChange::Leave(node) => PlacementChange::Leave(node.clone()),
             TopologyChange::Weight { node, weight } => {
-                PlacementChange::Weight { name: node.clone(), weight: *weight }
+                PlacementChange::SetWeight { name: node.clone(), weight: *weight }
             }
             TopologyChange::Split(key) => PlacementChange::Split(key.clone()),
             TopologyChange::Merge(key) => PlacementChange::Merge(key.clone()),

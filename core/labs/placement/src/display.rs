@@ -59,7 +59,7 @@ fn change_label(report: &PlacementReport) -> String {
         }
         PlacementChange::Join { name, .. } => format!("{name} joins"),
         PlacementChange::Leave(name) => format!("{name} leaves"),
-        PlacementChange::Weight { name, weight } => {
+        PlacementChange::SetWeight { name, weight } => {
             // Weights are stored in hundredths.
             format!("{name} is reweighted to {}.{:02}", weight / 100, weight % 100)
         }

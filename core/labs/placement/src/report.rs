@@ -14,7 +14,7 @@ pub enum PlacementChange {
         weight: u32,
     },
     Leave(Rc<str>),
-    Weight {
+    SetWeight {
         name: Rc<str>,
         weight: u32,
     },
@@ -34,7 +34,7 @@ tagged!(PlacementChange {
     0 Initial,
     1 Join { name, weight },
     2 Leave(name),
-    3 Weight { name, weight },
+    3 SetWeight { name, weight },
     4 Split(key),
     5 Merge(key),
     6 Assign { key, node },
@@ -66,7 +66,7 @@ pub struct PlacementReport {
     pub nodes: Vec<NodeKeyLoad>,
     pub removed_node: Option<Rc<str>>,
     /// Mean number of nodes per range query, in thousandths.
-    pub fan_out: u32,
+    pub fan_out_thousandths: u32,
     /// Size of the metadata needed to route a key to its node.
     pub routing_bytes: u64,
     /// Estimated number of distinct keys.
@@ -76,7 +76,7 @@ pub struct PlacementReport {
     /// Number of nodes that received keys in this change.
     pub receiver_count: u32,
     /// For *salted* keys (a random prefix, then an ascending suffix like a timestamp) under range
-    /// partitioning: like `fan_out`, for queries that select a range of suffixes.
+    /// partitioning: like `fan_out_thousandths`, for queries that select a range of suffixes.
     pub salted_fan_out: UnhashedMetric,
 }
 
@@ -84,7 +84,7 @@ impl PlacementReport {
     /// Prefers `salted_fan_out`, because ranges of random prefixes are never queried.
     #[must_use]
     pub fn range_query_fan_out(&self) -> u32 {
-        self.salted_fan_out.0.unwrap_or(self.fan_out)
+        self.salted_fan_out.0.unwrap_or(self.fan_out_thousandths)
     }
 }
 

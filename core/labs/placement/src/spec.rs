@@ -13,12 +13,12 @@ use shardlab_placement::keys::KeySet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// Fraction of all keys that a range query covers, in millionths.
-    pub scan_fraction: u32,
+    pub scan_fraction_ppm: u32,
 }
 
 impl Default for Spec {
     fn default() -> Self {
-        Self { scan_fraction: 10_000 }
+        Self { scan_fraction_ppm: 10_000 }
     }
 }
 
@@ -29,7 +29,8 @@ impl Spec {
             return Ok(false);
         }
         reader.accept("of");
-        self.scan_fraction = reader.fraction("the fraction of keys covered by a range query")?;
+        self.scan_fraction_ppm =
+            reader.fraction("the fraction of keys covered by a range query")?;
         Ok(true)
     }
 
@@ -48,7 +49,7 @@ impl Spec {
             nodes,
             keys,
             initial_placement,
-            scan_fraction: self.scan_fraction,
+            scan_fraction_ppm: self.scan_fraction_ppm,
         }
     }
 }
@@ -66,13 +67,14 @@ mod tests {
         assert!(matches!(spec.parse_option(&mut reader), Ok(true)));
         assert!(reader.accept(","));
         assert!(matches!(spec.parse_option(&mut reader), Ok(false)));
-        assert_eq!(spec, Spec { scan_fraction: 50_000 });
+        assert_eq!(spec, Spec { scan_fraction_ppm: 50_000 });
         let keys = Rc::new(KeySet::default());
         let nodes = Vec::from([(Rc::from("n1"), 100)]);
         let initial_placement =
             Rc::new(InitialPlacement::compute(&Strategy::Modulo, &nodes, &keys));
         assert_eq!(
-            spec.analyzer_config(&Strategy::Modulo, nodes, keys, initial_placement).scan_fraction,
+            spec.analyzer_config(&Strategy::Modulo, nodes, keys, initial_placement)
+                .scan_fraction_ppm,
             50_000
         );
     }

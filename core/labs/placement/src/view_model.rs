@@ -20,7 +20,7 @@ pub struct KeyMovement {
     /// Node names in display order.
     pub nodes: Vec<String>,
     /// For each pair of nodes: the source, the destination and the number of keys moved.
-    pub pairs: Vec<(String, String, u32)>,
+    pub moves: Vec<(String, String, u32)>,
 }
 
 /// Every analysis with its cluster index. This may visit all keys; see `fingerprints`.
@@ -62,6 +62,6 @@ fn last_moves(view: LabView<'_, Process>) -> Option<KeyMovement> {
     Some(KeyMovement {
         label: if name.is_empty() { view.spec.common.strategy.keyword() } else { name }.into(),
         nodes: report.nodes.iter().map(|node| node.name.to_string()).collect(),
-        pairs: views::named_moves(report),
+        moves: views::named_moves(report),
     })
 }

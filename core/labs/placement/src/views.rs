@@ -31,7 +31,7 @@ pub struct NodeLoadView {
     pub weight: u32,
     pub keys: u32,
     /// Fraction of the key space owned, in millionths.
-    pub share: u32,
+    pub key_space_ppm: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -59,33 +59,33 @@ pub struct AnalysisView {
     pub nodes: Vec<NodeLoadView>,
     pub keys: u32,
     /// Maximum keys per node; `None` unless the strategy is consistent hashing with bounded loads.
-    pub bound: Option<u32>,
+    pub max_keys_per_node: Option<u32>,
     /// Keys moved by the last change.
     pub moved: u32,
     /// Keys moved by all changes so far.
     pub total_moved: u64,
     /// Sum, over all changes so far, of the fraction of keys that each should move, in millionths.
-    pub total_expected: u64,
+    pub expected_total_moved_ppm: u64,
     /// Description of the last change.
-    pub change: String,
+    pub change_description: String,
     /// Source, destination and key count for the last change.
     pub moves: Vec<(String, String, u32)>,
     /// The highest load of any node divided by the mean, where load is keys per unit of weight.
-    pub balance: Number,
+    pub max_to_mean_load: Number,
     /// Coefficient of variation of the load.
-    pub spread: Number,
+    pub load_cv: Number,
     /// Mean number of nodes per range query, in thousandths.
-    pub fan_out: u32,
+    pub fan_out_thousandths: u32,
     /// Size of the state needed to route a key, such as a ring or a lookup table.
     pub routing_bytes: u64,
     /// Ring tokens in position order; empty for other strategies.
-    pub points: Vec<(u64, NodeId)>,
+    pub ring_tokens: Vec<(u64, NodeId)>,
     /// Empty unless the strategy has fixed slots.
     pub slot_owners: Vec<NodeId>,
     /// In key order; empty unless range-partitioned.
     pub ranges: Vec<KeyRangeView>,
     /// Key counts in `DENSITY_BUCKETS` equal ranges of the hash space.
-    pub density: Vec<u32>,
+    pub hash_histogram: Vec<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -160,14 +160,14 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
     let hash_space = hash_space(analyzer.placement());
     let keys = analyzer.keys();
     // The precomputed density assumes XXH3; recompute it for other hash functions.
-    let mut density = keys.hash_histogram().to_vec();
-    density.resize(DENSITY_BUCKETS, 0);
+    let mut hash_histogram = keys.hash_histogram().to_vec();
+    hash_histogram.resize(DENSITY_BUCKETS, 0);
     if let Some(hash_space) =
         hash_space.filter(|hash_space| *hash_space != HashSpace::Hash64(HashFunction::Xxh3))
     {
-        density.fill(0);
+        hash_histogram.fill(0);
         for index in 0..keys.len() {
-            density[density_bucket(hash_space.position(keys.hashed_key(index)))] += 1;
+            hash_histogram[density_bucket(hash_space.position(keys.hashed_key(index)))] += 1;
         }
     }
     let mut ranges = Vec::new();
@@ -187,8 +187,8 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
     let (balance, spread) = balance_and_load_cv(report);
     let ratio = |millionths| Number { millionths, unit: DisplayUnit::Ratio };
     Some(AnalysisView {
-        balance: ratio(balance),
-        spread: ratio(spread),
+        max_to_mean_load: ratio(balance),
+        load_cv: ratio(spread),
         name: String::from(cluster.name()),
         strategy: analyzer.strategy().keyword(),
         nodes: report
@@ -200,25 +200,25 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
                 node: *node,
                 weight: load.weight,
                 keys: load.keys,
-                share: load.key_space_ppm,
+                key_space_ppm: load.key_space_ppm,
             })
             .collect(),
         keys: report.keys,
-        bound: match analyzer.placement() {
+        max_keys_per_node: match analyzer.placement() {
             PlacementMap::Bounded(bounded) => Some(bounded.load_bound(report.keys)),
             _ => None,
         },
         moved: report.moved,
         total_moved: report.total_moved,
-        total_expected: report.expected_total_moved_ppm,
-        change: describe_change(report),
+        expected_total_moved_ppm: report.expected_total_moved_ppm,
+        change_description: describe_change(report),
         moves: named_moves(report),
-        fan_out: report.range_query_fan_out(),
+        fan_out_thousandths: report.range_query_fan_out(),
         routing_bytes: report.routing_bytes,
-        points: analyzer.placement().points().to_vec(),
+        ring_tokens: analyzer.placement().points().to_vec(),
         slot_owners: analyzer.placement().partition_owners().to_vec(),
         ranges,
-        density,
+        hash_histogram,
     })
 }
 

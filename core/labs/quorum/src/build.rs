@@ -148,7 +148,8 @@ impl Setup for Spec {
             read_quorum: self.read_quorum(),
             write_quorum: self.write_quorum(),
         };
-        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
+        let config =
+            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 }
@@ -276,7 +277,7 @@ impl InspectionHooks for Spec {
         let replicas = state.layout.preference_list(&key).replicas;
         let owners = replicas.into_iter().map(|node| cluster.node_table().name(node)).collect();
         let explanation_steps = explain::ring_steps(key.position(), state.layout.points());
-        Some(KeyLocation { position: key.position(), steps: explanation_steps, owners })
+        Some(KeyLocation { position: key.position(), lookup_steps: explanation_steps, owners })
     }
 
     /// Short status labels that the page draws at a node.
@@ -292,7 +293,7 @@ impl InspectionHooks for Spec {
             let status = MemberStatus::Serving;
             members.insert(
                 *node,
-                MemberView { status, may_leave: false, weight: NODE_WEIGHT, share: *share },
+                MemberView { status, may_leave: false, weight: NODE_WEIGHT, key_space_ppm: *share },
             );
         }
         Some(PlacementView {

@@ -139,7 +139,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             (TimelineLane::Network, "write-started", format!("writes {}", write.key.text()))
         }
         // A client reads a key before deleting it, so that its tombstone can supersede that value.
-        QuorumEvent::VersionRaised { .. } => (
+        QuorumEvent::TombstoneVersionRaised { .. } => (
             TimelineLane::Network,
             "version-raised",
             String::from("raises the delete's version above the version it read"),
@@ -170,7 +170,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
         QuorumEvent::Abandoned { .. } => {
             (TimelineLane::Network, "abandoned", String::from("abandons the operation"))
         }
-        QuorumEvent::Coordinated(write) => {
+        QuorumEvent::WriteCoordinated(write) => {
             let text = format!(
                 "replicates {} to {}",
                 write.key.text(),
@@ -209,24 +209,24 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             "siblings",
             format!("read of {} returns {count} siblings", key.text()),
         ),
-        QuorumEvent::ReadRepair { key, stale } => (
+        QuorumEvent::ReadRepair { key, stale_replicas } => (
             TimelineLane::Protocol,
             "read-repair",
-            format!("read-repairs {} on {}", key.text(), node_names(stale, nodes)),
+            format!("read-repairs {} on {}", key.text(), node_names(stale_replicas, nodes)),
         ),
         QuorumEvent::TreesCompared { peer, differing_leaves: 0, .. } => (
             TimelineLane::Network,
             "merkle-compared",
             format!("Merkle tree matches {}", name(peer)),
         ),
-        QuorumEvent::TreesCompared { peer, differing_leaves, hashes } => (
+        QuorumEvent::TreesCompared { peer, differing_leaves, hashes_compared } => (
             TimelineLane::Protocol,
             "merkle-compared",
             format!(
                 "Merkle tree differs from {} in {} ({} compared)",
                 name(peer),
                 pluralize(*differing_leaves, "hash range"),
-                pluralize(*hashes, "hash")
+                pluralize(*hashes_compared, "hash")
             ),
         ),
         QuorumEvent::TombstonePurged(record) => (
@@ -235,7 +235,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             format!("purges the tombstone of {}", record.key.text()),
         ),
         // Deleted without a tombstone, which happens only under a deliberately planted bug.
-        QuorumEvent::Removed(key) => {
+        QuorumEvent::RemovedWithoutTombstone(key) => {
             (TimelineLane::Network, "removed", format!("removes {}", key.text()))
         }
         QuorumEvent::Booted(disk) => (
@@ -263,16 +263,16 @@ pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<(&'static str, NodeI
         QuorumEvent::TombstonePurged(_) => ("tombstone-purged", node),
         QuorumEvent::ReadInvoked { .. }
         | QuorumEvent::WriteInvoked(_)
-        | QuorumEvent::VersionRaised { .. }
+        | QuorumEvent::TombstoneVersionRaised { .. }
         | QuorumEvent::ReadCompleted { .. }
         | QuorumEvent::WriteAcked { .. }
         | QuorumEvent::LocalQuorumUsed { .. }
         | QuorumEvent::Abandoned { .. }
-        | QuorumEvent::Coordinated(_)
+        | QuorumEvent::WriteCoordinated(_)
         | QuorumEvent::Stored(..)
         | QuorumEvent::HintsExpired { .. }
         | QuorumEvent::TreesCompared { .. }
-        | QuorumEvent::Removed(_)
+        | QuorumEvent::RemovedWithoutTombstone(_)
         | QuorumEvent::Booted(_) => return None,
     })
 }
@@ -288,18 +288,18 @@ pub fn marker(event: &QuorumEvent) -> TimelineMarker {
         | QuorumEvent::ReadRepair { .. } => TimelineMarker::LabelledWithNode,
         QuorumEvent::ReadInvoked { .. }
         | QuorumEvent::WriteInvoked(_)
-        | QuorumEvent::VersionRaised { .. }
+        | QuorumEvent::TombstoneVersionRaised { .. }
         | QuorumEvent::ReadCompleted { .. }
         | QuorumEvent::WriteAcked { .. }
         | QuorumEvent::LocalQuorumUsed { .. }
         | QuorumEvent::Abandoned { .. }
-        | QuorumEvent::Coordinated(_)
+        | QuorumEvent::WriteCoordinated(_)
         | QuorumEvent::QuorumFailed { .. }
         | QuorumEvent::Stored(..)
         | QuorumEvent::HintStored { .. }
         | QuorumEvent::TreesCompared { .. }
         | QuorumEvent::TombstonePurged(_)
-        | QuorumEvent::Removed(_)
+        | QuorumEvent::RemovedWithoutTombstone(_)
         | QuorumEvent::Booted(_) => TimelineMarker::Hidden,
     }
 }

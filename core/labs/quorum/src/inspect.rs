@@ -116,7 +116,7 @@ pub struct MerkleDiffView {
     pub node: String,
     pub peer: String,
     /// Indices of the differing leaves, each less than `MERKLE_LEAVES`.
-    pub leaves: Vec<u32>,
+    pub differing_leaves: Vec<u32>,
 }
 
 pub const MERKLE_LEAVES: u32 = 1 << MERKLE_DEPTH;
@@ -311,11 +311,15 @@ pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffV
     for (index, node) in nodes.iter().enumerate() {
         for peer in &nodes[index + 1..] {
             let diff = tree(*node, *peer).difference(&tree(*peer, *node));
-            let mut leaves = diff.map_or_else(Vec::new, |diff| diff.leaves);
-            if !leaves.is_empty() {
-                leaves.sort();
+            let mut differing_leaves = diff.map_or_else(Vec::new, |diff| diff.differing_leaves);
+            if !differing_leaves.is_empty() {
+                differing_leaves.sort();
                 let name = |node: NodeId| cluster.node_table().name(node);
-                diffs.push(MerkleDiffView { node: name(*node), peer: name(*peer), leaves });
+                diffs.push(MerkleDiffView {
+                    node: name(*node),
+                    peer: name(*peer),
+                    differing_leaves,
+                });
             }
         }
     }

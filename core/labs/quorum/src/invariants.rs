@@ -6,7 +6,7 @@
 //!
 //! A *hint* is a write that a stand-in node keeps for an unreachable replica (hinted handoff). A
 //! key's holders are the nodes that store it, and a *copy* of a write is one node's stored
-//! instance of it. In events, `required` is the quorum size R or W, and the `copies` field counts
+//! instance of it. In events, `read_quorum` is the quorum size R or W, and the `copies` field counts
 //! the replicas that responded.
 
 mod disks;
@@ -163,7 +163,7 @@ impl QuorumChecker {
     /// Keys whose replicas disagree, with each replica's sibling values (`Cells`).
     pub fn divergent_keys(&self) -> impl Iterator<Item = (&Key, &[(NodeId, Rc<Cells>)])> {
         let divergent_keys = self.keys.iter().filter(|state| state.divergent_since.is_some());
-        divergent_keys.map(|state| (&state.key, &*state.holders))
+        divergent_keys.map(|state| (&state.key, &*state.records_by_node))
     }
 
     #[must_use]
@@ -263,9 +263,9 @@ impl QuorumChecker {
 
     pub fn observe(&mut self, node: NodeId, at: Time, seq: u32, event: &QuorumEvent) {
         match event {
-            QuorumEvent::ReadInvoked { op, key, required } => {
+            QuorumEvent::ReadInvoked { op, key, read_quorum } => {
                 let (write_version, counts_hints) = (None, false);
-                self.on_invoke((node, *op), key, write_version, (*required, counts_hints));
+                self.on_invoke((node, *op), key, write_version, (*read_quorum, counts_hints));
             }
             QuorumEvent::WriteInvoked(write) => {
                 self.on_invoke(
@@ -275,7 +275,7 @@ impl QuorumChecker {
                     (write.requested_quorum, write.counts_hints),
                 );
             }
-            QuorumEvent::VersionRaised { op, version } => {
+            QuorumEvent::TombstoneVersionRaised { op, version } => {
                 // A client reads a key before deleting it. If it finds a newer version, it raises
                 // the tombstone's version above that one.
                 if let Some(pending) = self.pending.get_mut(&(node, *op)) {
@@ -283,7 +283,7 @@ impl QuorumChecker {
                 }
             }
             // The coordinator has applied a client's write.
-            QuorumEvent::Coordinated(write) => self.on_coordinated(write, at, seq),
+            QuorumEvent::WriteCoordinated(write) => self.on_coordinated(write, at, seq),
             QuorumEvent::WriteAcked { op, dot, copies, hints } => {
                 self.on_write_acked((node, *op), *dot, *copies, *hints, seq);
             }
@@ -333,15 +333,15 @@ impl QuorumChecker {
                 }
             }
             QuorumEvent::TombstonePurged(record) => self.on_tombstone_purged(node, record, at),
-            QuorumEvent::Removed(key) => {
+            QuorumEvent::RemovedWithoutTombstone(key) => {
                 // Only a planted bug deletes a record without leaving a tombstone.
                 let state = self.key_state(key);
-                state.holders.retain(|(holder, _)| *holder != node);
+                state.records_by_node.retain(|(holder, _)| *holder != node);
                 self.update_divergence(key, at);
             }
             QuorumEvent::Booted(disk) => {
                 // Records that no client wrote were loaded by the scenario before the run.
-                self.register_preloaded(&disk.records, &disk.replicas);
+                self.register_preloaded(&disk.records, &disk.replicas_by_record);
                 self.on_boot(node, (&disk.records, &disk.hints), disk.wiped, at, seq);
             }
             QuorumEvent::QuorumFailed { .. }

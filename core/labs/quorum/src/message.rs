@@ -60,7 +60,7 @@ pub struct CoordinatedWrite {
     pub version: Version,
     pub dot: Dot,
     /// The causal context that this write overwrites; `None` under last write wins.
-    pub replaces: Option<VersionVector>,
+    pub superseded_writes: Option<VersionVector>,
     pub is_delete: bool,
     pub replicas: Rc<[NodeId]>,
 }
@@ -106,7 +106,7 @@ pub struct BootState {
     /// Each hint's ID and record.
     pub hints: Rc<[(u64, Record)]>,
     /// The replicas of each entry in `records`.
-    pub replicas: Rc<[Rc<[NodeId]>]>,
+    pub replicas_by_record: Rc<[Rc<[NodeId]>]>,
     pub wiped: bool,
 }
 
@@ -444,12 +444,12 @@ pub enum QuorumEvent {
     ReadInvoked {
         op: u32,
         key: Key,
-        required: u32,
+        read_quorum: u32,
     },
     WriteInvoked(Box<WriteInvocation>),
     /// The client raised its tombstone's version to `version`, because the read that precedes a
     /// delete returned a value that the tombstone would otherwise not have superseded.
-    VersionRaised {
+    TombstoneVersionRaised {
         op: u32,
         version: Version,
     },
@@ -477,7 +477,7 @@ pub enum QuorumEvent {
     Abandoned {
         op: u32,
     },
-    Coordinated(Box<CoordinatedWrite>),
+    WriteCoordinated(Box<CoordinatedWrite>),
     QuorumFailed {
         key: Key,
         received: u32,
@@ -507,39 +507,39 @@ pub enum QuorumEvent {
     },
     ReadRepair {
         key: Key,
-        stale: Rc<Vec<NodeId>>,
+        stale_replicas: Rc<Vec<NodeId>>,
     },
     TreesCompared {
         peer: NodeId,
         differing_leaves: u32,
-        hashes: u32,
+        hashes_compared: u32,
     },
     TombstonePurged(Record),
     /// A record was deleted without a tombstone, which only a deliberately planted bug does.
-    Removed(Key),
+    RemovedWithoutTombstone(Key),
     Booted(Box<BootState>),
 }
 
 tagged!(QuorumEvent {
-    0 ReadInvoked { op, key, required },
+    0 ReadInvoked { op, key, read_quorum },
     16 WriteInvoked(payload),
     1 ReadCompleted { op, versions, live_count, copies },
     2 WriteAcked { op, dot, copies, hints },
     3 Abandoned { op },
-    4 Coordinated(payload),
+    4 WriteCoordinated(payload),
     5 QuorumFailed { key, received, needed },
     6 Stored(a, b),
     7 HintStored { hint_id, replica, record },
     8 HintDelivered { hint_id, replica, key },
     9 HintsExpired { hint_ids },
     10 Siblings { key, count },
-    11 ReadRepair { key, stale },
-    12 TreesCompared { peer, differing_leaves, hashes },
+    11 ReadRepair { key, stale_replicas },
+    12 TreesCompared { peer, differing_leaves, hashes_compared },
     13 TombstonePurged(payload),
-    14 Removed(payload),
+    14 RemovedWithoutTombstone(payload),
     15 Booted(payload),
     17 LocalQuorumUsed { op, replicas },
-    18 VersionRaised { op, version },
+    18 TombstoneVersionRaised { op, version },
 });
 
 /// A write to a node's disk.

@@ -111,7 +111,7 @@ impl MetricsCollector for QuorumMetrics {
                 self.tombstones_purged += 1;
                 common.ledger.drop_key(node, &record.key, at);
             }
-            QuorumEvent::Removed(key) => common.ledger.drop_key(node, key, at),
+            QuorumEvent::RemovedWithoutTombstone(key) => common.ledger.drop_key(node, key, at),
             QuorumEvent::Siblings { count, .. } => {
                 self.max_siblings = self.max_siblings.max(u64::from(*count));
             }
@@ -137,12 +137,12 @@ impl MetricsCollector for QuorumMetrics {
             QuorumEvent::QuorumFailed { .. } => self.quorum_failures += 1,
             QuorumEvent::ReadInvoked { .. }
             | QuorumEvent::WriteInvoked(_)
-            | QuorumEvent::VersionRaised { .. }
+            | QuorumEvent::TombstoneVersionRaised { .. }
             | QuorumEvent::ReadCompleted { .. }
             | QuorumEvent::WriteAcked { .. }
             | QuorumEvent::LocalQuorumUsed { .. }
             | QuorumEvent::Abandoned { .. }
-            | QuorumEvent::Coordinated(_) => {}
+            | QuorumEvent::WriteCoordinated(_) => {}
         }
     }
 

@@ -61,7 +61,7 @@ pub struct Node {
     /// Sequence number of the last disk write since startup.
     writes_issued: u32,
     /// Sequence number of the latest write to each ring position; cleared once all are durable.
-    unsynced: BTreeMap<u64, u32>,
+    unsynced_write_seqs: BTreeMap<u64, u32>,
     /// The last token issued. A token is a request ID, not a ring token; it keys the maps below.
     last_token: u32,
     gets: BTreeMap<u32, PendingGet>,
@@ -106,7 +106,7 @@ impl Node {
                 stored_hints,
             ),
             writes_issued: 0,
-            unsynced: BTreeMap::new(),
+            unsynced_write_seqs: BTreeMap::new(),
             // Random, so that replies to an earlier incarnation do not match.
             last_token: ctx.rng.next_u64() as u32,
             gets: BTreeMap::new(),
@@ -130,9 +130,14 @@ impl Node {
             node.hints.iter().map(|hint| (hint.id, hint.payload.clone())).collect();
         let replicas = |record: &Record| config.layout.preference_list(&record.key).replicas.into();
         let replicas: Vec<Rc<[NodeId]>> = records.iter().map(replicas).collect();
-        let (records, hints, replicas) = (records.into(), hints.into(), replicas.into());
+        let (records, hints, replicas_by_record) = (records.into(), hints.into(), replicas.into());
         let wiped = disk.wiped;
-        ctx.trace(QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped })));
+        ctx.trace(QuorumEvent::Booted(Box::new(BootState {
+            records,
+            hints,
+            replicas_by_record,
+            wiped,
+        })));
         node.schedule_handoff(ctx);
         let is_first_round = true;
         node.schedule_anti_entropy(is_first_round, ctx);
@@ -173,7 +178,7 @@ impl Node {
 
     pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
         if self.writes_issued == ctx.completed_writes {
-            self.unsynced.clear();
+            self.unsynced_write_seqs.clear();
         }
         match input {
             Input::Message { from, message } => {
@@ -287,7 +292,7 @@ impl Node {
     /// Delays subsequent effects until the last write to `key` is durable.
     fn fence_if_unsynced(&self, key: &Key, ctx: &mut ProcessContext<'_>) {
         if self
-            .unsynced
+            .unsynced_write_seqs
             .get(&key.position())
             .is_some_and(|write_seq| *write_seq > ctx.completed_writes)
         {
@@ -309,7 +314,7 @@ impl Node {
     }
 
     fn mark_unsynced(&mut self, position: u64) {
-        self.unsynced.insert(position, self.writes_issued);
+        self.unsynced_write_seqs.insert(position, self.writes_issued);
     }
 
     fn next_token(&mut self) -> u32 {
@@ -377,7 +382,7 @@ impl Node {
             let key = record.key;
             if self.records.remove(&key).is_some() {
                 self.persist(Write::RemoveKey(Box::new(key.clone())), ctx);
-                ctx.trace(QuorumEvent::Removed(key));
+                ctx.trace(QuorumEvent::RemovedWithoutTombstone(key));
             }
             return;
         }

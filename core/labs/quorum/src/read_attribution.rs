@@ -26,7 +26,7 @@ impl ReadAttribution<QuorumEvent> for Process {
             | Message::GetReply { .. }
             | Message::ReadRange { .. }
             | Message::ReadRangeReply { .. }
-            | Message::ScanReply { .. } => MessageRole::Read,
+            | Message::ScanReply { .. } => MessageRole::ReadSupport,
             Message::Replicate { reason: ReplicationReason::Repair, .. } => {
                 // Read repair counts in full. Unlike `Read`, this role passes its share on, so the
                 // acknowledgement counts too.

@@ -60,7 +60,7 @@ pub struct QuorumRouteState {
     needs_read: bool,
     attempts: u32,
     /// Preference-list index at which coordinator selection starts.
-    first_replica: u32,
+    first_replica_index: u32,
     scan: Option<Box<ScanCursor>>,
 }
 
@@ -288,7 +288,7 @@ impl Router for QuorumRouter {
         let scan = ScanCursor::for_op(op);
         if scan.is_none() {
             ctx.trace(match op.value {
-                None => QuorumEvent::ReadInvoked { op: op_id, key, required: requested_quorum },
+                None => QuorumEvent::ReadInvoked { op: op_id, key, read_quorum: requested_quorum },
                 Some(_) => QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
                     op: op_id,
                     key,
@@ -298,9 +298,17 @@ impl Router for QuorumRouter {
                 })),
             });
         }
-        let first_replica = ctx.rng.below(replica_count.max(1)) as u32;
+        let first_replica_index = ctx.rng.below(replica_count.max(1)) as u32;
         let cell = op.value.clone().map(|value| (Cell { version, value }, dot));
-        QuorumRouteState { level, cell, context, needs_read, attempts: 0, first_replica, scan }
+        QuorumRouteState {
+            level,
+            cell,
+            context,
+            needs_read,
+            attempts: 0,
+            first_replica_index,
+            scan,
+        }
     }
 
     /// Tries coordinators in rotation: local replicas, remote replicas, then fallback nodes for
@@ -314,7 +322,7 @@ impl Router for QuorumRouter {
             return;
         }
         let mut candidates = preference.replicas;
-        candidates.rotate_left(route.first_replica as usize % count);
+        candidates.rotate_left(route.first_replica_index as usize % count);
         let is_remote = |node: &NodeId| layout.region(*node) != *region;
         let (remote, mut candidates): (Vec<NodeId>, Vec<NodeId>) =
             candidates.into_iter().partition(is_remote);
@@ -370,7 +378,7 @@ impl Router for QuorumRouter {
                 {
                     cell.version = Version(newest_seen.0 + 1);
                     self.last_version = self.last_version.max(cell.version);
-                    ctx.trace(QuorumEvent::VersionRaised { op, version: cell.version });
+                    ctx.trace(QuorumEvent::TombstoneVersionRaised { op, version: cell.version });
                 }
                 let operation = in_flight.get_mut(&op)?;
                 self.send(op, operation, ctx);

@@ -6,7 +6,7 @@
 //! `TestCluster::new` takes a seed and a node count first; `put`, `get` and `delete` take a client
 //! index. A level of `None` uses the configured quorum, `Spec::read` or `Spec::write`, which is by
 //! default a majority of three replicas. `Outcome::Unknown` is a timeout.
-//! `QuorumEvent::Coordinated` is traced when a node takes a client's write and replicates it.
+//! `QuorumEvent::WriteCoordinated` is traced when a node takes a client's write and replicates it.
 
 mod deletes;
 mod hints;
@@ -328,7 +328,10 @@ fn client_versions_increase_when_clock_stalls_or_jumps_back() {
         let found = cluster.get_with_level(1, "x", Some(ConsistencyLevel::All));
         assert_eq!(found.as_deref(), Some("second"), "lww {lww}, skew {skew_micros}");
         // Each of the three puts was coordinated exactly once.
-        assert_eq!(cluster.count_events(|event| matches!(event, QuorumEvent::Coordinated(_))), 3);
+        assert_eq!(
+            cluster.count_events(|event| matches!(event, QuorumEvent::WriteCoordinated(_))),
+            3
+        );
     }
 }
 
@@ -387,7 +390,7 @@ fn retried_write_keeps_its_dot() {
         .events
         .iter()
         .filter_map(|event| match event {
-            QuorumEvent::Coordinated(write) => Some(write.dot),
+            QuorumEvent::WriteCoordinated(write) => Some(write.dot),
             _ => None,
         })
         .collect();

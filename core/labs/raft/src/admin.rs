@@ -19,7 +19,7 @@ use shardlab_runtime::lab::setup::CommonConfig;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RaftCommand {
     /// The new voters and learners.
-    Members { voters: Vec<String>, learners: Vec<String> },
+    ChangeMembers { voters: Vec<String>, learners: Vec<String> },
     /// Transfers leadership to the named node.
     Transfer(String),
     /// Starts an election even if there is a leader.
@@ -42,7 +42,7 @@ pub(super) fn parse(
                 true => reader.names("learner names")?,
                 false => Vec::new(),
             };
-            (Vec::new(), RaftCommand::Members { voters, learners })
+            (Vec::new(), RaftCommand::ChangeMembers { voters, learners })
         }
         "transfer" => {
             reader.accept("leader");
@@ -70,7 +70,7 @@ pub(super) fn command_request(
 ) -> Option<Request> {
     let Config::Replica(_) = cluster.config(node)? else { return None };
     Some(match command {
-        RaftCommand::Members { .. } | RaftCommand::Transfer(_) => {
+        RaftCommand::ChangeMembers { .. } | RaftCommand::Transfer(_) => {
             Request::Admin(resolve(command, cluster)?)
         }
         RaftCommand::Campaign => Request::Campaign,
@@ -104,9 +104,9 @@ pub(super) fn resolve(
         Some(resolved.into())
     };
     match command {
-        RaftCommand::Members { voters, learners } => {
+        RaftCommand::ChangeMembers { voters, learners } => {
             let (voters, learners) = (resolve_replicas(voters)?, resolve_replicas(learners)?);
-            (!voters.is_empty()).then_some(LeaderCommand::Members { voters, learners })
+            (!voters.is_empty()).then_some(LeaderCommand::ChangeMembers { voters, learners })
         }
         RaftCommand::Transfer(name) => resolve_replicas(core::slice::from_ref(name))?
             .first()
@@ -120,7 +120,7 @@ pub(super) fn resolve(
 /// has one target, whereas a member list may name a whole group of nodes.
 pub(super) fn referenced_nodes(command: &RaftCommand) -> (Vec<&str>, bool) {
     match command {
-        RaftCommand::Members { voters, learners } => {
+        RaftCommand::ChangeMembers { voters, learners } => {
             (voters.iter().chain(learners).map(String::as_str).collect(), false)
         }
         RaftCommand::Transfer(name) => (Vec::from([name.as_str()]), true),
@@ -135,7 +135,7 @@ pub(super) fn restores_initial_members(
     common: &CommonConfig,
     expand_name: &dyn Fn(&str) -> Vec<String>,
 ) -> Option<bool> {
-    let RaftCommand::Members { voters, learners } = command else { return None };
+    let RaftCommand::ChangeMembers { voters, learners } = command else { return None };
     let mut expanded: Vec<String> = voters.iter().flat_map(|name| expand_name(name)).collect();
     expanded.sort();
     expanded.dedup();

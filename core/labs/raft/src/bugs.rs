@@ -40,7 +40,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "reads are confirmed before the leader has committed an entry in its own term",
     ),
     (
-        Bug::Raft(raft::Bug::ReusedRead),
+        Bug::Raft(raft::Bug::ReusedReadContext),
         "reused-read",
         "a read reuses the leadership confirmation of the same client's earlier read",
     ),
@@ -64,7 +64,11 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "stale-append",
         "a follower accepts an append from an earlier term",
     ),
-    (Bug::Raft(raft::Bug::LearnerCounts), "learner-counts", "learners count toward the quorum"),
+    (
+        Bug::Raft(raft::Bug::CountLearnersInQuorum),
+        "learner-counts",
+        "learners count toward the quorum",
+    ),
     (
         Bug::Raft(raft::Bug::Amnesia),
         "amnesia",

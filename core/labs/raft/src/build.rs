@@ -168,7 +168,8 @@ impl Setup for Spec {
     ) -> Option<Config> {
         let replicas = builder.nodes_with_role(Role::Replica).into();
         let router_config = RouterConfig { replicas, read_mode: self.read_mode };
-        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
+        let config =
+            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 }

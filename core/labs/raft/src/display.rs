@@ -86,7 +86,7 @@ pub fn request(request: &Request) -> String {
             let ops: Vec<String> = ops.iter().map(format_op).collect();
             ops.join(" and ")
         }
-        Request::Admin(LeaderCommand::Members { .. }) => String::from("change membership"),
+        Request::Admin(LeaderCommand::ChangeMembers { .. }) => String::from("change membership"),
         Request::Admin(LeaderCommand::Transfer(_)) => String::from("transfer leadership"),
         Request::Campaign => String::from("start an election"),
         Request::Compact => String::from("take a snapshot"),
@@ -115,20 +115,22 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
             ),
         ),
         ReplicaEvent::CommandRejected(reason) => {
-            // The leader retries a command after `Transferring` or `Busy`, and reports those errors
+            // The leader retries a command after `Transferring` or `NotReadyToReconfigure`, and reports those errors
             // only once the command has timed out.
             let reason = match reason {
-                RaftError::Members(reason) => reason.message(),
-                RaftError::NotVoter => "the node is not a voter and cannot become leader",
+                RaftError::InvalidMembership(reason) => reason.message(),
+                RaftError::IneligibleTransferTarget => {
+                    "the node is not a voter and cannot become leader"
+                }
                 RaftError::Transferring => "timed out waiting for a leadership transfer",
                 RaftError::NotLeader(_) => "the node is not the leader",
-                RaftError::Busy | RaftError::Full => {
+                RaftError::NotReadyToReconfigure | RaftError::BacklogFull => {
                     "timed out waiting for other changes to complete"
                 }
             };
             (TimelineLane::Protocol, "refused", format!("rejects the command: {reason}"))
         }
-        ReplicaEvent::TooStale { .. } => (
+        ReplicaEvent::StaleReadRejected { .. } => (
             TimelineLane::Network,
             "too-stale",
             String::from("rejects the read: staleness bound exceeded"),
@@ -146,7 +148,7 @@ pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<(&'static str, Node
         }
         ReplicaEvent::Applied { .. }
         | ReplicaEvent::Restored { .. }
-        | ReplicaEvent::TooStale { .. }
+        | ReplicaEvent::StaleReadRejected { .. }
         | ReplicaEvent::CommandRejected(_) => None,
     }
 }
@@ -156,10 +158,10 @@ pub fn timeline_marker(event: &ReplicaEvent) -> TimelineMarker {
     match event {
         // Becoming a follower is only notable when a leader steps down.
         ReplicaEvent::Raft(raft::RaftEvent::RoleChanged { role: Role::Follower, .. }) => {
-            TimelineMarker::IfWasLeader
+            TimelineMarker::IfLostLeadership
         }
         ReplicaEvent::Raft(raft::RaftEvent::TransferAborted) | ReplicaEvent::CommandRejected(_) => {
-            TimelineMarker::Rejected
+            TimelineMarker::RejectedCommand
         }
         ReplicaEvent::Raft(raft::RaftEvent::Transferring { .. }) => {
             TimelineMarker::LabelledWithNode
@@ -171,6 +173,6 @@ pub fn timeline_marker(event: &ReplicaEvent) -> TimelineMarker {
         ReplicaEvent::Raft(_)
         | ReplicaEvent::Applied { .. }
         | ReplicaEvent::Restored { .. }
-        | ReplicaEvent::TooStale { .. } => TimelineMarker::Hidden,
+        | ReplicaEvent::StaleReadRejected { .. } => TimelineMarker::Hidden,
     }
 }

@@ -80,7 +80,7 @@ pub struct ReplicaView {
     pub role: Option<RaftRole>,
     pub term: u32,
     /// The candidate voted for in the current term.
-    pub vote: Option<NodeId>,
+    pub voted_for: Option<NodeId>,
     pub leader: Option<NodeId>,
     pub membership: MembershipStatus,
     /// Start and deadline of the election timer, in global simulation time.
@@ -88,7 +88,7 @@ pub struct ReplicaView {
     /// Start and expiry of the leader lease in global time. The start is derived from the expiry.
     pub lease: Option<(Time, Time)>,
     /// Responses received as a candidate, and whether each granted its vote.
-    pub votes: Vec<(NodeId, bool)>,
+    pub vote_responses: Vec<(NodeId, bool)>,
     pub snapshot_index: u64,
     pub last_index: u64,
     pub commit_index: u64,
@@ -98,7 +98,7 @@ pub struct ReplicaView {
     /// Replication progress of each peer. Empty unless this replica is the leader.
     pub progress: Vec<ProgressView>,
     /// The membership, formatted for display.
-    pub members: String,
+    pub membership_text: String,
     /// Voters of the old configuration during joint consensus.
     pub outgoing_voters: Vec<NodeId>,
     pub voters: Vec<NodeId>,
@@ -125,19 +125,19 @@ impl ReplicaView {
             cluster,
             role: None,
             term: 0,
-            vote: None,
+            voted_for: None,
             leader: None,
             membership: MembershipStatus::NonMember,
             election_timer: None,
             lease: None,
-            votes: Vec::new(),
+            vote_responses: Vec::new(),
             snapshot_index: 0,
             last_index: 0,
             commit_index: 0,
             applied_index: 0,
             entries: Vec::new(),
             progress: Vec::new(),
-            members: String::new(),
+            membership_text: String::new(),
             outgoing_voters: Vec::new(),
             voters: Vec::new(),
             learners: Vec::new(),
@@ -189,7 +189,7 @@ pub struct ProgressView {
     /// Number of unacknowledged appends.
     pub in_flight: u32,
     /// Whether the peer has responded recently.
-    pub active: bool,
+    pub recently_active: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -198,7 +198,7 @@ pub struct ClientView {
     /// The replica that receives the next request, if already chosen.
     pub target: Option<NodeId>,
     /// Requests in flight or queued. A batch of operations counts as one.
-    pub pending_ops: u32,
+    pub pending_requests: u32,
 }
 
 pub fn clients(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = ClientView> {
@@ -206,7 +206,7 @@ pub fn clients(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = Client
         Process::Client(client) => Some(ClientView {
             id,
             target: client.router().presumed_leader(),
-            pending_ops: client.pending_batch_count() as u32,
+            pending_requests: client.pending_batch_count() as u32,
         }),
         Process::Replica(_) => None,
     })
@@ -247,7 +247,7 @@ fn running_view(
     ReplicaView {
         role: Some(raft.role()),
         term: raft.term().0,
-        vote: raft.vote(),
+        voted_for: raft.vote(),
         leader: raft.leader(),
         membership: match () {
             () if members.is_voter(id) => MembershipStatus::Voter,
@@ -260,7 +260,7 @@ fn running_view(
             let until = to_simulation_time(until);
             (until - Duration(length.0.min(until.0)), until)
         }),
-        votes: raft.votes().to_vec(),
+        vote_responses: raft.votes().to_vec(),
         snapshot_index: log.base().index.0,
         last_index: log.last().index.0,
         commit_index: raft.commit_index().0,
@@ -282,15 +282,15 @@ fn running_view(
                     ProgressState::Snapshot { .. } => "snapshot",
                 },
                 in_flight: progress.inflight_count() as u32,
-                active: progress.recently_active,
+                recently_active: progress.recently_active,
             })
             .collect(),
-        members: format_membership(members, cluster.node_table()),
+        membership_text: format_membership(members, cluster.node_table()),
         outgoing_voters: members.outgoing.clone(),
         voters: members.voters.clone(),
         learners: members.learners.clone(),
         transferee: raft.transferee(),
-        snapshot_bytes_received: raft.incoming_snapshot().map(|incoming| incoming.offset),
+        snapshot_bytes_received: raft.incoming_snapshot().map(|incoming| incoming.received_bytes),
         key_count: replica.store().items().count() as u64,
         awaits_readmission: raft.needs_readmission(),
         ..empty
@@ -304,7 +304,7 @@ fn crashed_view(cluster: ClusterView<'_, Process>, id: NodeId, empty: ReplicaVie
     let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
     ReplicaView {
         term: durable.hard_state.term.0,
-        vote: durable.hard_state.vote,
+        voted_for: durable.hard_state.vote,
         snapshot_index: log.base().index.0,
         last_index: log.last().index.0,
         entries: log

@@ -67,7 +67,7 @@ impl RaftMonitor {
                 self.checker.on_applied(at, seq, node, *index, *digest);
                 false
             }
-            ReplicaEvent::TooStale { .. } | ReplicaEvent::CommandRejected(_) => false,
+            ReplicaEvent::StaleReadRejected { .. } | ReplicaEvent::CommandRejected(_) => false,
         }
     }
 

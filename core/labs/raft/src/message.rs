@@ -199,7 +199,7 @@ pub enum ReplicaEvent {
         digest: u64,
     },
     /// The replica lags too far to serve a bounded-staleness read.
-    TooStale {
+    StaleReadRejected {
         op: u32,
     },
     /// The replica could not carry out a membership change, leader transfer or `Campaign`.
@@ -210,6 +210,6 @@ tagged!(ReplicaEvent {
     20 Raft(payload),
     21 Applied { index, is_duplicate, items, digest },
     22 Restored { index, items, digest },
-    23 TooStale { op },
+    23 StaleReadRejected { op },
     24 CommandRejected(payload),
 });

@@ -56,7 +56,7 @@ impl MetricsCollector for RaftMetrics {
                 // Update the current time bucket of the charted series.
                 let bucket = common.series.bucket_mut(at);
                 bucket.elections += (self.elections_won - elections_before) as u32;
-                (bucket.committed, bucket.max_log_len) =
+                (bucket.committed_entries, bucket.max_log_len) =
                     (self.commit_index, self.longest_log_len());
             }
             ReplicaEvent::Applied { items, is_duplicate, .. } => {
@@ -69,7 +69,7 @@ impl MetricsCollector for RaftMetrics {
             ReplicaEvent::Restored { items, .. } => {
                 common.ledger.reset_from_disk(node, items.iter(), at);
             }
-            ReplicaEvent::TooStale { .. } | ReplicaEvent::CommandRejected(_) => {}
+            ReplicaEvent::StaleReadRejected { .. } | ReplicaEvent::CommandRejected(_) => {}
         }
     }
 
@@ -78,9 +78,7 @@ impl MetricsCollector for RaftMetrics {
             ReplicaEvent::Raft(RaftEvent::RoleChanged { role: Role::Leader, term, .. }) => {
                 Some(LeadershipChange::Elected(term.0))
             }
-            ReplicaEvent::Raft(RaftEvent::RoleChanged { .. }) => {
-                Some(LeadershipChange::SteppedDown)
-            }
+            ReplicaEvent::Raft(RaftEvent::RoleChanged { .. }) => Some(LeadershipChange::NotLeading),
             _ => None,
         }
     }
@@ -144,7 +142,7 @@ impl RaftMetrics {
                     .insert(node, LogBounds { snapshot_index: index, last_index: index });
             }
             RaftEvent::Voted { .. }
-            | RaftEvent::Members { .. }
+            | RaftEvent::MembershipChanged { .. }
             | RaftEvent::Transferring { .. }
             | RaftEvent::TransferAborted
             | RaftEvent::QuorumLost { .. }

@@ -27,7 +27,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
             }
             Message::JoinRequest { .. } | Message::LeaveRequest => MessageRole::Other,
             Message::Raft(message) => match &message.body {
-                Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => MessageRole::Read,
+                Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => MessageRole::ReadSupport,
                 // Heartbeat rounds confirm leadership for ReadIndex reads. Round 0 asks for no
                 // reply.
                 Body::Heartbeat { round: 1.., .. } => MessageRole::HeartbeatRound,

@@ -68,14 +68,14 @@ struct PendingRead {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaderCommand {
     /// The new voters and learners.
-    Members { voters: Rc<[NodeId]>, learners: Rc<[NodeId]> },
+    ChangeMembers { voters: Rc<[NodeId]>, learners: Rc<[NodeId]> },
     /// Transfers leadership to this node.
     Transfer(NodeId),
 }
 
 // Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(LeaderCommand {
-    0 Members { voters, learners },
+    0 ChangeMembers { voters, learners },
     1 Transfer(payload),
 });
 
@@ -207,7 +207,7 @@ impl Replica {
                 self.send_membership_request(ctx);
             }
             Request::Campaign if !self.raft().is_promotable() => {
-                ctx.trace(ReplicaEvent::CommandRejected(RaftError::NotVoter));
+                ctx.trace(ReplicaEvent::CommandRejected(RaftError::IneligibleTransferTarget));
             }
             Request::Campaign => ctx.run_embedded(|raft_ctx| self.raft_mut().campaign(raft_ctx)),
             Request::Compact => ctx.run_embedded(|raft_ctx| self.state_machine.compact(raft_ctx)),
@@ -332,7 +332,7 @@ impl Replica {
                     .safe_time()
                     .is_some_and(|safe_time| ctx.now.since(safe_time) <= max_staleness);
                 if !is_fresh_enough {
-                    ctx.trace(ReplicaEvent::TooStale { op: request.op });
+                    ctx.trace(ReplicaEvent::StaleReadRejected { op: request.op });
                     self.redirect(client, request.op, ctx);
                     return;
                 }

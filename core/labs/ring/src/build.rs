@@ -198,7 +198,8 @@ impl Setup for Spec {
             controller: state.controller,
             cluster_map: state.cluster_map.clone(),
         };
-        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
+        let config =
+            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 }
@@ -345,5 +346,5 @@ fn submit_task(state: &RingCluster, task: TopologyTask, builder: &mut Builder<'_
             )));
         });
     }
-    builder.request(controller, Request::Change(task));
+    builder.request(controller, Request::ChangeTopology(task));
 }

@@ -3,12 +3,12 @@
 //!
 //! A change, or *task*, has three phases. In `Streaming`, the current owners copy keys to the next
 //! ones. In `Draining`, the new map is active and nodes confirm that they have adopted it. In
-//! `Settled`, former owners may clean up. Besides joins, leaves and weights, `Replace` removes a
-//! failed node and re-replicates its data, `Repair` brings returning members up to date, and `Edit`
+//! `Settled`, former owners may clean up. Besides joins, leaves and weights, `RemoveFailed` removes a
+//! failed node and re-replicates its data, `CatchUp` brings returning members up to date, and `Edit`
 //! splits, merges or moves a partition. `Idle` means that no task is running.
 //!
 //! A member is `Serving`, `Suspected` after missed heartbeats, or `CatchingUp` from its return
-//! until a `Repair` completes. A task is *blocked* while some key would lack a serving owner before
+//! until a `CatchUp` completes. A task is *blocked* while some key would lack a serving owner before
 //! or after it; its *blockers* are the nodes that it waits for.
 //!
 //! Invariant: a map is durable before any node learns of it.
@@ -200,7 +200,7 @@ impl Controller {
                 ctx.reply(id, Reply::Accepted);
                 let task = match request {
                     Request::Edit(edit) => TopologyTask::Edit(edit),
-                    Request::Change(task) => {
+                    Request::ChangeTopology(task) => {
                         self.persistent.readmit(&task);
                         task
                     }
@@ -248,7 +248,7 @@ impl Controller {
             Message::Streamed { epoch } => {
                 self.on_phase_done(from, epoch, MigrationPhase::Streaming, ctx);
             }
-            Message::Drained { epoch } => {
+            Message::MapAdopted { epoch } => {
                 self.on_phase_done(from, epoch, MigrationPhase::Draining, ctx);
             }
             _ => {}
@@ -263,14 +263,14 @@ impl Controller {
                 cluster_map.ownership.member(*node).is_some()
                     && !self.persistent.is_leaving_or_retired(*node)
             }
-            TopologyTask::Leave(node) | TopologyTask::Replace(node) => {
+            TopologyTask::Leave(node) | TopologyTask::RemoveFailed(node) => {
                 cluster_map.ownership.member(*node).is_none()
             }
             TopologyTask::Weight { node, weight } => {
                 cluster_map.ownership.member(*node).is_none_or(|member| member.weight == *weight)
             }
             TopologyTask::Edit(edit) => cluster_map.ownership.edited(edit).is_none(),
-            TopologyTask::Repair => false,
+            TopologyTask::CatchUp => false,
         };
         let is_duplicate =
             cluster_map.task.as_ref() == Some(&task) || self.persistent.tasks.contains(&task);
@@ -282,7 +282,7 @@ impl Controller {
     /// Puts an aborted task at the front of the queue. A repair is not requeued, because
     /// `start_next_task` starts one ahead of the queue whenever a member is ready to catch up.
     fn requeue(&mut self, task: Option<TopologyTask>) {
-        if let Some(task) = task.filter(|task| *task != TopologyTask::Repair) {
+        if let Some(task) = task.filter(|task| *task != TopologyTask::CatchUp) {
             self.persistent.tasks.push_front(task);
         }
     }
@@ -322,7 +322,7 @@ impl Controller {
                 && cluster_map.ownership.replication_factor() > 1
                 && self.config.rebuild_after.is_some_and(|limit| since_heartbeat > limit)
             {
-                self.enqueue(TopologyTask::Replace(member.node));
+                self.enqueue(TopologyTask::RemoveFailed(member.node));
             }
         }
         if cluster_map.phase == MigrationPhase::Draining {
@@ -391,7 +391,7 @@ impl Controller {
         };
         if member.status == RingMemberStatus::Suspected {
             ctx.trace(RingEvent::Recovered(node));
-            self.persistent.tasks.retain(|task| *task != TopologyTask::Replace(node));
+            self.persistent.tasks.retain(|task| *task != TopologyTask::RemoveFailed(node));
         } else if member.is_incarnation(incarnation, first_boot)
             && !restarted
             && member.disk_id == disk_id
@@ -541,7 +541,7 @@ impl Controller {
     /// Members queued for replacement.
     fn lost_nodes(&self) -> Vec<NodeId> {
         let lost = |task: &TopologyTask| match task {
-            TopologyTask::Replace(node) => Some(*node),
+            TopologyTask::RemoveFailed(node) => Some(*node),
             _ => None,
         };
         self.persistent.tasks.iter().filter_map(lost).collect()
@@ -571,7 +571,7 @@ impl Controller {
         let recovery = readiness::plan_recovery(&cluster_map.ownership, &self.lost_nodes());
         self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
         if !recovery.waiting.is_empty() {
-            self.report_blocked(TopologyTask::Repair, recovery.blockers, ctx);
+            self.report_blocked(TopologyTask::CatchUp, recovery.blockers, ctx);
         }
         let (task, next) = if recovery.ready.is_empty() {
             let Some(found) = self.next_task(cluster_map, ctx) else { return };
@@ -581,7 +581,7 @@ impl Controller {
                 map.with_status(*node, RingMemberStatus::Serving)
             };
             (
-                TopologyTask::Repair,
+                TopologyTask::CatchUp,
                 recovery.ready.iter().fold(cluster_map.ownership.clone(), mark_serving),
             )
         };
@@ -667,7 +667,7 @@ impl Controller {
             TopologyTask::Leave(node) => {
                 map.member(*node).map(|member| map.without_member(member.node))?
             }
-            TopologyTask::Replace(node) => {
+            TopologyTask::RemoveFailed(node) => {
                 let next = map.member(*node).map(|member| map.without_member(member.node))?;
                 let target = alloc::vec![*node];
                 if readiness::blocking_nodes(map, &next, &target).is_empty() {
@@ -682,7 +682,7 @@ impl Controller {
                 ));
             }
             TopologyTask::Edit(edit) => map.edited(edit)?,
-            TopologyTask::Repair => return None,
+            TopologyTask::CatchUp => return None,
         };
         Some((next, Vec::new()))
     }

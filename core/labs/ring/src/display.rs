@@ -5,8 +5,8 @@
 //! nodes have adopted it. Once it has *settled*, former owners *offer* their keys to the new owners
 //! to confirm that they can drop them. Node weights are in hundredths.
 //!
-//! `Replace` removes a failed node and rebuilds its replicas on the others; it adds no new node.
-//! `Repair` brings recovered nodes up to date.
+//! `RemoveFailed` removes a failed node and rebuilds its replicas on the others; it adds no new node.
+//! `CatchUp` brings recovered nodes up to date.
 //!
 //! The map assigns keys to nodes and is versioned by *epoch*. `Hello` registers a node with the
 //! controller. A `TimelineLane` is the row of the playback timeline to which an event belongs.
@@ -57,7 +57,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::RequestTask(task) => format!("request task: {}", task_text(task, nodes)),
         Message::HeartbeatAck { epoch, .. } => format!("{kind}, epoch {epoch}"),
         Message::Heartbeat { epoch } => format!("{kind}, epoch {epoch}"),
-        Message::Streamed { epoch } | Message::Drained { epoch } => {
+        Message::Streamed { epoch } | Message::MapAdopted { epoch } => {
             format!("{kind}, epoch {epoch}")
         }
         Message::Offer { keys, .. } => format!("offer of {}", pluralize(keys.len(), "key")),
@@ -90,8 +90,8 @@ pub fn task_text(task: &TopologyTask, nodes: &NodeTable) -> String {
         TopologyTask::Weight { node, weight } => {
             format!("{} is reweighted to {}.{:02}", nodes.name(*node), weight / 100, weight % 100)
         }
-        TopologyTask::Replace(node) => format!("{} is replaced", nodes.name(*node)),
-        TopologyTask::Repair => String::from("nodes catch up"),
+        TopologyTask::RemoveFailed(node) => format!("{} is replaced", nodes.name(*node)),
+        TopologyTask::CatchUp => String::from("nodes catch up"),
         TopologyTask::Edit(edit) => edit_text(edit, nodes),
     }
 }
@@ -123,8 +123,8 @@ pub fn request(request: &Request) -> String {
         Request::Put(key, value) => format!("put {} {}", key.text(), value.format()),
         Request::SetWorkload(Some(_)) => String::from("start workload"),
         Request::SetWorkload(None) => String::from("stop workload"),
-        Request::Change(TopologyTask::Leave(_)) => String::from("queue node removal"),
-        Request::Change(_) => String::from("queue topology change"),
+        Request::ChangeTopology(TopologyTask::Leave(_)) => String::from("queue node removal"),
+        Request::ChangeTopology(_) => String::from("queue topology change"),
         Request::Leave => String::from("leave"),
         Request::Weight(weight) => format!("set weight to {}.{:02}", weight / 100, weight % 100),
         Request::Edit(TableEdit::Split(key)) => format!("split at {key}"),
@@ -148,12 +148,12 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
                 format!("received {} from {from}", pluralize(batch.items.len(), "key")),
             )
         }
-        RingEvent::Streaming { to, keys, bytes } => (
+        RingEvent::StreamStarted { to, keys, bytes } => (
             TimelineLane::Protocol,
             "streaming",
             format!("streams {} ({} kB) to {}", pluralize(*keys, "key"), bytes / 1_000, name(*to)),
         ),
-        RingEvent::Dropped(keys) => (
+        RingEvent::KeysDropped(keys) => (
             TimelineLane::Network,
             "dropped",
             format!("dropped {} now owned by other nodes", pluralize(keys.len(), "key")),
@@ -172,10 +172,10 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
                 TopologyTask::Join { node, .. } => format!("{} has joined", name(*node)),
                 TopologyTask::Leave(node) => format!("{} has left", name(*node)),
                 TopologyTask::Weight { node, .. } => format!("{} has its new weight", name(*node)),
-                TopologyTask::Replace(node) => {
+                TopologyTask::RemoveFailed(node) => {
                     format!("the replicas of {} are rebuilt", name(*node))
                 }
-                TopologyTask::Repair => String::from("recovered nodes have caught up"),
+                TopologyTask::CatchUp => String::from("recovered nodes have caught up"),
                 TopologyTask::Edit(edit) => format!("done: {}", edit_text(edit, nodes)),
             };
             (TimelineLane::Protocol, "done", text)
@@ -200,31 +200,31 @@ pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<(&'static str, Node
             TopologyTask::Join { node, .. } => ("joined", *node),
             TopologyTask::Leave(node) => ("left", *node),
             TopologyTask::Weight { node, .. } => ("weighted", *node),
-            TopologyTask::Replace(node) => ("replaced", *node),
-            TopologyTask::Repair => ("repaired", emitter),
+            TopologyTask::RemoveFailed(node) => ("replaced", *node),
+            TopologyTask::CatchUp => ("repaired", emitter),
             TopologyTask::Edit(_) => ("edited", emitter),
         },
         RingEvent::TaskStarted(TopologyTask::Join { node, .. }) => ("joining", *node),
         RingEvent::TaskStarted(TopologyTask::Leave(node)) => ("leaving", *node),
-        RingEvent::Streaming { .. } => ("streaming", emitter),
+        RingEvent::StreamStarted { .. } => ("streaming", emitter),
         RingEvent::Suspected(node) => ("suspected", *node),
         RingEvent::Recovered(node) => ("reachable", *node),
         RingEvent::TaskBlocked { task, .. } => match &**task {
             TopologyTask::Join { node, .. }
             | TopologyTask::Leave(node)
             | TopologyTask::Weight { node, .. } => ("deferred", *node),
-            TopologyTask::Replace(node) => ("deferred", *node),
-            TopologyTask::Repair | TopologyTask::Edit(_) => ("deferred", emitter),
+            TopologyTask::RemoveFailed(node) => ("deferred", *node),
+            TopologyTask::CatchUp | TopologyTask::Edit(_) => ("deferred", emitter),
         },
         RingEvent::TaskStarted(
             TopologyTask::Weight { .. }
-            | TopologyTask::Replace(_)
-            | TopologyTask::Repair
+            | TopologyTask::RemoveFailed(_)
+            | TopologyTask::CatchUp
             | TopologyTask::Edit(_),
         )
         | RingEvent::Stored(_)
         | RingEvent::BatchStored(_)
-        | RingEvent::Dropped(_) => return None,
+        | RingEvent::KeysDropped(_) => return None,
     })
 }
 
@@ -239,13 +239,13 @@ pub fn marker(event: &RingEvent) -> TimelineMarker {
         | RingEvent::TaskBlocked { .. } => TimelineMarker::Plain,
         RingEvent::TaskStarted(
             TopologyTask::Weight { .. }
-            | TopologyTask::Replace(_)
-            | TopologyTask::Repair
+            | TopologyTask::RemoveFailed(_)
+            | TopologyTask::CatchUp
             | TopologyTask::Edit(_),
         )
-        | RingEvent::Streaming { .. }
+        | RingEvent::StreamStarted { .. }
         | RingEvent::Stored(_)
         | RingEvent::BatchStored(_)
-        | RingEvent::Dropped(_) => TimelineMarker::Hidden,
+        | RingEvent::KeysDropped(_) => TimelineMarker::Hidden,
     }
 }

@@ -51,7 +51,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
                 let to = nodes.name(stream_progress.to);
                 let text = format!(
                     "{} acknowledged, {} unsent",
-                    pluralize(stream_progress.keys, "key"),
+                    pluralize(stream_progress.acked_keys, "key"),
                     stream_progress.unsent_keys
                 );
                 lines.push((format!("Stream to {to}"), text));
@@ -123,7 +123,8 @@ pub fn placement_view(
         && matches!(cluster_map.phase, MigrationPhase::Streaming | MigrationPhase::Draining);
     Some(PlacementView {
         epoch: cluster_map.epoch,
-        activity: busy.then(|| describe_topology_change(cluster_map, cluster.node_table())),
+        change_description: busy
+            .then(|| describe_topology_change(cluster_map, cluster.node_table())),
         // Use the next ownership, so that a joining node's ring points show while it receives keys.
         points: cluster_map
             .next_ownership
@@ -216,17 +217,17 @@ fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
     // Each member's share of the key space, in parts per million.
     let shares = cluster_map.ownership.placement().shares_ppm(&nodes);
     let mut members = BTreeMap::new();
-    for (member, share) in cluster_map.ownership.members().iter().zip(shares) {
+    for (member, key_space_ppm) in cluster_map.ownership.members().iter().zip(shares) {
         let status = member_status(cluster_map, member.node);
         let (may_leave, weight) = (true, member.weight);
-        members.insert(member.node, MemberView { status, may_leave, weight, share });
+        members.insert(member.node, MemberView { status, may_leave, weight, key_space_ppm });
     }
     if let Some(TopologyTask::Join { node: joining, .. }) = &cluster_map.task
         && !members.contains_key(joining)
     {
         let status = member_status(cluster_map, *joining);
         // Weights are in hundredths, so 100 is the default.
-        let member = MemberView { status, may_leave: false, weight: 100, share: 0 };
+        let member = MemberView { status, may_leave: false, weight: 100, key_space_ppm: 0 };
         members.insert(*joining, member);
     }
     members
@@ -284,16 +285,17 @@ fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
             streams.push(StreamView {
                 from,
                 to: progress.to,
-                keys: progress.keys,
-                bytes: progress.bytes,
-                remaining: progress.unsent_keys,
-                rate: (u128::from(progress.bytes) * 1_000_000 / u128::from(elapsed_micros)) as u64,
+                keys: progress.acked_keys,
+                bytes: progress.acked_bytes,
+                unsent_keys: progress.unsent_keys,
+                bytes_per_second: (u128::from(progress.acked_bytes) * 1_000_000
+                    / u128::from(elapsed_micros)) as u64,
             });
         }
     }
     // Hide finished streams: those with no unsent keys and no batch of keys in flight.
     streams.retain(|stream| {
-        stream.remaining > 0
+        stream.unsent_keys > 0
             || cluster
                 .in_flight(stream.from, stream.to)
                 .any(|message| message.kind() == super::message::BATCH_KIND)

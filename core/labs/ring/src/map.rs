@@ -358,9 +358,9 @@ pub enum TopologyTask {
         weight: u32,
     },
     /// Removes a failed node and re-replicates its data among the others; no new node is added.
-    Replace(NodeId),
+    RemoveFailed(NodeId),
     /// Brings returning members up to date.
-    Repair,
+    CatchUp,
     Edit(TableEdit),
 }
 
@@ -368,8 +368,8 @@ tagged!(TopologyTask {
     0 Join { node, weight },
     1 Leave(node),
     2 Weight { node, weight },
-    3 Replace(node),
-    4 Repair,
+    3 RemoveFailed(node),
+    4 CatchUp,
     5 Edit(edit),
 });
 
@@ -380,8 +380,8 @@ impl TopologyTask {
             Self::Join { node, .. }
             | Self::Leave(node)
             | Self::Weight { node, .. }
-            | Self::Replace(node) => Some(*node),
-            Self::Repair | Self::Edit(_) => None,
+            | Self::RemoveFailed(node) => Some(*node),
+            Self::CatchUp | Self::Edit(_) => None,
         }
     }
 }
@@ -455,7 +455,7 @@ impl ClusterMap {
             self.ownership.members().iter().chain(next).map(|member| member.node).collect();
         if let Some(
             TopologyTask::Leave(node)
-            | TopologyTask::Replace(node)
+            | TopologyTask::RemoveFailed(node)
             | TopologyTask::Join { node, .. },
         ) = &self.task
         {

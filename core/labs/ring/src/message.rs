@@ -108,7 +108,7 @@ pub enum Message {
         epoch: u32,
     },
     /// Storage node to controller, while draining: the node has adopted the map with this epoch.
-    Drained {
+    MapAdopted {
         epoch: u32,
     },
     /// Before dropping keys, a former owner asks an owner whether it has these or newer versions.
@@ -153,7 +153,7 @@ tagged!(Message {
     12 ClusterMap(payload),
     13 GetClusterMap,
     14 Streamed { epoch },
-    15 Drained { epoch },
+    15 MapAdopted { epoch },
     22 Offer { request_id, epoch, keys },
     23 OfferReply { request_id, missing },
     24 Scan { op, epoch, from, count },
@@ -192,7 +192,7 @@ impl Message {
                 | Self::HeartbeatAck { .. }
                 | Self::GetClusterMap
                 | Self::Streamed { .. }
-                | Self::Drained { .. } => 8,
+                | Self::MapAdopted { .. } => 8,
             }
     }
 
@@ -216,7 +216,7 @@ impl Message {
             | Self::ClusterMap(_)
             | Self::GetClusterMap
             | Self::Streamed { .. }
-            | Self::Drained { .. }
+            | Self::MapAdopted { .. }
             | Self::Offer { .. }
             | Self::OfferReply { .. } => 0,
         }
@@ -242,7 +242,7 @@ impl Message {
             Self::ClusterMap(_) => "cluster-map",
             Self::GetClusterMap => "get-cluster-map",
             Self::Streamed { .. } => "streamed",
-            Self::Drained { .. } => "drained",
+            Self::MapAdopted { .. } => "drained",
             Self::Offer { .. } => "offer",
             Self::OfferReply { .. } => "offer-reply",
         }
@@ -267,7 +267,7 @@ impl Message {
             | Self::ClusterMap(_)
             | Self::GetClusterMap
             | Self::Streamed { .. }
-            | Self::Drained { .. }
+            | Self::MapAdopted { .. }
             | Self::Offer { .. } => MessageClass::Control,
         }
     }
@@ -310,7 +310,7 @@ pub enum Request {
     /// To the controller: split, merge or reassign a partition.
     Edit(TableEdit),
     /// To the controller, on behalf of a node that cannot request the change itself.
-    Change(TopologyTask),
+    ChangeTopology(TopologyTask),
     /// To a client: read up to `count` keys, starting at `from`.
     Scan { from: Key, count: u16 },
 }
@@ -322,7 +322,7 @@ tagged!(Request {
     3 Leave,
     4 Weight(payload),
     5 Edit(payload),
-    6 Change(payload),
+    6 ChangeTopology(payload),
     7 Scan { from, count },
 });
 
@@ -334,13 +334,13 @@ pub enum RingEvent {
     /// A streamed batch became durable.
     BatchStored(Rc<Batch>),
     /// An outgoing stream started.
-    Streaming {
+    StreamStarted {
         to: NodeId,
         keys: u32,
         bytes: u64,
     },
     /// The node deleted keys that it no longer owns.
-    Dropped(Rc<Vec<Key>>),
+    KeysDropped(Rc<Vec<Key>>),
     TaskStarted(TopologyTask),
     /// A task waits for an unreachable joiner, or for nodes that may hold the only copies of moving
     /// keys.
@@ -358,8 +358,8 @@ pub enum RingEvent {
 tagged!(RingEvent {
     5 Stored(payload),
     6 BatchStored(payload),
-    7 Streaming { to, keys, bytes },
-    8 Dropped(payload),
+    7 StreamStarted { to, keys, bytes },
+    8 KeysDropped(payload),
     9 TaskStarted(payload),
     10 TaskBlocked { task, blockers },
     11 TaskCompleted(payload),

@@ -40,7 +40,7 @@ impl MetricsCollector for RingMetrics {
             }
             RingEvent::BatchStored(batch) => {
                 // A repair only brings returning members up to date; its keys are not "moved".
-                let is_migration = self.latest_task != Some(TopologyTask::Repair);
+                let is_migration = self.latest_task != Some(TopologyTask::CatchUp);
                 for item in &batch.items {
                     common.ledger.record_transfer(batch.from, node, item, is_migration, at);
                 }
@@ -48,7 +48,7 @@ impl MetricsCollector for RingMetrics {
                     batch.items.len() as u32;
                 common.series.bucket_mut(at).moved_bytes += batch.bytes();
             }
-            RingEvent::Dropped(keys) => {
+            RingEvent::KeysDropped(keys) => {
                 for key in keys.iter() {
                     common.ledger.drop_key(node, key, at);
                 }
@@ -58,7 +58,7 @@ impl MetricsCollector for RingMetrics {
                     // A joining node becomes a member only when the task completes.
                     common.membership.insert(*node, false);
                 }
-                if *task != TopologyTask::Repair {
+                if *task != TopologyTask::CatchUp {
                     common.ledger.begin_rebalance();
                 }
                 self.latest_task = Some(task.clone());
@@ -75,14 +75,14 @@ impl MetricsCollector for RingMetrics {
                         common.membership.insert(*node, false);
                     }
                     // `node` is a failed member that was removed and its data re-replicated.
-                    TopologyTask::Replace(node) => {
+                    TopologyTask::RemoveFailed(node) => {
                         common.membership.insert(*node, false);
                     }
                     TopologyTask::Edit(_) => self.partition_edits += 1,
-                    TopologyTask::Weight { .. } | TopologyTask::Repair => {}
+                    TopologyTask::Weight { .. } | TopologyTask::CatchUp => {}
                 }
             }
-            RingEvent::Streaming { .. }
+            RingEvent::StreamStarted { .. }
             | RingEvent::TaskBlocked { .. }
             | RingEvent::Suspected(_)
             | RingEvent::Recovered(_) => {}

@@ -29,7 +29,7 @@ impl ReadAttribution<RingEvent> for Process {
             | Message::ClusterMap(_)
             | Message::GetClusterMap
             | Message::Streamed { .. }
-            | Message::Drained { .. }
+            | Message::MapAdopted { .. }
             | Message::Offer { .. }
             | Message::OfferReply { .. } => MessageRole::Other,
         }

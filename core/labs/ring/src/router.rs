@@ -139,7 +139,7 @@ impl Router for RingRouter {
             Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)], mode),
             Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
             // Topology changes are not addressed to clients.
-            Request::Leave | Request::Weight(_) | Request::Edit(_) | Request::Change(_) => {
+            Request::Leave | Request::Weight(_) | Request::Edit(_) | Request::ChangeTopology(_) => {
                 ClientCommand::Other
             }
         }

@@ -61,8 +61,8 @@ struct PendingWrite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamProgress {
     pub to: NodeId,
-    pub keys: u64,
-    pub bytes: u64,
+    pub acked_keys: u64,
+    pub acked_bytes: u64,
     /// Keys not yet sent.
     pub unsent_keys: u64,
     /// When the stream started, by the sender's clock.
@@ -165,8 +165,8 @@ impl Storage {
     pub fn stream_progress(&self) -> impl Iterator<Item = StreamProgress> {
         self.streams.iter().map(|(to, stream)| StreamProgress {
             to: *to,
-            keys: stream.acked_keys,
-            bytes: stream.acked_bytes,
+            acked_keys: stream.acked_keys,
+            acked_bytes: stream.acked_bytes,
             unsent_keys: stream.unsent_items() as u64,
             started_at: stream.started_at,
         })
@@ -553,7 +553,9 @@ impl Storage {
             }
             // An edit, here a range split, is finished once applying it fails or changes nothing.
             TopologyTask::Edit(edit) => map.edited(edit).is_some(),
-            TopologyTask::Join { .. } | TopologyTask::Replace(_) | TopologyTask::Repair => false,
+            TopologyTask::Join { .. } | TopologyTask::RemoveFailed(_) | TopologyTask::CatchUp => {
+                false
+            }
         });
     }
 

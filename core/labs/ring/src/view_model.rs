@@ -15,7 +15,7 @@ pub struct Transfers {
     /// Node names in display order.
     pub nodes: Vec<String>,
     /// Source node, destination node and key count.
-    pub pairs: Vec<(String, String, u32)>,
+    pub key_counts: Vec<(String, String, u32)>,
 }
 
 /// Each cluster's transfers over the whole run, as far as it has been simulated.
@@ -32,6 +32,6 @@ fn transfers(view: LabView<'_, Process>) -> Option<Transfers> {
     Some(Transfers {
         cluster: view.cluster.name().into(),
         nodes: view.cluster.nodes().map(name).collect(),
-        pairs: streamed.map(|(&(from, to), &keys)| (name(from), name(to), keys)).collect(),
+        key_counts: streamed.map(|(&(from, to), &keys)| (name(from), name(to), keys)).collect(),
     })
 }

@@ -107,16 +107,16 @@ pub enum ApplyResult {
     /// Verification failed on this final chunk; the copy restarts.
     ChecksumMismatch(Rc<MigrationChunk>),
     /// The result of a read at a given MVCC timestamp.
-    Read(Rc<SnapshotRead>),
+    SnapshotRead(Rc<SnapshotRead>),
     /// MVCC garbage collection ran.
-    Collected {
+    GarbageCollected {
         horizon: MvccTimestamp,
         dropped_versions: u64,
     },
     /// A step of a cross-shard transaction was applied.
     TxnStep(Rc<TxnStepResult>),
     /// The request was blocked by this lock.
-    Locked(Rc<TxnLock>),
+    BlockedByLock(Rc<TxnLock>),
 }
 
 tagged!(ApplyResult {
@@ -133,10 +133,10 @@ tagged!(ApplyResult {
     10 IncomingAborted { shard, epoch },
     11 OutgoingAborted { shard, epoch, resumes_serving },
     12 ChecksumMismatch(payload),
-    13 Read(payload),
-    14 Collected { horizon, dropped_versions },
+    13 SnapshotRead(payload),
+    14 GarbageCollected { horizon, dropped_versions },
     15 TxnStep(payload),
-    16 Locked(payload),
+    16 BlockedByLock(payload),
 });
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -230,14 +230,14 @@ impl App for ShardsApp {
                     (Some(step), _) => store.apply_txn_step(request, step),
                     (None, Some(read_ts)) => {
                         let read = store.read_at(request, read_ts).map(Rc::new);
-                        read.map_or_else(ApplyResult::NotServed, ApplyResult::Read)
+                        read.map_or_else(ApplyResult::NotServed, ApplyResult::SnapshotRead)
                     }
                     (None, None) => to_apply_result(store.execute(request)),
                 };
-                // A scan or snapshot read that covers a transaction's lock becomes `Locked`.
+                // A scan or snapshot read that covers a transaction's lock becomes `BlockedByLock`.
                 store.check_read_locks(request, result)
             }
-            ShardCommand::CollectGarbage(horizon) => ApplyResult::Collected {
+            ShardCommand::CollectGarbage(horizon) => ApplyResult::GarbageCollected {
                 horizon: *horizon,
                 dropped_versions: store.collect_garbage(*horizon),
             },
@@ -290,7 +290,7 @@ fn to_apply_result(result: Result<(ShardId, ExecResult), ShardId>) -> ApplyResul
         }
         // The client has since issued a later request.
         Ok((_, ExecResult::Stale)) => ApplyResult::NoOp,
-        Ok((_, ExecResult::Locked(lock))) => ApplyResult::Locked(lock),
+        Ok((_, ExecResult::BlockedByLock(lock))) => ApplyResult::BlockedByLock(lock),
         Err(shard) => ApplyResult::NotServed(shard),
     }
 }

@@ -224,7 +224,8 @@ impl Setup for Spec {
             // The share of workload puts, per million, that become two-key transactions.
             txn_ppm: self.txn_ppm,
         };
-        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
+        let config =
+            ClientConfig::new(builder.cluster().common.timeout_and_deadline, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 }
@@ -396,13 +397,13 @@ impl InspectionHooks for Spec {
         let machines = machines.map(|group| group.machines.clone()).unwrap_or_default();
         let name = |group: GroupId| format!("g{}", group.0);
         // The stages of the lookup, as labels and values for display.
-        let steps = Vec::from([
+        let lookup_steps = Vec::from([
             ("shard", format!("s{}", shard.0)),
             ("configuration", format!("{}", latest.epoch)),
             ("group", group.map_or_else(|| String::from("none"), name)),
         ]);
         let owners = machines.iter().map(|node| cluster.node_table().name(*node)).collect();
-        Some(KeyLocation { position: u64::from(shard.0), steps, owners })
+        Some(KeyLocation { position: u64::from(shard.0), lookup_steps, owners })
     }
 }
 

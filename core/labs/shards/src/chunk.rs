@@ -102,7 +102,7 @@ pub struct MigrationChunk {
     /// it is visible from its commit timestamp, which precedes the timestamp in its version number.
     pub txn_commit_timestamps: Vec<BackdatedVersion>,
     /// Deduplication and lock state too large for `handoff`, sent ahead in a chunk of its own.
-    pub clients: Option<Rc<ClientStates>>,
+    pub client_states: Option<Rc<ClientStates>>,
     /// Shard state other than keys, such as client state, that the target needs to start serving.
     pub handoff: Option<Rc<HandoffState>>,
     /// The target has the whole shard after this chunk.
@@ -127,7 +127,7 @@ impl MigrationChunk {
             + items
             + BackdatedVersion::SIMULATED_BYTES * self.txn_commit_timestamps.len() as u64
             + self.checksum.map_or(0, |_| CHECKSUM_BYTES)
-            + self.clients.as_ref().map_or(0, |clients| clients.bytes())
+            + self.client_states.as_ref().map_or(0, |clients| clients.bytes())
             + self.handoff.as_ref().map_or(0, |handoff| handoff.bytes())
     }
 
@@ -137,12 +137,12 @@ impl MigrationChunk {
     #[must_use]
     pub fn limit_client_state_bytes(mut self, max_bytes: u64) -> Self {
         let Some(handoff) = &mut self.handoff else { return self };
-        let rest = &mut Rc::make_mut(handoff).clients;
+        let rest = &mut Rc::make_mut(handoff).client_states;
         rest.retain(&|client| client >= self.start.next_client);
         let Some(first_deferred) = rest.first_client_beyond(max_bytes) else { return self };
         rest.retain(&|client| client < first_deferred);
         Self {
-            clients: Some(Rc::new(rest.clone())),
+            client_states: Some(Rc::new(rest.clone())),
             end: CopyCursor { next_client: first_deferred, ..self.start.clone() },
             items: Rc::default(),
             txn_commit_timestamps: Vec::new(),
@@ -161,7 +161,8 @@ impl MigrationChunk {
     /// A probe carries no data and only requests the target's cursor.
     #[must_use]
     pub fn is_probe(&self) -> bool {
-        let is_empty = self.items.is_empty() && self.clients.is_none() && self.handoff.is_none();
+        let is_empty =
+            self.items.is_empty() && self.client_states.is_none() && self.handoff.is_none();
         is_empty && !self.is_final && self.requested_key.is_none()
     }
 }

@@ -187,7 +187,7 @@ impl ControllerError {
 pub struct Controller {
     configurations: Vec<Rc<Configuration>>,
     /// IDs of executed or rejected commands.
-    processed: Vec<u64>,
+    processed_command_ids: Vec<u64>,
     /// Highest operator command ID per subject.
     latest_by_subject: BTreeMap<CommandSubject, u64>,
     /// Every group that ever joined, with its capacity once ready.
@@ -221,7 +221,7 @@ impl Controller {
 
     #[must_use]
     pub fn has_processed(&self, id: u64) -> bool {
-        self.processed.contains(&id)
+        self.processed_command_ids.contains(&id)
     }
 
     /// The subject of an operator command. Operator command IDs increase in order of issue, so
@@ -272,7 +272,7 @@ impl Controller {
         let command = match command {
             ControllerCommand::IfEpoch(epoch, command) if *epoch == latest_config.epoch => command,
             ControllerCommand::IfEpoch(..) => {
-                self.processed.push(command_id);
+                self.processed_command_ids.push(command_id);
                 return Err(ControllerError::StaleEpoch);
             }
             command => command,
@@ -282,7 +282,7 @@ impl Controller {
         if self.must_wait_for_joining_group(&latest_config, command) {
             return Err(ControllerError::GroupNotReady);
         }
-        self.processed.push(command_id);
+        self.processed_command_ids.push(command_id);
         if self.configurations.len() >= MAX_CONFIGURATIONS {
             return Err(ControllerError::LimitReached);
         }

@@ -74,7 +74,7 @@ pub struct ShardData {
     locks: Option<Rc<locks::LockTable>>,
     /// The GC horizon, below which snapshots cannot be read, and the highest read timestamp, which
     /// later writes must exceed so that snapshot reads stay repeatable.
-    window: ReadWindow,
+    read_window: ReadWindow,
     /// Sequence number and outcome of each client's latest request.
     dedup_table: LayeredMap<(u32, Outcome)>,
     /// Version of the latest write; continues across migrations.
@@ -90,7 +90,7 @@ pub enum ExecResult {
     Duplicate(Outcome),
     /// The client has since issued a later request.
     Stale,
-    Locked(Rc<TxnLock>),
+    BlockedByLock(Rc<TxnLock>),
 }
 
 impl ShardData {
@@ -233,7 +233,7 @@ impl ShardData {
             }
         }
         if let Some(lock) = self.lock(&request.operation.key) {
-            return ExecResult::Locked(lock.clone());
+            return ExecResult::BlockedByLock(lock.clone());
         }
         let outcome = self.execute(&request.operation, request.timestamp);
         self.dedup_table.insert(request.client, (request.op, outcome.clone()));

@@ -98,7 +98,7 @@ fn move_cause(cause: &MoveCause) -> String {
         }
         MoveCause::NodeDown => String::from("the node is down"),
         MoveCause::SharedDomain => String::from("two replicas share a failure domain"),
-        MoveCause::Drained => String::from("the node is being drained"),
+        MoveCause::NodeDraining => String::from("the node is being drained"),
     }
 }
 
@@ -155,7 +155,7 @@ fn format_operation(operation: &Op) -> String {
 fn chunk_summary(chunk: &super::chunk::MigrationChunk) -> String {
     match (chunk.key_count(), chunk.items.len() as u64) {
         // Deduplication entries and locks, which migrate with the shard.
-        _ if chunk.clients.is_some() => String::from("a batch of per-client state"),
+        _ if chunk.client_states.is_some() => String::from("a batch of per-client state"),
         (keys, versions) if keys == versions => pluralize(keys, "key"),
         (keys, versions) => format!("{versions} versions of {}", pluralize(keys, "key")),
     }
@@ -454,7 +454,7 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             };
             (TimelineLane::Network, "forwarded", text)
         }
-        ShardEvent::FutureRead(offset) => (
+        ShardEvent::FutureTimestampRejected(offset) => (
             TimelineLane::Protocol,
             "refused",
             format!("rejects a read whose timestamp is {offset} ahead of the local clock"),
@@ -532,7 +532,7 @@ fn describe_applied_entry(
             let text = format!("{}, s{}: {}", group_name(id), shard.0, format_outcome(outcome));
             (TimelineLane::Network, "applied", text)
         }
-        ApplyResult::Read(read) => {
+        ApplyResult::SnapshotRead(read) => {
             let (lane, at) = (
                 if read.outcome == Outcome::Refused {
                     TimelineLane::Protocol
@@ -553,12 +553,12 @@ fn describe_applied_entry(
             )
         }
         ApplyResult::TxnStep(step) => locks::describe_applied_step(&group_name(id), step),
-        ApplyResult::Locked(lock) => (
+        ApplyResult::BlockedByLock(lock) => (
             TimelineLane::Network,
             "locked",
             format!("{}: a request is blocked by the lock on {}", group_name(id), lock.key.text()),
         ),
-        ApplyResult::Collected { horizon, dropped_versions: count } => {
+        ApplyResult::GarbageCollected { horizon, dropped_versions: count } => {
             let (versions, horizon) = (pluralize(*count, "old version"), horizon.to_duration());
             (
                 TimelineLane::Network,
@@ -639,7 +639,7 @@ pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<(&'static str, NodeId
         | ShardEvent::PlannerIdle(_)
         | ShardEvent::LeaderTransfer(_)
         | ShardEvent::ReplicaRemoved(_)
-        | ShardEvent::FutureRead(_)
+        | ShardEvent::FutureTimestampRejected(_)
         | ShardEvent::Forwarded { .. }
         | ShardEvent::WritePaused { .. } => return None,
     };
@@ -654,7 +654,9 @@ pub fn marker(event: &ShardEvent) -> TimelineMarker {
             result: ApplyResult::Configured(_) | ApplyResult::ChecksumMismatch(_),
             ..
         } => TimelineMarker::Plain,
-        ShardEvent::Applied { result: ApplyResult::Rejected(..), .. } => TimelineMarker::Rejected,
+        ShardEvent::Applied { result: ApplyResult::Rejected(..), .. } => {
+            TimelineMarker::RejectedCommand
+        }
         ShardEvent::MigrationStarted(_) | ShardEvent::LeaderTransfer(_) => TimelineMarker::Plain,
         _ => TimelineMarker::Hidden,
     }

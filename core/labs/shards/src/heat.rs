@@ -35,10 +35,10 @@ pub struct HeatCell {
     /// Operations abandoned or never started.
     pub failed: u32,
     /// Total latency of answered operations.
-    pub latency: Duration,
+    pub total_latency: Duration,
     /// Total time that operations spent outstanding within the bucket. Divided by the bucket
     /// length, this is the mean number of outstanding operations.
-    pub wait_time: Duration,
+    pub outstanding_time: Duration,
     /// CPU time for requests, replication and migration.
     pub service_time: Duration,
 }
@@ -52,8 +52,8 @@ impl HeatCell {
             bytes: self.bytes + other.bytes,
             completed: self.completed + other.completed,
             failed: self.failed + other.failed,
-            latency: self.latency + other.latency,
-            wait_time: self.wait_time + other.wait_time,
+            total_latency: self.total_latency + other.total_latency,
+            outstanding_time: self.outstanding_time + other.outstanding_time,
             service_time: self.service_time + other.service_time,
         }
     }
@@ -83,7 +83,7 @@ impl<K: Ord + Clone> HeatSeries<K> {
     fn record_latency(&mut self, at: Time, key: K, elapsed: Duration) {
         let cell = self.cell_mut(at, key);
         cell.completed += 1;
-        cell.latency = cell.latency + elapsed;
+        cell.total_latency = cell.total_latency + elapsed;
     }
 
     pub fn record_completion(&mut self, at: Time, key: K, elapsed: Duration, is_answered: bool) {
@@ -100,7 +100,7 @@ impl<K: Ord + Clone> HeatSeries<K> {
         let mut from = at.0.saturating_sub(elapsed.0);
         while from < at.0 {
             let until = at.0.min((from / BUCKET.0 + 1) * BUCKET.0);
-            self.cell_mut(Time(from), key.clone()).wait_time.0 += until - from;
+            self.cell_mut(Time(from), key.clone()).outstanding_time.0 += until - from;
             from = until;
         }
     }
@@ -145,9 +145,9 @@ pub struct HeatRow {
     pub name: String,
     pub range: RowRange,
     /// One cell per column.
-    pub counts: Vec<HeatCell>,
+    pub cells: Vec<HeatCell>,
     /// Times at which a migrated shard of this row began to be served by its new owner.
-    pub moves: Vec<Time>,
+    pub move_times: Vec<Time>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -159,7 +159,7 @@ pub struct HeatMap {
     /// Boundaries between regions; empty under hash sharding.
     pub boundaries: Vec<RegionBoundary>,
     /// CPU time not attributable to a key, such as heartbeats.
-    pub overhead: Duration,
+    pub cpu_overhead: Duration,
 }
 
 impl HeatMap {
@@ -203,7 +203,7 @@ impl HeatMap {
             bucket_width,
             rows: Vec::new(),
             boundaries: Vec::new(),
-            overhead: metrics.unattributed_cpu_time,
+            cpu_overhead: metrics.unattributed_cpu_time,
         };
         let range = area.map(|it| &it.range);
         match metrics.is_range_sharded() {
@@ -218,14 +218,14 @@ impl HeatMap {
     }
 
     fn push_row(&mut self, name: String, range: RowRange, bucket_count: usize) {
-        let counts =
+        let cells =
             alloc::vec![HeatCell::default(); bucket_count.div_ceil(self.buckets_per_column())];
-        self.rows.push(HeatRow { name, range, counts, moves: Vec::new() });
+        self.rows.push(HeatRow { name, range, cells, move_times: Vec::new() });
     }
 
     fn add(&mut self, row: usize, bucket: usize, cell: HeatCell) {
         let column = bucket / self.buckets_per_column();
-        if let Some(total) = self.rows.get_mut(row).and_then(|row| row.counts.get_mut(column)) {
+        if let Some(total) = self.rows.get_mut(row).and_then(|row| row.cells.get_mut(column)) {
             *total = total.combine(cell);
         }
     }
@@ -260,7 +260,7 @@ impl HeatMap {
         }
         for migration in metrics.completed_migrations() {
             if let (Some(row), Some(at)) = (row(migration.shard), migration.target_started_at) {
-                self.rows[row].moves.push(at);
+                self.rows[row].move_times.push(at);
             }
         }
     }
@@ -280,7 +280,7 @@ mod tests {
             Duration(BUCKET.0 + 12),
             is_answered,
         );
-        assert!(heat.within(&(0..9)).map(|(.., cell)| cell.wait_time).eq([
+        assert!(heat.within(&(0..9)).map(|(.., cell)| cell.outstanding_time).eq([
             Duration(7),
             BUCKET,
             Duration(5)
@@ -307,7 +307,7 @@ mod tests {
             bytes: 42,
             completed: 1,
             failed: 0,
-            latency: Duration(700),
+            total_latency: Duration(700),
             ..HeatCell::default()
         };
         let second = HeatCell { writes: 1, bytes: 5, ..HeatCell::default() };

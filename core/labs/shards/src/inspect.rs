@@ -87,7 +87,7 @@ pub struct ShardTile {
     pub peer_group: Option<String>,
     pub region: Option<RegionView>,
     /// Migration phase and percentage of keys copied.
-    pub phase: Option<(MigrationPhase, u64)>,
+    pub migration_progress: Option<(MigrationPhase, u64)>,
     /// Keys locked by transactions, according to the group's leader.
     pub locked_key_names: Vec<String>,
 }
@@ -108,17 +108,19 @@ pub enum MigrationPhase {
 
 impl MigrationPhase {
     fn of(migration: &MigrationRecord) -> Option<Self> {
-        let MigrationProgress { first_round_done, is_complete, .. } = migration.progress;
-        // `is_complete` means that the final chunk has arrived. The source *stops* and the target
+        let MigrationProgress { first_round_done, has_final_chunk, .. } = migration.progress;
+        // `has_final_chunk` means that the final chunk has arrived. The source *stops* and the target
         // *starts* serving the shard. Once the source has deleted its copy, there is no phase.
-        migration.source_deleted_at.is_none().then_some(
+        migration.ended_at.is_none().then_some(
             match (migration.source_stopped_at, migration.target_started_at) {
-                (_, Some(_)) if is_complete => Self::CleaningUp,
+                (_, Some(_)) if has_final_chunk => Self::CleaningUp,
                 (_, Some(_)) => Self::Fetching,
                 // If the source stopped before the first round was done, the phase becomes
                 // `Copying` once data arrives.
-                (Some(_), None) if first_round_done || migration.bytes == 0 => Self::Switching,
-                _ if migration.bytes == 0 => Self::Waiting,
+                (Some(_), None) if first_round_done || migration.copied_bytes == 0 => {
+                    Self::Switching
+                }
+                _ if migration.copied_bytes == 0 => Self::Waiting,
                 _ if first_round_done => Self::CatchingUp,
                 _ => Self::Copying,
             },
@@ -133,12 +135,12 @@ fn percent_copied(migration: &MigrationRecord) -> u64 {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RegionView {
     /// Start key and exclusive end key; an empty string means unbounded on that side.
-    pub keys: (String, String),
+    pub key_range: (String, String),
     pub bytes: u64,
     /// Recent operations per second.
-    pub load: u64,
+    pub ops_per_second: u64,
     /// Number of superseded MVCC versions that are still retained.
-    pub versions: u64,
+    pub old_version_count: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -175,22 +177,22 @@ pub struct MigrationView {
     pub from: String,
     pub to: String,
     /// The number of keys in the shard, and the bytes copied so far.
-    pub size: (u64, u64),
+    pub keys_and_copied_bytes: (u64, u64),
     /// Neither the source nor the target currently serves the shard.
     pub is_unavailable: bool,
     /// Downtime so far.
     pub downtime: Duration,
     /// Number of keys that clients waited for, and the longest wait.
-    pub waits: (usize, Duration),
+    pub key_waits: (usize, Duration),
     /// The target has started serving; fetching and cleanup may still be in progress.
     pub target_started_serving: bool,
     /// Whether the checksum matched, and the number of earlier mismatches.
-    pub verified: (bool, u64),
+    pub checksum_results: (bool, u64),
     pub state: MigrationStatus,
     /// Percentage of keys copied.
     pub percent_copied: u64,
     /// The recent copy rate.
-    pub rate: u64,
+    pub bytes_per_second: u64,
     /// Estimated remaining time.
     pub time_remaining: Option<Duration>,
     pub phase: Option<MigrationPhase>,
@@ -226,11 +228,11 @@ pub struct ShardedStoreView {
     /// Newest first.
     pub configurations: Vec<ConfigurationView>,
     /// Names of the shards that no group currently serves.
-    pub unavailable: Vec<String>,
+    pub unavailable_shards: Vec<String>,
     /// Migration rate limit in bytes per second.
     pub rate_limit: Option<u64>,
     /// The automatic balancer's reasons for taking no action.
-    pub reasons: Vec<String>,
+    pub balancer_idle_reasons: Vec<String>,
 }
 
 const MAX_CONFIGURATIONS_SHOWN: usize = 30;
@@ -260,9 +262,9 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
         configurations: configurations
             .map(|(at, it)| configuration_view(*at, it, metrics, now, nodes))
             .collect(),
-        unavailable: metrics.unserved_shards().map(shard_name).collect(),
+        unavailable_shards: metrics.unserved_shards().map(shard_name).collect(),
         rate_limit: metrics.migration_control.rate_limit,
-        reasons: metrics.hold_reasons.iter().map(describe_hold_reason).collect(),
+        balancer_idle_reasons: metrics.hold_reasons.iter().map(describe_hold_reason).collect(),
     })
 }
 
@@ -305,15 +307,15 @@ fn regions(
     for (id, store) in stores_of_leaders(view) {
         for (shard, local) in store.shards().filter(|(shard, _)| config.owner(*shard) == Some(id)) {
             let Some((start_key, end_key)) = table.bounds(shard) else { continue };
-            let keys = (
+            let key_range = (
                 String::from(&**start_key),
                 end_key.map_or_else(String::new, |it| String::from(&**it)),
             );
             // `recent_ops` covers two seconds.
-            let load = recent_ops.get(&shard).map_or(0, |count| count / 2);
+            let ops_per_second = recent_ops.get(&shard).map_or(0, |count| count / 2);
             let bytes = local.data.live_and_history_bytes();
-            let (versions, _) = local.data.history_size();
-            views.insert(shard, RegionView { keys, bytes, load, versions });
+            let (old_version_count, _) = local.data.history_size();
+            views.insert(shard, RegionView { key_range, bytes, ops_per_second, old_version_count });
         }
     }
     views
@@ -369,9 +371,10 @@ fn group_view(
     };
     let served = status.serving.keys().map(|id| (*id, ShardRole::Served, None));
     let awaited = status.awaited_shards.iter().map(|id| (*id, ShardRole::Awaited, source_name(id)));
-    let handed_off = metrics.migrations.iter().filter(|it| {
-        it.from == id && it.source_stopped_at.is_some() && it.source_deleted_at.is_none()
-    });
+    let handed_off = metrics
+        .migrations
+        .iter()
+        .filter(|it| it.from == id && it.source_stopped_at.is_some() && it.ended_at.is_none());
     let handed_off = handed_off.map(|it| (it.shard, ShardRole::HandedOff, Some(group_name(it.to))));
     let mut tiles: Vec<(ShardId, ShardRole, Option<String>)> =
         served.chain(awaited).chain(handed_off).collect();
@@ -389,9 +392,9 @@ fn group_view(
                 let mut active = metrics
                     .migrations
                     .iter()
-                    .filter(|it| it.shard == shard_id && it.source_deleted_at.is_none());
+                    .filter(|it| it.shard == shard_id && it.ended_at.is_none());
                 let migration = active.find(|it| it.from == id || it.to == id);
-                let phase = migration.and_then(|migration| {
+                let migration_progress = migration.and_then(|migration| {
                     Some((MigrationPhase::of(migration)?, percent_copied(migration)))
                 });
                 let locked_key_names =
@@ -401,7 +404,7 @@ fn group_view(
                     role,
                     peer_group,
                     region,
-                    phase,
+                    migration_progress,
                     locked_key_names,
                 }
             })
@@ -463,7 +466,7 @@ fn configuration_view(
                 percent_copied: percent_copied(migration),
                 phase: MigrationPhase::of(migration),
                 can_revert: can_revert(migration, metrics),
-                rate: {
+                bytes_per_second: {
                     let (_keys_per_second, bytes_per_second) =
                         migration.progress.key_and_byte_rates(now);
                     bytes_per_second
@@ -472,17 +475,17 @@ fn configuration_view(
                 shard: shard_name(migration.shard),
                 from: group_name(migration.from),
                 to: group_name(migration.to),
-                size: (migration.keys, migration.bytes),
+                keys_and_copied_bytes: (migration.total_keys, migration.copied_bytes),
                 is_unavailable: migration.source_stopped_at.is_some()
                     && migration.target_started_at.is_none()
                     && migration.cancelled_at.is_none(),
                 downtime: migration.downtime(now),
-                waits: (
+                key_waits: (
                     migration.key_waits.len(),
                     migration.key_waits.values().copied().max().unwrap_or_default(),
                 ),
                 target_started_serving: migration.target_started_at.is_some(),
-                verified: (migration.is_verified, migration.checksum_failures),
+                checksum_results: (migration.is_verified, migration.checksum_failures),
             })
             .collect(),
     }

@@ -47,18 +47,18 @@ pub struct ShardCheckers {
     dual_ownership: Option<DualOwnership>,
     group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// `None` without MVCC.
-    snapshots: Option<SnapshotChecker>,
+    snapshot_checker: Option<SnapshotChecker>,
     atomicity: AtomicityChecker,
 }
 
 impl ShardCheckers {
     /// The violation's message and the sequence numbers of its trace events.
     fn snapshot_violation(&self) -> Option<&(Rc<str>, [u32; 2])> {
-        self.snapshots.as_ref()?.violation.as_ref()
+        self.snapshot_checker.as_ref()?.violation.as_ref()
     }
 
     fn snapshot_read_count(&self) -> usize {
-        self.snapshots.as_ref().map_or(0, |it| it.reads.len())
+        self.snapshot_checker.as_ref().map_or(0, |it| it.reads.len())
     }
 
     /// A group is up while a majority of its nodes is.
@@ -100,7 +100,7 @@ impl ShardCheckers {
                 }
                 // A retention period for old versions is set only with MVCC.
                 if bootstrap.features.version_retention.is_some() {
-                    let snapshots = self.snapshots.get_or_insert_default();
+                    let snapshots = self.snapshot_checker.get_or_insert_default();
                     for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
                         snapshots.record_write(item, seq);
                     }
@@ -109,13 +109,15 @@ impl ShardCheckers {
             ApplyResult::Executed {
                 is_duplicate: false, outcome: Outcome::Written(item), ..
             } => {
-                self.snapshots.iter_mut().for_each(|it| it.record_write(item, seq));
+                self.snapshot_checker.iter_mut().for_each(|it| it.record_write(item, seq));
             }
-            ApplyResult::Read(read) => {
-                self.snapshots.iter_mut().for_each(|it| it.check_read(read, seq));
+            ApplyResult::SnapshotRead(read) => {
+                self.snapshot_checker.iter_mut().for_each(|it| it.check_read(read, seq));
             }
             ApplyResult::TxnStep(step) => {
-                if let Some((snapshots, (item, at))) = self.snapshots.as_mut().zip(step.written()) {
+                if let Some((snapshots, (item, at))) =
+                    self.snapshot_checker.as_mut().zip(step.written())
+                {
                     snapshots.record_write_at(&item, at, seq);
                 }
             }
@@ -248,7 +250,7 @@ fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
     {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
-    let undeleted = metrics.migrations.iter().find(|it| it.source_deleted_at.is_none())?;
+    let undeleted = metrics.migrations.iter().find(|it| it.ended_at.is_none())?;
     Some(format!(
         "g{} has not deleted its copy of migrated shard s{}",
         undeleted.from.0, undeleted.shard.0

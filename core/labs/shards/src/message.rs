@@ -393,7 +393,7 @@ pub enum ShardEvent {
     LeaderTransfer(Box<(BalanceStep<GroupId, NodeId>, MoveCause)>),
     ReplicaRemoved(GroupId),
     /// A snapshot read was rejected because its timestamp was this far ahead of the leader's clock.
-    FutureRead(Duration),
+    FutureTimestampRejected(Duration),
     Forwarded {
         shard: ShardId,
         key: Key,
@@ -413,5 +413,5 @@ tagged!(ShardEvent {
     7 LeaderTransfer(payload),
     8 ReplicaRemoved(payload),
     9 Forwarded { shard, key, to },
-    10 FutureRead(payload),
+    10 FutureTimestampRejected(payload),
 });

@@ -52,11 +52,11 @@ pub struct MigrationRecord {
     /// When the target started serving.
     pub target_started_at: Option<Time>,
     /// When the source deleted its copy of the shard, or when the migration was cancelled.
-    pub source_deleted_at: Option<Time>,
+    pub ended_at: Option<Time>,
     /// Total keys in the shard, as reported by the latest chunk.
-    pub keys: u64,
+    pub total_keys: u64,
     /// Bytes committed to the target's log.
-    pub bytes: u64,
+    pub copied_bytes: u64,
     /// When the source committed the abort.
     pub cancelled_at: Option<Time>,
     /// Whether the target's copy matched a checksum from the source.
@@ -111,15 +111,15 @@ pub struct ShardMetrics {
     /// Nodes suspended by a `pause` fault.
     paused_nodes: Vec<NodeId>,
     /// Groups whose leader is unreachable.
-    partitioned: Vec<GroupId>,
-    /// Set when `partitioned` must be recomputed.
+    groups_with_unreachable_leader: Vec<GroupId>,
+    /// Set when `groups_with_unreachable_leader` must be recomputed.
     pub(super) needs_partition_check: bool,
     outages: OutageTracker,
     monitor: HealthMonitor,
     /// Requests for shards that the group did not serve.
     pub wrong_group_requests: u64,
     /// Keys blocked by a migration: start of the wait, shard and epoch.
-    waiting: BTreeMap<Key, (Time, (ShardId, u32))>,
+    blocked_keys: BTreeMap<Key, (Time, (ShardId, u32))>,
     /// Load over time, per shard.
     pub heat: HeatSeries,
     /// Load over time, per key. Used only under range sharding.
@@ -225,7 +225,7 @@ impl ShardMetrics {
             for (shard, from, to) in migrations {
                 let (Some(from), Some(to)) = (from, to) else { continue };
                 let epoch = next.epoch;
-                let (source_stopped_at, target_started_at, source_deleted_at, keys, bytes) =
+                let (source_stopped_at, target_started_at, ended_at, total_keys, copied_bytes) =
                     (None, None, None, 0, 0);
                 let key_waits = BTreeMap::new();
                 let decided_at = at;
@@ -237,9 +237,9 @@ impl ShardMetrics {
                     decided_at,
                     source_stopped_at,
                     target_started_at,
-                    source_deleted_at,
-                    keys,
-                    bytes,
+                    ended_at,
+                    total_keys,
+                    copied_bytes,
                     cancelled_at: None,
                     is_verified: false,
                     checksum_failures: 0,
@@ -248,7 +248,8 @@ impl ShardMetrics {
                 });
             }
         }
-        if let ConfigChange::MoveReplica(group, [from, _to], MoveCause::Drained) = next.reason {
+        if let ConfigChange::MoveReplica(group, [from, _to], MoveCause::NodeDraining) = next.reason
+        {
             self.replicas_awaiting_deletion.push((group, from));
         }
         // Forget replicas whose group no longer exists or has been placed on that node again.
@@ -307,8 +308,8 @@ impl ShardMetrics {
     fn on_chunk(&mut self, chunk: &MigrationChunk, at: Time, common: &mut CommonMetrics) {
         self.monitor.record_copy(chunk.bytes());
         let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
-        record.keys = chunk.total_keys;
-        record.bytes += chunk.bytes();
+        record.total_keys = chunk.total_keys;
+        record.copied_bytes += chunk.bytes();
         record.progress.add(chunk, at);
         record.is_verified |= chunk.checksum.is_some();
         if record.target_started_at.is_none() {
@@ -330,7 +331,7 @@ impl ShardMetrics {
     fn on_checksum_mismatch(&mut self, chunk: &MigrationChunk) {
         self.monitor.record_copy(chunk.bytes());
         let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
-        record.bytes += chunk.bytes();
+        record.copied_bytes += chunk.bytes();
         record.checksum_failures += 1;
         record.progress = MigrationProgress::default();
     }
@@ -347,7 +348,7 @@ impl ShardMetrics {
             latest.filter(|record| awaits_fetch || record.target_started_at.is_none())
         {
             let migration = (shard, record.epoch);
-            self.waiting.entry(key.clone()).or_insert((at, migration));
+            self.blocked_keys.entry(key.clone()).or_insert((at, migration));
         }
     }
 
@@ -356,7 +357,7 @@ impl ShardMetrics {
         let latest = self.migrations.iter().rev().find(|it| it.shard == shard);
         if let Some(record) = latest.filter(|record| record.target_started_at.is_none()) {
             let migration = (shard, record.epoch);
-            self.waiting.entry(key.clone()).or_insert((at, migration));
+            self.blocked_keys.entry(key.clone()).or_insert((at, migration));
         }
     }
 
@@ -366,10 +367,10 @@ impl ShardMetrics {
         for record in self
             .migrations
             .iter()
-            .filter(|record| record.source_deleted_at.is_none() && !record.progress.is_complete)
+            .filter(|record| record.ended_at.is_none() && !record.progress.has_final_chunk)
         {
             let pending = self
-                .waiting
+                .blocked_keys
                 .values()
                 .filter(|(_, migration)| *migration == (record.shard, record.epoch));
             longest = pending.map(|(since, _)| now.since(*since)).fold(longest, Duration::max);
@@ -379,7 +380,7 @@ impl ShardMetrics {
 
     /// Ends a key's wait when a write to it succeeds, even if the migration is still running.
     fn end_migration_wait(&mut self, key: &Key, at: Time) {
-        if let Some((_, migration)) = self.waiting.get(key).copied() {
+        if let Some((_, migration)) = self.blocked_keys.get(key).copied() {
             self.end_waits(migration, at, |other| other == key);
         }
     }
@@ -391,7 +392,7 @@ impl ShardMetrics {
         matches_key: impl Fn(&Key) -> bool,
     ) {
         let mut ended = Vec::new();
-        self.waiting.retain(|key, (since, blocked_by)| {
+        self.blocked_keys.retain(|key, (since, blocked_by)| {
             let ends = *blocked_by == migration && matches_key(key);
             if ends {
                 ended.push((key.clone(), at.since(*since)));
@@ -447,7 +448,7 @@ impl ShardMetrics {
         let affected =
             self.migrations.iter_mut().filter(|it| it.shard == shard && it.epoch >= epoch);
         for record in affected.take(2) {
-            (record.cancelled_at, record.source_deleted_at) = (Some(at), Some(at));
+            (record.cancelled_at, record.ended_at) = (Some(at), Some(at));
         }
         // End the waits of all keys.
         self.end_waits((shard, epoch), at, |_| true);
@@ -468,7 +469,7 @@ impl ShardMetrics {
             common.ledger.drop_key(ledger_id(outgoing.from), &item.key, at);
         }
         if let Some(record) = self.migration_mut(outgoing.shard, outgoing.epoch) {
-            record.source_deleted_at = Some(at);
+            record.ended_at = Some(at);
         }
     }
 }
@@ -517,7 +518,7 @@ impl MetricsCollector for ShardMetrics {
             ShardEvent::ReplicaRemoved(group) => {
                 return self.replicas_awaiting_deletion.retain(|it| *it != (*group, node));
             }
-            ShardEvent::MigrationStarted(_) | ShardEvent::FutureRead(_) => return,
+            ShardEvent::MigrationStarted(_) | ShardEvent::FutureTimestampRejected(_) => return,
         };
         self.sample_gauges(at);
         self.monitor.record_apply((group, node), index);
@@ -531,7 +532,7 @@ impl MetricsCollector for ShardMetrics {
             ApplyResult::Executed { is_duplicate: false, shard, outcome } => {
                 self.record_operation((group, *shard), outcome, at, common);
             }
-            ApplyResult::Read(read) => {
+            ApplyResult::SnapshotRead(read) => {
                 self.too_old_reads += u64::from(read.outcome == Outcome::Refused);
                 self.record_operation((group, read.shard), &read.outcome, at, common);
             }
@@ -550,7 +551,7 @@ impl MetricsCollector for ShardMetrics {
                     );
                 }
             }
-            ApplyResult::Collected { dropped_versions: count, .. } => {
+            ApplyResult::GarbageCollected { dropped_versions: count, .. } => {
                 self.collected_versions += count;
             }
             ApplyResult::NotServed(_) => {
@@ -573,14 +574,16 @@ impl MetricsCollector for ShardMetrics {
             }
             ApplyResult::Executed { .. }
             | ApplyResult::Rejected(..)
-            | ApplyResult::Locked(_)
+            | ApplyResult::BlockedByLock(_)
             | ApplyResult::NoOp => {}
         }
         if group != CONTROLLER {
             let bytes = common.ledger.usage(ledger_id(group)).bytes;
             let is_client_operation = matches!(
                 result,
-                ApplyResult::Executed { .. } | ApplyResult::Read(_) | ApplyResult::TxnStep(_)
+                ApplyResult::Executed { .. }
+                    | ApplyResult::SnapshotRead(_)
+                    | ApplyResult::TxnStep(_)
             );
             self.monitor.record_commit((group, index), is_client_operation, bytes, at);
         }
@@ -688,7 +691,7 @@ impl MetricsCollector for ShardMetrics {
             })),
             // Bytes transferred by completed migrations.
             "shard-bytes" => Number::bytes(sum(&|metrics| {
-                metrics.completed_migrations().map(|it| it.bytes).sum()
+                metrics.completed_migrations().map(|it| it.copied_bytes).sum()
             })),
             "shard-downtime" => {
                 let downtime = clusters

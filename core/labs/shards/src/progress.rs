@@ -16,7 +16,7 @@ pub struct MigrationProgress {
     pub copied_keys: u64,
     pub total_keys: u64,
     pub first_round_done: bool,
-    pub is_complete: bool,
+    pub has_final_chunk: bool,
     /// Arrival time, keys and bytes of recent chunks.
     recent: VecDeque<(Time, u64, u64)>,
     started_at: Option<Time>,
@@ -31,7 +31,7 @@ impl MigrationProgress {
         let keys = if is_first_round { chunk.key_count() } else { 0 };
         self.copied_keys = (self.copied_keys + keys).min(self.total_keys);
         self.first_round_done |= is_first_round && chunk.end.from_version > 0;
-        self.is_complete |= chunk.is_final;
+        self.has_final_chunk |= chunk.is_final;
         self.started_at = self.started_at.or(Some(at));
         self.recent.push_back((at, keys, chunk.bytes()));
         while self.recent.front().is_some_and(|(arrived_at, ..)| at.since(*arrived_at) > WINDOW) {
@@ -86,7 +86,7 @@ mod tests {
             end: CopyCursor::default(),
             items: items.into(),
             txn_commit_timestamps: Vec::new(),
-            clients: None,
+            client_states: None,
             handoff: None,
             is_final: false,
             requested_key: None,

@@ -80,7 +80,7 @@ pub struct PendingRequest {
     /// The `NotServed` replies to this request, from which the next group to try is chosen.
     rejections: BTreeMap<ShardId, Rejections>,
     /// In a transaction, the minimum commit timestamp that locking the primary key returned.
-    primary_lock_ts: MvccTimestamp,
+    min_commit_ts: MvccTimestamp,
 }
 
 /// Every so many redirects, the client backs off instead of retrying at once.
@@ -374,7 +374,7 @@ impl Router for ShardRouter {
                 timestamp,
                 step: txn_step,
             }),
-            primary_lock_ts: MvccTimestamp(0),
+            min_commit_ts: MvccTimestamp(0),
             redirects: 0,
             timeout_started_at: ctx.now,
             scan,

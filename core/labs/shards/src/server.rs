@@ -146,7 +146,7 @@ pub struct Server {
     unacked_dual_writes: Vec<dual_write::PendingDualWrite>,
     incoming_dual_writes: Vec<(NodeId, Rc<MigrationChunk>)>,
     /// Start of each shard's pre-cutover write pause.
-    pauses: BTreeMap<(GroupId, ShardId), Time>,
+    writes_paused_since: BTreeMap<(GroupId, ShardId), Time>,
     paused_writes: Vec<dual_write::PausedWrite>,
     /// Transaction locks that this server resolves if they outlive `lock_ttl`.
     watched_locks: Vec<resolve::WatchedLock>,
@@ -209,7 +209,7 @@ impl Server {
             streams: BTreeMap::new(),
             unacked_dual_writes: Vec::new(),
             incoming_dual_writes: Vec::new(),
-            pauses: BTreeMap::new(),
+            writes_paused_since: BTreeMap::new(),
             paused_writes: Vec::new(),
             watched_locks: Vec::new(),
             load_trackers: BTreeMap::new(),
@@ -413,7 +413,7 @@ impl Server {
             .timestamp
             .map_or(Duration::ZERO, |at| Time(at.to_duration().0).since(ctx.wall));
         if clock_offset > MAX_CLOCK_OFFSET {
-            ctx.trace(ShardEvent::FutureRead(clock_offset));
+            ctx.trace(ShardEvent::FutureTimestampRejected(clock_offset));
             return ctx.send(
                 client,
                 Message::Response { op: client_request.op, outcome: Outcome::Refused },
@@ -493,7 +493,7 @@ impl Server {
         let index = self.in_flight.iter().position(predicate);
         let pending = index.map(|index| self.in_flight.swap_remove(index));
         let waiter = pending.as_ref().map(|it| (it.client, it.client_request.op));
-        if let ApplyResult::TxnStep(_) | ApplyResult::Locked(_) = result {
+        if let ApplyResult::TxnStep(_) | ApplyResult::BlockedByLock(_) = result {
             return self.respond_txn(group, waiter, result, ctx);
         }
         // `mirror_write` returns true if the response must wait for a migration's target.
@@ -506,7 +506,7 @@ impl Server {
             ApplyResult::Executed { outcome, .. } => {
                 ctx.send(client, Message::Response { op, outcome: outcome.clone() });
             }
-            ApplyResult::Read(read) => {
+            ApplyResult::SnapshotRead(read) => {
                 ctx.send(client, Message::Response { op, outcome: read.outcome.clone() });
             }
             // The request was logged after the entry that handed the shard off.
@@ -584,7 +584,7 @@ impl Server {
             Message::LoadReport(report) => self.planner.record_report(from, Some(&report), ctx.now),
             Message::NoLoadReport => self.planner.record_report(from, None, ctx.now),
             Message::TransferLeader(group, to) => {
-                self.queue_raft_request(group, RaftRequest::Transfer(to));
+                self.queue_raft_request(group, RaftRequest::TransferLeadership(to));
             }
             Message::CheckMembership(group) => self.on_check_membership(from, group, ctx),
             Message::RemoveReplica(group, index) => self.on_remove_replica(group, index, ctx),

@@ -108,14 +108,14 @@ pub enum ShardPhase {
     /// Served while the remaining keys are fetched from the given source group.
     Fetching(GroupId),
     /// Served without being owned; only under `Bug::KeepServing`.
-    HandedOff,
+    ServingAfterHandoff,
 }
 // Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 
 tagged!(ShardPhase {
     0 Serving,
     1 Awaited(payload),
-    2 HandedOff,
+    2 ServingAfterHandoff,
     3 Fetching(payload),
 });
 
@@ -217,7 +217,7 @@ impl GroupStore {
     #[must_use]
     pub fn serves(&self, shard: ShardId) -> bool {
         self.shards.get(&shard).is_some_and(|it| match it.phase {
-            ShardPhase::Serving | ShardPhase::HandedOff | ShardPhase::Fetching(_) => true,
+            ShardPhase::Serving | ShardPhase::ServingAfterHandoff | ShardPhase::Fetching(_) => true,
             ShardPhase::Awaited(_) => self.bugs.contains(Bug::ServeEarly),
         })
     }
@@ -328,7 +328,8 @@ impl GroupStore {
         let outgoing = OutgoingShard { shard, epoch, from: self.id, to, data };
         self.outgoing_shards.insert((shard, epoch), Rc::new(outgoing));
         if self.bugs.contains(Bug::KeepServing) {
-            self.shards.insert(shard, LocalShard { phase: ShardPhase::HandedOff, ..local });
+            self.shards
+                .insert(shard, LocalShard { phase: ShardPhase::ServingAfterHandoff, ..local });
         }
     }
 
@@ -365,7 +366,7 @@ impl GroupStore {
             return None;
         }
         // This chunk carries per-client deduplication and lock state instead of items.
-        if let Some(clients) = &chunk.clients {
+        if let Some(clients) = &chunk.client_states {
             copy.cursor.next_client = chunk.end.next_client;
             copy.data.import_clients(clients);
             return Some(InstallResult::Copied);
@@ -389,8 +390,8 @@ impl GroupStore {
         copy.data.ingest(&chunk.items, &chunk.txn_commit_timestamps, self.keep_versions);
         if let Some(handoff) = &chunk.handoff {
             // The source may have garbage-collected versions after sending them. Adopt its GC
-            // horizon (part of `window`) to drop them here too, or the checksums would differ.
-            copy.data.advance_read_window(handoff.window);
+            // horizon (part of `read_window`) to drop them here too, or the checksums would differ.
+            copy.data.advance_read_window(handoff.read_window);
         }
         if chunk.checksum.is_some_and(|sum| sum != checksum(copy.data.all_versions())) {
             *copy = IncomingShard::default();
@@ -450,7 +451,7 @@ impl GroupStore {
     ) -> Option<(Rc<OutgoingShard>, bool)> {
         let outgoing = self.outgoing_shards.remove(&(shard, epoch))?;
         let was_serving =
-            self.shards.get(&shard).is_some_and(|it| it.phase == ShardPhase::HandedOff);
+            self.shards.get(&shard).is_some_and(|it| it.phase == ShardPhase::ServingAfterHandoff);
         if was_serving {
             self.shards.remove(&shard);
         }

@@ -94,7 +94,8 @@ impl Setup for Spec {
     type Command = SqlCommand;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> SqlClusterHandle {
-        let CommonConfig { nodes, timeout: (attempt_timeout, _), .. } = builder.cluster().common;
+        let CommonConfig { nodes, timeout_and_deadline: (attempt_timeout, _), .. } =
+            builder.cluster().common;
         let bugs: Vec<Bug> = builder.bugs().collect();
         let gateway = builder.register_node("gateway", Role::Controller);
         let storage_nodes: Vec<NodeId> = (1..=nodes * self.replicas)
@@ -139,10 +140,13 @@ impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let mut spec = Self::default();
         // The per-attempt timeout and the overall deadline.
-        let timeout = (Duration::seconds(1), Duration::seconds(1));
+        let timeout_and_deadline = (Duration::seconds(1), Duration::seconds(1));
         // The SQL engine places rows itself, so the strategy is unused.
-        let mut common =
-            CommonConfig { nodes: 4, timeout, ..CommonConfig::new(Strategy::Directory) };
+        let mut common = CommonConfig {
+            nodes: 4,
+            timeout_and_deadline,
+            ..CommonConfig::new(Strategy::Directory)
+        };
         while reader.peek().is_some() {
             spec.parse_option(reader, &mut common)?;
             if !reader.accept(",") {

@@ -53,9 +53,9 @@ fn shard_request(shard_request: &ShardRequest) -> String {
         ShardRequest::Probe { table, keys, .. } => {
             format!("probe {table} for {}", pluralize(keys.len(), "key"))
         }
-        ShardRequest::Write { table, deleted, inserted } => {
+        ShardRequest::Write { table, deleted_row_ids, inserted } => {
             let (deleted, inserted) =
-                (pluralize(deleted.len(), "row"), pluralize(inserted.len(), "row"));
+                (pluralize(deleted_row_ids.len(), "row"), pluralize(inserted.len(), "row"));
             format!("{table}: delete {deleted}, insert {inserted}")
         }
         ShardRequest::InTransaction(txn, request) => {
@@ -76,7 +76,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::Request(request) => shard_request(&request.payload),
         Message::Response(response) => match &*response.payload {
             ShardResponse::Done => String::from("done"),
-            ShardResponse::Rows(_) | ShardResponse::Groups(_) => {
+            ShardResponse::Rows(_) | ShardResponse::PartialAggregates(_) => {
                 let scanned = pluralize(response.rows_scanned, "row");
                 format!(
                     "{} returned, {scanned} scanned",

@@ -661,7 +661,7 @@ impl Gateway {
         let Some(from) = self.config.nodes.iter().position(|node| *node == from) else { return };
         let progress = self.in_flight[index].record_response(from as u32, response, ctx.now);
         if let (Some(latency), Some(HedgePolicy::Quantile(_))) =
-            (progress.latency, self.config.hedge)
+            (progress.read_latency, self.config.hedge)
         {
             self.read_latencies.add(latency);
         }

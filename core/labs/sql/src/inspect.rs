@@ -68,7 +68,7 @@ pub struct SqlClusterView {
     /// Numbers of in-flight and queued statements.
     pub statement_counts: (usize, usize),
     /// One line per open transaction, naming the clients that block it.
-    pub open_transactions: Vec<String>,
+    pub open_transaction_descriptions: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -82,7 +82,7 @@ pub struct SqlShardView {
 pub struct TableView {
     pub name: String,
     /// The comma-separated column names, or "a global index of …".
-    pub columns: String,
+    pub caption: String,
     /// The columns by which the table could be sharded: all of them, or none for a global index.
     pub shard_key_candidates: Vec<String>,
     /// The sharding rule, such as `by hash of customer`.
@@ -90,9 +90,9 @@ pub struct TableView {
     /// The database system whose hash function is emulated, if any.
     pub vendor: Option<&'static str>,
     /// Row count per storage node, in the order of `SqlClusterView::shards`.
-    pub rows: Vec<u64>,
+    pub rows_per_node: Vec<u64>,
     /// Size per storage node, in the same order.
-    pub bytes: Vec<u64>,
+    pub bytes_per_node: Vec<u64>,
     /// Row count excluding copies.
     pub total_rows: u64,
 }
@@ -153,13 +153,14 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
             rule => format!("by {} of {shard_key}", rule.keyword().to_lowercase()),
         };
         let sizes = || storage_nodes.iter().map(|shard| table_size(view, *shard, &table.name));
-        let (rows, bytes): (Vec<u64>, Vec<u64>) = sizes().unzip();
+        let (rows_per_node, bytes_per_node): (Vec<u64>, Vec<u64>) = sizes().unzip();
         let vendor = if let ShardingRule::Vendor(vendor, _) = &table.sharding.rule {
             Some(vendor.keyword())
         } else {
             None
         };
-        let first_replicas = rows.iter().take(rows.len() / replicas.max(1) as usize);
+        let first_replicas =
+            rows_per_node.iter().take(rows_per_node.len() / replicas.max(1) as usize);
         let is_reference = table.sharding.rule == ShardingRule::Reference;
         // Every shard has a full copy of a reference table, so count only one.
         let total_rows = if is_reference {
@@ -171,12 +172,12 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
             table.columns.iter().map(|it| it.name.clone()).collect();
         TableView {
             name: table.name.clone(),
-            columns: shard_key_candidates.join(", "),
+            caption: shard_key_candidates.join(", "),
             shard_key_candidates,
             sharding,
             vendor,
-            rows,
-            bytes,
+            rows_per_node,
+            bytes_per_node,
             total_rows,
         }
     };
@@ -185,7 +186,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     for table in catalog.into_iter().flat_map(|catalog| catalog.tables.values()) {
         for index_table in table.indexes.iter().filter_map(|it| it.backing_table.as_ref()) {
             tables.push(TableView {
-                columns: format!("a global index of {}", table.name),
+                caption: format!("a global index of {}", table.name),
                 shard_key_candidates: Vec::new(),
                 ..table_view(index_table)
             });
@@ -207,7 +208,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
         replicas,
         tables,
         statement_counts: running_gateway.map_or((0, 0), |it| it.statement_counts()),
-        open_transactions: running_gateway.map_or_else(Vec::new, |it| {
+        open_transaction_descriptions: running_gateway.map_or_else(Vec::new, |it| {
             it.clients_with_blockers().iter().map(describe_open_transaction).collect()
         }),
     })

@@ -38,7 +38,7 @@ pub struct ResultChecker {
     /// Number of results marked as partial.
     partial: u64,
     /// Number of results left unchecked because the reference hit a resource limit or had diverged.
-    over_limit: u64,
+    unchecked: u64,
     /// The reference hit a resource limit on a write, so no later result can be checked.
     has_diverged: bool,
     mismatches: u64,
@@ -62,7 +62,7 @@ impl Default for ResultChecker {
             reference,
             checked: 0,
             partial: 0,
-            over_limit: 0,
+            unchecked: 0,
             has_diverged: false,
             mismatches: 0,
             first_mismatch: None,
@@ -167,7 +167,7 @@ impl ResultChecker {
         self.has_diverged |=
             exceeds_limit && result.reply().is_some_and(|it| !it.command_tag.starts_with("SELECT"));
         if exceeds_limit || self.has_diverged {
-            self.over_limit += 1;
+            self.unchecked += 1;
             return None;
         }
         self.checked += 1;
@@ -316,7 +316,7 @@ impl Invariant<Process> for SqlInvariant {
                 };
                 let partial = suffix(|checker| checker.partial, "marked as partial");
                 let over_limit = suffix(
-                    |checker| checker.over_limit,
+                    |checker| checker.unchecked,
                     "unchecked (reference exceeded a resource limit)",
                 );
                 format!("{checked} correct{partial}{over_limit}")
@@ -356,7 +356,7 @@ mod tests {
         // After the reference misses a write, nothing more is checked.
         assert_eq!(checker.compare("insert", &result("INSERT 0"), Err(limit_error)), None);
         assert_eq!(checker.compare("select", &result("SELECT 0"), Err(table_error)), None);
-        assert_eq!((checker.checked, checker.over_limit), (1, 3));
+        assert_eq!((checker.checked, checker.unchecked), (1, 3));
     }
 
     #[test]

@@ -67,7 +67,7 @@ impl Hash for ResponseEnvelope {
         match &*self.payload {
             ShardResponse::Rows(rows) => rows.hash(state),
             // The trace hash must not depend on the memory layout of rows.
-            ShardResponse::Groups(block) => {
+            ShardResponse::PartialAggregates(block) => {
                 block.rows().len().hash(state);
                 block.rows().for_each(|row| row.hash(state));
             }

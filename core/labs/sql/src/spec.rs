@@ -64,7 +64,7 @@ impl Spec {
                     return reader.expected("a timeout of at least 1ms");
                 }
                 // The per-attempt timeout and the overall deadline are the same.
-                common.timeout = (timeout, timeout);
+                common.timeout_and_deadline = (timeout, timeout);
             }
             _ => {
                 let count = reader.count("a shard or replica count", 1, MAX_SHARDS)? as u32;

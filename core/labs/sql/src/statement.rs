@@ -176,7 +176,7 @@ pub(super) struct RunningStatement {
 #[derive(Debug, Default)]
 pub(super) struct RoundProgress {
     /// Time from the start of the round to this response; `None` unless it answers a read.
-    pub latency: Option<Duration>,
+    pub read_latency: Option<Duration>,
     pub is_complete: bool,
     /// Nodes still working on the same hedged read.
     pub to_cancel: Vec<u32>,
@@ -332,7 +332,7 @@ impl RunningStatement {
                 return progress;
             }
         } else {
-            progress.latency = Some(latency);
+            progress.read_latency = Some(latency);
             let contacted = (0..slot.attempts.min(replicas))
                 .map(|attempt| (slot.first_replica + attempt) % replicas);
             progress.to_cancel = contacted

@@ -58,7 +58,7 @@ pub struct StatementView {
     /// Column names, each with whether the column is numeric.
     pub columns: Vec<(String, bool)>,
     /// The rows themselves are fetched with `CompletedStatement::cells`.
-    pub rows: usize,
+    pub row_count: usize,
     pub plan: Vec<PlanLine>,
     pub shards: Vec<ShardCostView>,
     /// Rows and bytes sent over the network.
@@ -70,7 +70,7 @@ pub struct PlanLine {
     pub depth: usize,
     /// If the line is a join plan that the planner rejected, the value of `SET join_strategy` that
     /// would force it.
-    pub rejected: Option<&'static str>,
+    pub rejected_join_strategy: Option<&'static str>,
     pub text: String,
     /// `None` if the operator contacts no shard.
     pub cost: Option<CostEntry>,
@@ -86,7 +86,7 @@ pub struct ShardCostView {
     pub is_slowest: bool,
     pub timed_out: bool,
     /// Whether the second replica answered first; `None` if the read was not hedged.
-    pub hedged: Option<bool>,
+    pub hedge_won: Option<bool>,
 }
 
 fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec<PlanLine>) {
@@ -98,7 +98,7 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec
         lines.push(PlanLine {
             depth,
             // `ALL` includes `("auto", None)`, which must not match a line that was not rejected.
-            rejected: JoinStrategy::ALL
+            rejected_join_strategy: JoinStrategy::ALL
                 .iter()
                 .find(|(_, strategy)| strategy.is_some() && *strategy == plan.rejected_strategy)
                 .map(|(keyword, _)| *keyword),
@@ -130,7 +130,7 @@ impl StatementView {
             StatementResult::Error(error) => error.render(&outcome.text),
             _ => display::describe_outcome(outcome),
         };
-        let (mut columns, mut rows) = (Vec::new(), 0);
+        let (mut columns, mut row_count) = (Vec::new(), 0);
         if let Some(reply) = outcome.result.reply() {
             let is_number = |index: usize| {
                 let mut cells =
@@ -138,7 +138,7 @@ impl StatementView {
                 cells.all(Value::is_number_or_null)
             };
             columns = reply.columns.iter().cloned().zip((0..).map(is_number)).collect();
-            rows = reply.rows.len();
+            row_count = reply.rows.len();
         }
         let (cost, mut plan) = (&outcome.cost, Vec::new());
         if let Some(tree) = &outcome.plan {
@@ -158,7 +158,7 @@ impl StatementView {
             cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
             is_slowest: slowest == Some(index),
             timed_out: unresponsive_nodes.iter().any(|node| node % cost.shard_count == index),
-            hedged: outcome
+            hedge_won: outcome
                 .hedge_stats
                 .hedges
                 .iter()
@@ -175,7 +175,7 @@ impl StatementView {
             message,
             latency: outcome.latency,
             columns,
-            rows,
+            row_count,
             plan,
             shards: (0..cost.shard_count).map(shard_view).collect(),
             transferred: (cost.sum(|entry| entry.rows), cost.sum(|entry| entry.bytes)),

@@ -34,10 +34,10 @@ pub fn expected(
 ) -> ExpectedAmplification {
     match (config, engine) {
         (EngineConfig::Lsm(lsm), DiskEngine::Lsm(tree)) => {
-            let levels_below_l0 = tree.levels().runs.len().saturating_sub(1) as i64;
+            let levels_below_l0 = tree.levels().runs_by_level.len().saturating_sub(1) as i64;
             let (fanout, runs) = (
                 i64::from(lsm.fanout),
-                tree.levels().runs.iter().map(alloc::vec::Vec::len).sum::<usize>(),
+                tree.levels().runs_by_level.iter().map(alloc::vec::Vec::len).sum::<usize>(),
             );
             let write = match lsm.compaction {
                 CompactionStyle::Levelled => (

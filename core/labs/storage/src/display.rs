@@ -47,8 +47,8 @@ fn describe_operation(operation: &CompletedStorageOp) -> (&'static str, String) 
             ("deleted", format!("deletes key {key}"))
         }
         StorageResponse::Written(_) => ("written", format!("writes key {key}")),
-        StorageResponse::Found(Some(_)) => ("read", format!("reads key {key}")),
-        StorageResponse::Found(None) => ("read", format!("reads key {key} (not found)")),
+        StorageResponse::GetResult(Some(_)) => ("read", format!("reads key {key}")),
+        StorageResponse::GetResult(None) => ("read", format!("reads key {key} (not found)")),
         StorageResponse::Scanned(found) => {
             ("scanned", format!("scans {} starting at key {key}", pluralize(found.len(), "key")))
         }
@@ -63,8 +63,8 @@ fn describe_operation(operation: &CompletedStorageOp) -> (&'static str, String) 
 /// Returns the event's kind (a short tag) and its text.
 fn describe_background_event(event: BackgroundEvent) -> (&'static str, String) {
     match event {
-        BackgroundEvent::Stalled => ("stalled", String::from("stalls writes")),
-        BackgroundEvent::Resumed => ("resumed", String::from("resumes writes")),
+        BackgroundEvent::WritesStalled => ("stalled", String::from("stalls writes")),
+        BackgroundEvent::WritesResumed => ("resumed", String::from("resumes writes")),
         BackgroundEvent::Flushed { bytes: size } => {
             ("flushed", format!("flushed a memtable of {}", format_bytes(size)))
         }
@@ -128,7 +128,7 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     let keyword = match event {
-        EngineEvent::Background { event: BackgroundEvent::Stalled, .. } => "stalled",
+        EngineEvent::Background { event: BackgroundEvent::WritesStalled, .. } => "stalled",
         EngineEvent::Background { event: BackgroundEvent::Flushed { .. }, .. } => "flushed",
         EngineEvent::Background { event: BackgroundEvent::Compacted { .. }, .. } => "merged",
         EngineEvent::Background { event: BackgroundEvent::Checkpointed { .. }, .. } => {
@@ -136,7 +136,7 @@ pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeI
         }
         EngineEvent::Background {
             event:
-                BackgroundEvent::Resumed
+                BackgroundEvent::WritesResumed
                 | BackgroundEvent::CompactionStarted { .. }
                 | BackgroundEvent::CheckpointStarted { .. },
             ..
@@ -153,7 +153,7 @@ pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeI
 pub fn marker(event: &EngineEvent) -> TimelineMarker {
     match event {
         EngineEvent::Opened(opened) if opened.is_restart => TimelineMarker::LabelledWithNode,
-        EngineEvent::Background { event: BackgroundEvent::Stalled, .. }
+        EngineEvent::Background { event: BackgroundEvent::WritesStalled, .. }
         | EngineEvent::Snapshot(_) => TimelineMarker::LabelledWithNode,
         EngineEvent::Opened(_) | EngineEvent::Completed(_) | EngineEvent::Background { .. } => {
             TimelineMarker::Hidden

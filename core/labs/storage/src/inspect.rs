@@ -35,7 +35,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
         DiskEngine::Lsm(lsm) => {
             let (active_memtable, _) = lsm.memtables();
             rows.push(line("Memtable", format_bytes(active_memtable.bytes)));
-            let runs_by_level = &lsm.levels().runs;
+            let runs_by_level = &lsm.levels().runs_by_level;
             rows.push(line("Levels", runs_by_level.len().to_string()));
         }
         DiskEngine::Btree(tree) => {
@@ -70,9 +70,9 @@ pub struct EngineView {
     /// watermark (the oldest timestamp still being read) and the last acknowledged write.
     pub versions: Option<(u64, u32)>,
     /// Write, read and space amplification.
-    pub measured: [Option<Number>; 3],
+    pub measured_amplification: [Option<Number>; 3],
     /// Textbook estimates of the same three factors.
-    pub expected: Option<ExpectedAmplification>,
+    pub expected_amplification: Option<ExpectedAmplification>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -126,7 +126,7 @@ fn lsm_view(tree: &Lsm) -> LsmView {
     let inputs = compaction.map(|(plan, ..)| &plan.inputs);
     let is_compacting =
         |file: u32| inputs.is_some_and(|tables| tables.iter().any(|it| it.file == file));
-    let levels = tree.levels().runs.iter().enumerate().map(|(level, runs)| {
+    let levels = tree.levels().runs_by_level.iter().enumerate().map(|(level, runs)| {
         let tables = |run: &shardlab_storage::disk::lsm::levels::SortedRun| {
             run.iter().map(|table| (table.bytes, is_compacting(table.file))).collect()
         };
@@ -211,10 +211,10 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
             .map(|it| (it.version_count(), it.last_acked_ts() - it.watermark())),
         // `aggregate` computes a named metric over some clusters, here just one, at a given time.
         // Amplification ignores that time.
-        measured: metric_names
+        measured_amplification: metric_names
             .map(|name| MetricsCollector::aggregate(name, &cluster_metrics, Time::ZERO)),
         // The textbook estimates assume one version per key.
-        expected: process
+        expected_amplification: process
             .filter(|_| !spec.workload.mvcc)
             .map(|it| amplification::expected(it.engine(), &spec.engine, entry_bytes)),
     })

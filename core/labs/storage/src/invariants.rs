@@ -46,7 +46,7 @@ impl Invariant<Process> for StorageInvariant {
     fn vacuous_reason(self, input: StorageCheckInput<'_>) -> Option<&'static str> {
         if self.is_durability() {
             // The engine opens once at the start and once more per restart.
-            return (input.metrics.open_count < 2).then_some("the engine never restarted");
+            return (input.metrics.start_count < 2).then_some("the engine never restarted");
         }
         (input.metrics.read_latency.sample_count() == 0).then_some("no reads completed")
     }

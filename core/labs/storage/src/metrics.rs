@@ -16,7 +16,7 @@ pub struct EngineMetrics {
     /// The acknowledged writes, against which reads and recovery are checked.
     pub model: ReferenceModel,
     /// Number of times the engine has started, including recoveries.
-    pub open_count: u32,
+    pub start_count: u32,
     /// Logical bytes written by workers.
     pub user_bytes: u64,
     pub disk_bytes_written: u64,
@@ -79,7 +79,7 @@ impl EngineMetrics {
         self.disk_bytes_read += completed.bytes_read;
         (self.file_bytes, self.versions) = (completed.file_bytes, completed.mvcc.version_count);
         let (accessed_blocks, fetched) =
-            (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.blocks_read));
+            (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.cache_misses));
         // `fetched` counts blocks read from disk, that is, cache misses. Hits are computed as
         // accesses minus misses, so count at least as many accesses as misses.
         self.block_accesses += accessed_blocks.max(fetched);
@@ -90,7 +90,7 @@ impl EngineMetrics {
                 self.slowest_write = self.slowest_write.max(completed.latency);
                 self.user_bytes += entry.bytes();
             }
-            StorageResponse::Found(_) => {
+            StorageResponse::GetResult(_) => {
                 self.read_latency.add(completed.latency);
                 self.point_reads += 1;
                 self.point_read_blocks += accessed_blocks;
@@ -162,7 +162,7 @@ impl MetricsCollector for EngineMetrics {
         self.last_event_seq = Some(seq);
         match event {
             EngineEvent::Opened(recovery) => {
-                self.open_count += 1;
+                self.start_count += 1;
                 let lost = self.model.check_recovery(at, recovery);
                 self.lost_writes.record(lost, seq);
             }
@@ -174,11 +174,11 @@ impl MetricsCollector for EngineMetrics {
             EngineEvent::Background { event: background, compaction_debt: debt } => {
                 self.compaction_debt = *debt;
                 match background {
-                    BackgroundEvent::Stalled => {
+                    BackgroundEvent::WritesStalled => {
                         self.stalls += 1;
                         self.stalled_since = Some(at);
                     }
-                    BackgroundEvent::Resumed => {
+                    BackgroundEvent::WritesResumed => {
                         self.past_stall_time = self.stall_time(at);
                         self.stalled_since = None;
                     }

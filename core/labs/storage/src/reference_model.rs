@@ -87,7 +87,7 @@ impl ReferenceModel {
                 self.ack(at, *entry);
                 true
             }
-            StorageResponse::Found(found) => is_valid(&completed.key, *found),
+            StorageResponse::GetResult(found) => is_valid(&completed.key, *found),
             StorageResponse::Scanned(found) => {
                 let Some(last) = found.last() else { return true };
                 let bounds = (Bound::Included(&completed.key), Bound::Included(&last.key));

@@ -173,7 +173,7 @@ impl Database {
     fn build_filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
         Some(match rows {
             RowPredicate::All => Filter::All,
-            RowPredicate::Value(value) => Filter::Value(*value),
+            RowPredicate::Value(value) => Filter::ValueEquals(*value),
             RowPredicate::MultipleOf(divisor) => Filter::MultipleOf(*divisor),
             RowPredicate::Named(names) => match names.as_slice() {
                 [name] => Filter::Key(self.intern_key(name)?),
@@ -437,7 +437,7 @@ impl Database {
                 TxnError::DuplicateKey => StepError::DuplicateKey,
                 TxnError::Locked(other) => StepError::Locked(self.session_name_of(other)),
                 TxnError::NoSavepoint => StepError::NoSavepoint,
-                TxnError::Aborted | TxnError::InvalidState => StepError::Aborted,
+                TxnError::Aborted | TxnError::InvalidState => StepError::AlreadyAborted,
             }),
         }
     }
@@ -497,7 +497,8 @@ impl Database {
         let name = session.name.clone();
         let undone = (!undone.is_empty())
             .then(|| SavepointRollback { session: name.clone(), versions: undone });
-        let rollback_event = undone.map(|rollback| DatabaseEvent::RolledBack(Rc::new(rollback)));
+        let rollback_event =
+            undone.map(|rollback| DatabaseEvent::RolledBackToSavepoint(Rc::new(rollback)));
         let written = match (transaction, &result) {
             (Some(id), StepResult::Ended { committed: true }) => self.engine.write_set(id),
             _ => Vec::new(),

@@ -115,7 +115,7 @@ pub fn error(error: &StepError) -> String {
         StepError::DuplicateKey => String::from("duplicate key"),
         StepError::Locked(session) => format!("could not obtain the row lock held by {session}"),
         StepError::NoSavepoint => String::from("savepoint does not exist"),
-        StepError::Aborted => {
+        StepError::AlreadyAborted => {
             String::from("current transaction is aborted and must be rolled back")
         }
         StepError::NoTransaction => String::from("no transaction is in progress"),
@@ -190,7 +190,7 @@ fn event_kind(outcome: &StepOutcome) -> &'static str {
         StepResult::Blocked(_) => "blocked",
         StepResult::Savepoint => "savepoint",
         // The transaction was aborted earlier, so this step is not a new abort.
-        StepResult::Failed(StepError::Aborted) => "failed",
+        StepResult::Failed(StepError::AlreadyAborted) => "failed",
         StepResult::Failed(_) if outcome.aborts_txn => "aborted",
         StepResult::Failed(_) => "failed",
         StepResult::Ended { committed: true } => "committed",
@@ -256,7 +256,7 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
                 format!("a client commits {rows}"),
             )
         }
-        DatabaseEvent::RolledBack(rollback) => {
+        DatabaseEvent::RolledBackToSavepoint(rollback) => {
             let rows =
                 rollback.versions.iter().map(|(row, _)| &**row).collect::<Vec<_>>().join(", ");
             let text = format!("{} rolls back its writes to {rows}", rollback.session);
@@ -285,7 +285,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
         DatabaseEvent::Opened(_)
         | DatabaseEvent::WorkloadCommitted(_)
         | DatabaseEvent::AttemptEnded(_)
-        | DatabaseEvent::RolledBack(_)
+        | DatabaseEvent::RolledBackToSavepoint(_)
         | DatabaseEvent::CommitRecovered(..) => None,
         DatabaseEvent::StepExecuted(outcome) => match event_kind(outcome) {
             kind @ ("blocked" | "committed" | "aborted") => Some((kind, node)),
@@ -304,7 +304,7 @@ pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
         DatabaseEvent::Opened(_)
         | DatabaseEvent::WorkloadCommitted(_)
         | DatabaseEvent::AttemptEnded(_)
-        | DatabaseEvent::RolledBack(_)
+        | DatabaseEvent::RolledBackToSavepoint(_)
         | DatabaseEvent::Raft(_)
         | DatabaseEvent::CommitRecovered(..) => TimelineMarker::Hidden,
         DatabaseEvent::StepExecuted(outcome) => match &outcome.result {

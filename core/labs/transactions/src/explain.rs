@@ -39,7 +39,7 @@ impl Database {
         }
         let rows = |filter: Filter| match filter {
             Filter::All => RowPredicate::All,
-            Filter::Value(value) => RowPredicate::Value(value),
+            Filter::ValueEquals(value) => RowPredicate::Value(value),
             Filter::MultipleOf(divisor) => RowPredicate::MultipleOf(divisor),
             Filter::Key(key) => RowPredicate::Named(Vec::from([self.row_name(key)])),
             Filter::Keys(_) | Filter::Range { .. } => {
@@ -70,9 +70,9 @@ impl Database {
         );
         // The other transaction belongs to a workload client or else to a scripted session.
         let client =
-            self.client_ids.get(&report.other).map(|it| format!("client {}", it + 1).into());
+            self.client_ids.get(&report.other_txn).map(|it| format!("client {}", it + 1).into());
         let (other, row) = (
-            client.unwrap_or_else(|| self.session_name_of(report.other)),
+            client.unwrap_or_else(|| self.session_name_of(report.other_txn)),
             self.row_name(report.key),
         );
         let text = Some(
@@ -80,7 +80,7 @@ impl Database {
                 .into(),
         );
         let cycle = report
-            .cycle
+            .deadlock_cycle
             .iter()
             .map(|(id, key)| (self.session_name_of(*id), self.row_name(*key)))
             .collect();
@@ -182,7 +182,7 @@ pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
     let completed_at =
         step.completed_during_step.unwrap_or(step_index as u32).max(step_index as u32);
     let is_resolved = |version: &RowVersionView| {
-        version.resolved_at.is_some_and(|resolved_at| resolved_at <= completed_at)
+        version.resolved_at_step.is_some_and(|resolved_at| resolved_at <= completed_at)
     };
     let is_committed = |version: &RowVersionView| {
         is_resolved(version) && version.status == TransactionStatus::Committed
@@ -203,10 +203,13 @@ pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
             chain.versions[version_index + 1..]
                 .iter()
                 .rev()
-                .filter(|it| it.written_at <= completed_at)
+                .filter(|it| it.written_at_step <= completed_at)
         };
         let skipped = newer().find(|version| is_committed(version)).map(|version| {
-            match version.resolved_at.is_some_and(|resolved_at| resolved_at > step_index as u32) {
+            match version
+                .resolved_at_step
+                .is_some_and(|resolved_at| resolved_at > step_index as u32)
+            {
                 true => (version, "was committed while the read was blocked"),
                 false => (version, "is newer than its snapshot"),
             }

@@ -119,7 +119,7 @@ impl History {
                 self.has_increments |= commit.expected_delta != 0;
                 false
             }
-            DatabaseEvent::RolledBack(rollback) => {
+            DatabaseEvent::RolledBackToSavepoint(rollback) => {
                 self.roll_back(rollback);
                 false
             }

@@ -99,9 +99,9 @@ pub struct DatabaseView {
     /// The weakest isolation levels that the history violates.
     pub weakest_violated_levels: Vec<&'static str>,
     /// The latest conflict that aborted a workload client's transaction.
-    pub conflict: Option<String>,
+    pub latest_conflict_description: Option<String>,
     /// The number of workload clients and their total commits; `None` without a workload.
-    pub clients: Option<(u32, u64)>,
+    pub client_and_commit_counts: Option<(u32, u64)>,
     /// Empty if the database is not replicated.
     pub replicas: Vec<DatabaseReplicaView>,
     pub locks: Vec<SessionLockView>,
@@ -186,11 +186,11 @@ pub struct RowVersionView {
     /// Transaction index; `None` for an initial version or one written by the workload.
     pub writer: Option<usize>,
     /// The step that wrote the version.
-    pub written_at: u32,
+    pub written_at_step: u32,
     /// The step at which the version was committed or rolled back.
-    pub resolved_at: Option<u32>,
+    pub resolved_at_step: Option<u32>,
     /// The step at which a newer version was committed.
-    pub superseded_at: Option<u32>,
+    pub superseded_at_step: Option<u32>,
     pub status: TransactionStatus,
 }
 
@@ -253,9 +253,11 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         transactions,
         rows: chains.rows,
         findings: verdict.findings.clone(),
-        clients: spec.workload.map(|workload| (workload.clients, metrics.workload.committed)),
+        client_and_commit_counts: spec
+            .workload
+            .map(|workload| (workload.clients, metrics.workload.committed)),
         weakest_violated_levels: weakest(&verdict.violated_levels),
-        conflict: reason
+        latest_conflict_description: reason
             .text
             .as_ref()
             .map(|reason| format!("client {}: {reason}", aborted_client_index + 1)),
@@ -299,28 +301,28 @@ impl VersionChains {
             } else {
                 writer_status
             };
-            let resolved_at = version
+            let resolved_at_step = version
                 .rollback_step
                 .or(writer.map_or(Some(version.write_step), |writer| writer.end_step));
             let versions = &mut rows[row].versions;
             if status == TransactionStatus::Committed {
                 let is_current = |version: &&mut RowVersionView| {
                     version.status == TransactionStatus::Committed
-                        && version.superseded_at.is_none()
+                        && version.superseded_at_step.is_none()
                 };
                 for superseded in versions.iter_mut().filter(is_current) {
-                    superseded.superseded_at = resolved_at;
+                    superseded.superseded_at_step = resolved_at_step;
                 }
             }
             positions.push((row, versions.len()));
             let (value, writer) = (version.value, version.writer.map(|writer| writer as usize));
-            let (written_at, superseded_at) = (version.write_step, None);
+            let (written_at_step, superseded_at_step) = (version.write_step, None);
             versions.push(RowVersionView {
                 value,
                 writer,
-                written_at,
-                resolved_at,
-                superseded_at,
+                written_at_step,
+                resolved_at_step,
+                superseded_at_step,
                 status,
             });
         }
@@ -367,7 +369,7 @@ pub struct AlignedStepView {
     pub session: Arc<str>,
     pub step: SessionStep,
     /// The step's index in each database; `None` where it did not run.
-    pub cells: Vec<Option<usize>>,
+    pub step_indexes: Vec<Option<usize>>,
 }
 
 /// Builds a comparison table with a column per database, in which equal steps share a line.
@@ -379,17 +381,17 @@ pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
         for (index, step_view) in database.steps.iter().enumerate() {
             let session = &database.sessions[step_view.session];
             let is_same_step = |line: &AlignedStepView| {
-                line.cells[column].is_none()
+                line.step_indexes[column].is_none()
                     && line.session == *session
                     && line.step == step_view.step
             };
             let line_index = lines.iter().position(is_same_step).unwrap_or_else(|| {
-                let cells = alloc::vec![None; databases.len()];
+                let step_indexes = alloc::vec![None; databases.len()];
                 let (session, step) = (session.clone(), step_view.step.clone());
-                lines.insert(insert_at, AlignedStepView { session, step, cells });
+                lines.insert(insert_at, AlignedStepView { session, step, step_indexes });
                 insert_at
             });
-            lines[line_index].cells[column] = Some(index);
+            lines[line_index].step_indexes[column] = Some(index);
             insert_at = line_index + 1;
         }
     }

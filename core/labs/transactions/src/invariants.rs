@@ -107,9 +107,9 @@ impl Invariant<Process> for DatabaseInvariant {
         }
         if self.scenario_keyword() == STRICT_SERIALIZABLE {
             descriptions.extend(
-                clusters
-                    .iter()
-                    .find_map(|observed| observed.metrics.verdict.realtime_cycle.clone()),
+                clusters.iter().find_map(|observed| {
+                    observed.metrics.verdict.realtime_cycle_description.clone()
+                }),
             );
         }
         if descriptions.is_empty() { String::from("no anomaly") } else { descriptions.join("; ") }

@@ -191,13 +191,13 @@ pub enum DatabaseEvent {
     StepExecuted(Rc<StepOutcome>),
     WorkloadCommitted(Rc<WorkloadCommit>),
     AttemptEnded(Box<TxnAttempt>),
-    RolledBack(Rc<SavepointRollback>),
+    RolledBackToSavepoint(Rc<SavepointRollback>),
     Raft(raft::RaftEvent<TableApp>),
     /// A new leader found a commit in its log that may never have been acknowledged.
     CommitRecovered(Index, Rc<CommitRecord>),
 }
 
-tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBack(payload), 5 Raft(payload), 6 CommitRecovered(index, record) });
+tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBackToSavepoint(payload), 5 Raft(payload), 6 CommitRecovered(index, record) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SavepointRollback {
@@ -317,7 +317,7 @@ pub enum StepError {
     Locked(Arc<str>),
     NoSavepoint,
     /// The transaction failed earlier and must be ended.
-    Aborted,
+    AlreadyAborted,
     NoTransaction,
     AlreadyInTransaction,
     /// The step would create a row beyond the database's row limit.
@@ -342,7 +342,7 @@ tagged!(StepError {
     2 Deadlock,
     3 DuplicateKey,
     4 Locked(payload),
-    5 Aborted,
+    5 AlreadyAborted,
     6 NoTransaction,
     7 AlreadyInTransaction,
     8 TooManyRows,

@@ -85,8 +85,9 @@ impl DatabaseMetrics {
             // Aborts that the database imposed, as opposed to requested rollbacks and timeouts.
             "forced-aborts" => {
                 // Statements of an already aborted transaction do not count again.
-                let already_aborted =
-                    |result: &StepResult| matches!(result, StepResult::Failed(StepError::Aborted));
+                let already_aborted = |result: &StepResult| {
+                    matches!(result, StepResult::Failed(StepError::AlreadyAborted))
+                };
                 let aborts_txn = |it: &StepOutcome| it.aborts_txn && !already_aborted(&it.result);
                 steps().filter(|step| aborts_txn(&step.outcome)).count() as u64
                     + workload_count(aborted)
@@ -150,7 +151,9 @@ impl MetricsCollector for DatabaseMetrics {
             DatabaseEvent::CommitRecovered(index, _) if *index <= self.reported_index => return,
             DatabaseEvent::CommitRecovered(index, _) => self.reported_index = *index,
             // A deposed leader may belatedly report what its successor already found in the log.
-            DatabaseEvent::WorkloadCommitted(_) | DatabaseEvent::RolledBack(_) if !is_primary => {
+            DatabaseEvent::WorkloadCommitted(_) | DatabaseEvent::RolledBackToSavepoint(_)
+                if !is_primary =>
+            {
                 return;
             }
             DatabaseEvent::StepExecuted(outcome) if !is_primary => {
@@ -237,7 +240,7 @@ impl MetricsCollector for DatabaseMetrics {
             DatabaseEvent::Opened(_)
             | DatabaseEvent::StepExecuted(_)
             | DatabaseEvent::WorkloadCommitted(_)
-            | DatabaseEvent::RolledBack(_)
+            | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
             | DatabaseEvent::CommitRecovered(..) => None,
         }

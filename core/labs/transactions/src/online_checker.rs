@@ -96,7 +96,7 @@ impl OnlineChecker {
             DatabaseEvent::WorkloadCommitted(commit) => self.ingest(&commit.access_log),
             DatabaseEvent::StepExecuted(_)
             | DatabaseEvent::AttemptEnded(_)
-            | DatabaseEvent::RolledBack(_)
+            | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
             | DatabaseEvent::CommitRecovered(..) => false,
         }

@@ -13,7 +13,7 @@ pub struct InterleavingOutcome {
     /// For example, `write skew on x, y`.
     pub anomalies: Vec<String>,
     /// Names of the aborted transactions, except those that their own session rolled back.
-    pub aborted: Vec<String>,
+    pub aborted_by_database: Vec<String>,
     /// Transactions that have neither committed nor aborted.
     pub open: Vec<String>,
 }
@@ -36,7 +36,7 @@ impl InterleavingOutcome {
         let anomalies = db.findings.iter().map(AnomalyFinding::text).collect();
         Self {
             anomalies,
-            aborted: names_with_status(TransactionStatus::Aborted),
+            aborted_by_database: names_with_status(TransactionStatus::Aborted),
             open: names_with_status(TransactionStatus::Open),
         }
     }
@@ -53,7 +53,7 @@ impl InterleavingOutcome {
             return String::from("all committed, serializable");
         }
         let mut parts = self.anomalies.clone();
-        for (names, label) in [(&self.aborted, "aborted"), (&self.open, "still open")] {
+        for (names, label) in [(&self.aborted_by_database, "aborted"), (&self.open, "still open")] {
             if !names.is_empty() {
                 parts.push(format!("{} {label}", names.join(" and ")));
             }

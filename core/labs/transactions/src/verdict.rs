@@ -104,7 +104,7 @@ pub struct IsolationVerdict {
     pub violated_levels: Vec<isolation::Level>,
     /// Describes a cycle that needs session or real-time order, and so does not violate plain
     /// serializability.
-    pub realtime_cycle: Option<String>,
+    pub realtime_cycle_description: Option<String>,
 }
 
 #[must_use]
@@ -193,11 +193,12 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
     let (realtime_cycle, anomalies): (Vec<_>, Vec<_>) =
         report.anomalies.into_iter().partition(needs_order_edge);
-    let realtime_cycle = realtime_cycle.first().map(|it| describe_realtime_cycle(history, it));
+    let realtime_cycle_description =
+        realtime_cycle.first().map(|it| describe_realtime_cycle(history, it));
     IsolationVerdict {
         findings: classify_anomalies(&has_writes, anomalies),
         violated_levels,
-        realtime_cycle,
+        realtime_cycle_description,
     }
 }
 

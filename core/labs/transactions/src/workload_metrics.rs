@@ -16,7 +16,7 @@ pub struct WorkloadMetrics {
     /// Attempts abandoned before commit.
     pub timed_out: u64,
     /// Commits whose outcome the client never learned. Not counted as aborts.
-    unknown: u64,
+    unknown_outcomes: u64,
     /// Reads tracked by serializable snapshot isolation before the database last opened. Reopening,
     /// as after a crash, resets the database's own counter.
     tracked_reads_before_open: u64,
@@ -44,7 +44,7 @@ impl WorkloadMetrics {
             }
             DatabaseEvent::AttemptEnded(attempt) => &**attempt,
             DatabaseEvent::StepExecuted(_)
-            | DatabaseEvent::RolledBack(_)
+            | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
             | DatabaseEvent::CommitRecovered(..) => return,
         };
@@ -61,7 +61,7 @@ impl WorkloadMetrics {
                 return;
             }
             TxnAttemptOutcome::Unknown => {
-                self.unknown += 1;
+                self.unknown_outcomes += 1;
                 bucket.failed += 1;
                 return;
             }
@@ -82,7 +82,7 @@ impl WorkloadMetrics {
     }
 
     fn attempts(&self) -> u64 {
-        self.latency.sample_count() + self.aborted + self.timed_out + self.unknown
+        self.latency.sample_count() + self.aborted + self.timed_out + self.unknown_outcomes
     }
 }
 
@@ -116,8 +116,8 @@ pub fn metric<'m>(
         "p50" => max_latency(&|metrics| metrics.latency.quantile(500))?,
         "p99" => max_latency(&|metrics| metrics.latency.quantile(990))?,
         "retries" => Number::count(sum(|metrics| metrics.retries)),
-        "failed" => Number::count(sum(|metrics| metrics.timed_out + metrics.unknown)),
-        "unknown-commits" => Number::count(sum(|metrics| metrics.unknown)),
+        "failed" => Number::count(sum(|metrics| metrics.timed_out + metrics.unknown_outcomes)),
+        "unknown-commits" => Number::count(sum(|metrics| metrics.unknown_outcomes)),
         "tracked-reads" => Number::count(sum(|metrics| {
             metrics.tracked_reads_before_open + metrics.tracked_reads_since_open
         })),

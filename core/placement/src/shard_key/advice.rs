@@ -34,7 +34,7 @@ pub struct Advice {
     pub is_acceptable: bool,
     pub reasons: Vec<String>,
     /// Actions needed to adopt the key.
-    pub steps: Vec<String>,
+    pub adoption_steps: Vec<String>,
     /// Conditions that would change the recommendation.
     pub caveats: Vec<String>,
 }
@@ -45,7 +45,7 @@ enum Flaw {
     None,
     /// Skewed, but dedicated nodes for a few hot values would fix it.
     HotValues,
-    NeverQueried,
+    NoEqualityFilter,
     Skewed,
     LowCardinality,
 }
@@ -62,7 +62,7 @@ impl Flaw {
         {
             Self::Skewed
         } else if candidate.single_node_share == 0.0 && !requirements.queries.is_empty() {
-            Self::NeverQueried
+            Self::NoEqualityFilter
         } else if candidate.imbalance > MAX_IMBALANCE {
             Self::HotValues
         } else {
@@ -74,7 +74,7 @@ impl Flaw {
     fn severity(self) -> u8 {
         match self {
             Self::None | Self::HotValues => 0,
-            Self::NeverQueried | Self::Skewed => 1,
+            Self::NoEqualityFilter | Self::Skewed => 1,
             Self::LowCardinality => 2,
         }
     }
@@ -98,7 +98,7 @@ pub fn describe_flaw(candidate: &Candidate, requirements: &ShardingRequirements)
                 if has_single_hot_value(candidate) { "is a hot value" } else { "are hot values" }
             )
         }
-        Flaw::NeverQueried => {
+        Flaw::NoEqualityFilter => {
             format!(
                 "no query has an equality filter on it, so each fans out to all {} nodes",
                 requirements.nodes
@@ -179,7 +179,7 @@ pub fn advise(
         headline: headline(best, column_names, requirements),
         is_acceptable: is_acceptable(best, requirements),
         reasons: reasons(candidates, &ranking, column_names, requirements),
-        steps: steps(candidates, best, column_names),
+        adoption_steps: steps(candidates, best, column_names),
         caveats: caveats(candidates, &ranking, column_names, requirements),
         ranking,
     })
@@ -192,7 +192,9 @@ fn headline(
 ) -> String {
     let key = candidate_name(best, column_names);
     let dedicated = match &best.hot_value_isolation {
-        Some(isolation) if isolation.hot_values.iter().map(|hot| hot.nodes).sum::<u32>() == 1 => {
+        Some(isolation)
+            if isolation.hot_values.iter().map(|hot| hot.dedicated_nodes).sum::<u32>() == 1 =>
+        {
             "a dedicated node"
         }
         _ => "dedicated nodes",
@@ -229,7 +231,7 @@ fn reasons(
     reasons.push(match best.single_node_share {
         _ if requirements.queries.is_empty() => String::from("No query mix was specified."),
         // Already reported as the flaw.
-        0.0 if Flaw::of(best, requirements) == Flaw::NeverQueried => String::new(),
+        0.0 if Flaw::of(best, requirements) == Flaw::NoEqualityFilter => String::new(),
         0.0 => format!(
             "No query filters on this key, so each fans out to all {} nodes.",
             requirements.nodes
@@ -304,7 +306,7 @@ fn steps(candidates: &[Candidate], best: &Candidate, column_names: &[String]) ->
                     .then(left.distinct_values.cmp(&right.distinct_values))
             });
         for hot in &isolation.hot_values {
-            let (value, share, nodes) = (&hot.value, percent(hot.share), hot.nodes);
+            let (value, share, nodes) = (&hot.value, percent(hot.share), hot.dedicated_nodes);
             steps.push(match secondary {
                 _ if nodes == 1 => {
                     format!("“{value}” has {share} of the rows: give it a dedicated node.")

@@ -17,7 +17,7 @@ pub struct HotValue {
     /// Fraction of all rows.
     pub share: f64,
     /// Number of dedicated nodes, over which the value's rows are assumed to spread evenly.
-    pub nodes: u32,
+    pub dedicated_nodes: u32,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -81,7 +81,7 @@ pub(super) fn isolate_hot_values(
     let to_hot_value = |group: &&[(u64, u32)]| HotValue {
         value: format_value(first_row_index(group)),
         share: group.len() as f64 / rows.len() as f64,
-        nodes: ((group.len() as f64 / mean_node_load + 0.5) as u32).max(1),
+        dedicated_nodes: ((group.len() as f64 / mean_node_load + 0.5) as u32).max(1),
     };
     Some(HotValueIsolation {
         hot_values: hot_values[..count].iter().map(to_hot_value).collect(),

@@ -16,7 +16,7 @@ pub const MAX_COLUMNS: usize = 16;
 /// A row's zero-based position in the file, and its concatenated cells.
 #[derive(Clone, Debug, Default)]
 struct Row {
-    number: u64,
+    index: u64,
     text: Vec<u8>,
     /// End offset of each cell in `text`.
     ends: Vec<u32>,
@@ -24,7 +24,7 @@ struct Row {
 
 impl Row {
     fn fill(&mut self, number: u64, cells: &[Vec<u8>]) {
-        self.number = number;
+        self.index = number;
         self.text.clear();
         self.ends.clear();
         for cell in cells.iter().take(MAX_COLUMNS) {
@@ -140,7 +140,7 @@ impl TableSample {
         // Random data rarely sets a new maximum; slightly reordered timestamps mostly do.
         const MIN_NEW_MAXIMUM_SHARE: f64 = 0.5;
         let mut order: Vec<&Row> = self.rows.iter().collect();
-        order.sort_by_key(|row| row.number);
+        order.sort_by_key(|row| row.index);
         let (mut largest, mut new_maxima) = (None::<(Option<f64>, &[u8])>, 0);
         for row in &order {
             let cell = row.cell(column);

@@ -90,7 +90,7 @@ fn range_queries_add_range_candidates() {
         advise(&results, &sample.column_names, &requirements).expect("the sample has rows");
     assert_eq!(advice.headline, "Shard by ranges of order.");
     assert!(advice.caveats[0].starts_with("Every new row goes to the last node"));
-    assert!(!advice.steps.concat().contains("Hash"), "{:?}", advice.steps);
+    assert!(!advice.adoption_steps.concat().contains("Hash"), "{:?}", advice.adoption_steps);
     let scaled_in = measure(
         &sample,
         &ShardKey::range_partitioned(0),
@@ -121,7 +121,7 @@ fn extra_pairs_do_not_change_advice() {
             [&results, &measure_candidates(&sample, &requirements)].map(|candidates| {
                 let advice = advise(candidates, &sample.column_names, &requirements)
                     .expect("the sample has rows");
-                (advice.headline, advice.reasons, advice.steps, advice.caveats)
+                (advice.headline, advice.reasons, advice.adoption_steps, advice.caveats)
             });
         assert_eq!(with_all_pairs, with_queried_pairs, "{mix}");
     }
@@ -186,7 +186,7 @@ fn prefers_most_queried_balanced_key() {
     assert_eq!(hot_tenant_advice.headline, "Shard by tenant, and give “t0” dedicated nodes.");
     let split = "“t0” has 33 % of the rows, too many for one node: split it by order across 3 \
      dedicated nodes.";
-    assert_eq!(hot_tenant_advice.steps[0], split);
+    assert_eq!(hot_tenant_advice.adoption_steps[0], split);
     let (_, equal_mix_advice) = chosen("tenant 50%, order 50%", &sample);
     assert!(equal_mix_advice.caveats[0].contains("is as good"), "{:?}", equal_mix_advice.caveats);
     let (_, region) = chosen("region", &orders(50_000, 4));
@@ -213,7 +213,7 @@ fn isolating_hot_value_restores_balance() {
     let isolation = tenant
         .hot_value_isolation
         .expect("a value with twice the mean node load should be isolated");
-    assert_eq!((isolation.hot_values.len(), isolation.hot_values[0].nodes), (1, 2));
+    assert_eq!((isolation.hot_values.len(), isolation.hot_values[0].dedicated_nodes), (1, 2));
     assert!(
         tenant.imbalance > MAX_IMBALANCE && isolation.imbalance < 1.3,
         "{} {}",

@@ -1,6 +1,6 @@
 //! Property tests of vertical partitioning.
 //!
-//! A group is a list of the indexes of columns that are stored together. A query's `share` is its
+//! A group is a list of the indexes of columns that are stored together. A query's `share_ppm` is its
 //! fraction of the workload, in millionths.
 
 use proptest::prelude::*;
@@ -29,7 +29,7 @@ proptest! {
     ) {
         let chosen: Vec<usize> = chosen.into_iter().collect();
         let access = if scan { AccessPattern::Scan } else { AccessPattern::PointLookup };
-        let query = Query { columns: chosen.clone(), access, share: 1_000_000 };
+        let query = Query { columns: chosen.clone(), access, share_ppm: 1_000_000 };
         let rest = (0..table.column_bytes.len()).filter(|column| !chosen.contains(column)).collect();
         let groups = vec![chosen, rest];
         let (before, after) = (table.bytes_read(&table.unpartitioned(), &query), table.bytes_read(&groups, &query));
@@ -42,7 +42,7 @@ proptest! {
         let all: Vec<usize> = (0..table.column_bytes.len()).collect();
         let (left, right) = all.split_at(split.min(all.len()));
         let groups = vec![left.to_vec(), right.to_vec()];
-        let query = Query { columns: all.clone(), access: AccessPattern::Scan, share: 1 };
+        let query = Query { columns: all.clone(), access: AccessPattern::Scan, share_ppm: 1 };
         let needed: Vec<usize> = table.groups_needed(&groups, &query);
         let group_bytes = needed.iter().map(|group| table.bytes_stored(&groups[*group..=*group]));
         prop_assert_eq!(table.bytes_read(&groups, &query), group_bytes.fold(0, u64::saturating_add));

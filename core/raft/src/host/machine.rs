@@ -39,8 +39,8 @@ impl<A: App> Machine for Host<A> {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         self.timers.set_now(ctx.now);
-        // `applied` holds only the outputs of the commands applied in the current step.
-        self.applied.clear();
+        // `applied_outputs` holds only the outputs of the commands applied in the current step.
+        self.applied_outputs.clear();
         match input {
             Input::Message { from, message } => self.on_envelope(from, &message, ctx),
             Input::Timer(Timer::Tick) => self.on_tick(ctx),

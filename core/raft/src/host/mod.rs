@@ -79,7 +79,7 @@ pub struct Config {
     /// How long to batch writes and messages; zero flushes after every step.
     pub linger: Duration,
     /// A group quiesces (stops sending heartbeats) after this many idle ones; zero means never.
-    pub quiesce_after: u32,
+    pub quiesce_after_heartbeats: u32,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
 }
@@ -91,7 +91,7 @@ impl Default for Config {
             raft: RaftConfig::default(),
             seed: 0,
             linger: Duration::ZERO,
-            quiesce_after: 8,
+            quiesce_after_heartbeats: 8,
             max_log_bytes: 1 << 20,
         }
     }
@@ -146,7 +146,7 @@ pub struct Host<A: App> {
     peers: Peers,
     outbox: Outbox<A>,
     /// Outputs of the commands applied in this step, in order.
-    applied: VecDeque<(GroupId, EntryId, A::Output)>,
+    applied_outputs: VecDeque<(GroupId, EntryId, A::Output)>,
     /// Groups with the same initial members share one config, for cache locality.
     config_cache: Vec<Rc<RaftConfig>>,
 }
@@ -168,7 +168,7 @@ impl<A: App> Host<A> {
             timers: TimerQueue::new(config.raft.heartbeat_interval),
             peers: Peers::default(),
             outbox: Outbox::default(),
-            applied: VecDeque::new(),
+            applied_outputs: VecDeque::new(),
             config_cache: Vec::new(),
         };
         host.timers.set_now(ctx.now);
@@ -246,7 +246,7 @@ impl<A: App> Host<A> {
 
     /// Pops the output of the next command applied in the last step.
     pub fn take_applied(&mut self) -> Option<(GroupId, EntryId, A::Output)> {
-        self.applied.pop_front()
+        self.applied_outputs.pop_front()
     }
 
     /// Runs `action` on a group's node, applies committed entries and collects the effects. Returns
@@ -267,7 +267,7 @@ impl<A: App> Host<A> {
             replica.node_mut().begin_batch();
             let result = action(replica.node_mut(), node_ctx);
             if replica.node().has_unapplied() {
-                apply(group, replica, &mut self.applied);
+                apply(group, replica, &mut self.applied_outputs);
             }
             replica.maybe_compact(self.config.max_log_bytes, node_ctx);
             replica.node_mut().end_batch(node_ctx);

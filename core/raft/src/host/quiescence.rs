@@ -95,7 +95,7 @@ fn group_digest(group: GroupId, term: Term) -> u64 {
 impl<A: App> Host<A> {
     /// Called when a leader's heartbeat is due. Returns true if the group quiesced instead.
     pub(super) fn try_quiesce(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
-        let required_idle_ticks = self.config.quiesce_after;
+        let required_idle_ticks = self.config.quiesce_after_heartbeats;
         let timeout = self.config.raft.min_election_timeout();
         let (now, peers) = (self.timers.now(), &self.peers);
         let Some(hosted) = self.replicas.get_mut(&group) else { return false };
@@ -137,7 +137,7 @@ impl<A: App> Host<A> {
         if hosted.quiesced
             || !from_current_leader
             || !node.follower_can_quiesce(last)
-            || self.config.quiesce_after == 0
+            || self.config.quiesce_after_heartbeats == 0
         {
             return;
         }

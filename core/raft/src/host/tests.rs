@@ -210,8 +210,9 @@ fn groups_are_independent() {
 fn idle_groups_quiesce_and_cause_few_events() {
     // `quiesce_after` counts idle heartbeats; zero disables quiescence.
     let count_events = |groups, quiesce_after| {
-        let mut cluster =
-            TestCluster::new(1, 3, groups, |config| config.quiesce_after = quiesce_after);
+        let mut cluster = TestCluster::new(1, 3, groups, |config| {
+            config.quiesce_after_heartbeats = quiesce_after
+        });
         cluster.run(Duration::seconds(5));
         assert_eq!(
             cluster.quiesced_count(groups),
@@ -413,7 +414,11 @@ fn host_that_rejoins_group_gets_new_replica_id() {
     let set_voters = |cluster: &mut TestCluster, voters: &[u32]| {
         let voters = voters.iter().copied().map(NodeId).collect();
         let leader = cluster.leaders(0)[0];
-        cluster.send_request(leader, 0, RaftRequest::Members { voters, learners: Vec::new() });
+        cluster.send_request(
+            leader,
+            0,
+            RaftRequest::ChangeMembership { voters, learners: Vec::new() },
+        );
         cluster.run(Duration::seconds(3));
     };
     set_voters(&mut cluster, &[1, 2, 3]);

@@ -107,8 +107,8 @@ pub struct Violation {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RaftCoverage {
     pub leaders_elected: u32,
-    pub candidates: u32,
-    pub pre_candidates: u32,
+    pub elections_started: u32,
+    pub pre_votes_started: u32,
     /// Excludes votes for oneself.
     pub votes: u32,
     /// Times that a leader stepped down because it had not heard from a quorum.
@@ -124,7 +124,7 @@ pub struct RaftCoverage {
     pub joint_memberships: u32,
     pub leadership_transfers: u32,
     /// Restarts with a non-empty log.
-    pub restarts: u32,
+    pub restarts_with_log: u32,
     /// Appends of an entry that an earlier event had already added to some log.
     pub replicated_entries: u64,
     /// Leaders elected after at least one entry had committed.

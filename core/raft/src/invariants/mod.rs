@@ -71,7 +71,7 @@ struct FirstCommit {
 
 #[derive(Clone, Copy, Debug)]
 struct ObservedVote {
-    to: NodeId,
+    candidate: NodeId,
     term: Term,
     /// The voter's replica id, which changes when the node loses its data.
     replica: ReplicaId,
@@ -291,7 +291,7 @@ impl RaftChecker {
                 self.on_snapshot_installed(origin, *entry_id);
             }
             RaftEvent::Compacted { .. } => coverage.compactions += 1,
-            RaftEvent::Members { members, .. } => {
+            RaftEvent::MembershipChanged { members, .. } => {
                 coverage.membership_changes += 1;
                 coverage.joint_memberships += u32::from(members.is_joint());
             }
@@ -313,7 +313,7 @@ impl RaftChecker {
             let observed = &mut self.nodes[node.index()];
             observed.term = term;
             observed.log = log;
-            self.coverage.restarts += u32::from(last.index > Index(0));
+            self.coverage.restarts_with_log += u32::from(last.index > Index(0));
         }
         let observed = &mut self.nodes[node.index()];
         let previous_term = core::mem::replace(&mut observed.term, term);
@@ -325,8 +325,8 @@ impl RaftChecker {
         }
         match role {
             Role::Follower => {}
-            Role::PreCandidate => self.coverage.pre_candidates += 1,
-            Role::Candidate => self.coverage.candidates += 1,
+            Role::PreCandidate => self.coverage.pre_votes_started += 1,
+            Role::Candidate => self.coverage.elections_started += 1,
             Role::Leader => {
                 self.coverage.leaders_elected += 1;
                 self.check_election_safety(origin, term);
@@ -386,21 +386,22 @@ impl RaftChecker {
         Some(self.first_commits[position].seq)
     }
 
-    fn on_voted(&mut self, origin: EventOrigin, to: NodeId, term: Term, replica: ReplicaId) {
+    fn on_voted(&mut self, origin: EventOrigin, candidate: NodeId, term: Term, replica: ReplicaId) {
         let node = origin.node;
-        self.coverage.votes += u32::from(to != node);
+        self.coverage.votes += u32::from(candidate != node);
         let votes = &mut self.nodes[node.index()].votes;
-        let conflicts =
-            |vote: &&ObservedVote| (vote.term, vote.replica) == (term, replica) && vote.to != to;
+        let conflicts = |vote: &&ObservedVote| {
+            (vote.term, vote.replica) == (term, replica) && vote.candidate != candidate
+        };
         let other = votes.iter().find(conflicts).copied();
         if votes.len() >= MAX_TERMS {
             votes.remove(0);
         }
-        votes.push(ObservedVote { to, term, replica, seq: origin.seq });
+        votes.push(ObservedVote { candidate, term, replica, seq: origin.seq });
         if let Some(earlier_vote) = other {
             let message = format!(
-                "{node} votes for {to} in term {} after voting for {}",
-                term.0, earlier_vote.to
+                "{node} votes for {candidate} in term {} after voting for {}",
+                term.0, earlier_vote.candidate
             );
             self.report(RaftInvariant::OneVote, origin, Some(earlier_vote.seq), message);
         }

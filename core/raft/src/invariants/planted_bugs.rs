@@ -241,7 +241,7 @@ fn detects_accepted_append_from_earlier_term() {
 
 #[test]
 fn detects_learners_counted_in_quorum() {
-    assert_caught(Bug::LearnerCounts, RaftInvariant::LeaderCompleteness, |bugs| {
+    assert_caught(Bug::CountLearnersInQuorum, RaftInvariant::LeaderCompleteness, |bugs| {
         let mut net = with_leader(3, bugs);
         add_node(&mut net, bugs);
         add_node(&mut net, bugs);
@@ -319,7 +319,7 @@ fn reused_read_bug_causes_stale_read() {
         net.nodes[0].reads.len() == 2 && net.commit_index(0) < net.commit_index(1)
     };
     assert!(!script(Bugs::default()));
-    assert!(script(Bugs::default().with(Bug::ReusedRead)));
+    assert!(script(Bugs::default().with(Bug::ReusedReadContext)));
 }
 
 #[test]

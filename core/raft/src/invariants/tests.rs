@@ -272,7 +272,7 @@ fn reconstructs_log_after_restart() {
         .commits(1, 2)
         .assert_violations(&[]);
     history.commits(0, 2).assert_violations(&[]);
-    assert_eq!(history.checker.coverage().restarts, 1);
+    assert_eq!(history.checker.coverage().restarts_with_log, 1);
     assert_eq!(history.checker.coverage().commits, 2);
 }
 
@@ -314,7 +314,7 @@ fn counts_coverage() {
         .becomes_leader(0, 1, (0, 0))
         .appends(0, 0, &[(1, 7)])
         .commits(0, 1);
-    history.observe(0, &RaftEvent::Members { index: Index(1), members }).truncates(1, 0);
+    history.observe(0, &RaftEvent::MembershipChanged { index: Index(1), members }).truncates(1, 0);
     history
         .observe(0, &RaftEvent::Compacted { last_included: entry_id, bytes: 3 })
         .observe(0, &RaftEvent::QuorumLost { term: Term(1) });
@@ -327,8 +327,8 @@ fn counts_coverage() {
         .assert_violations(&[]);
     let expected = RaftCoverage {
         leaders_elected: 1,
-        candidates: 1,
-        pre_candidates: 1,
+        elections_started: 1,
+        pre_votes_started: 1,
         // A candidate's vote for itself is not counted.
         votes: 1,
         quorums_lost: 1,
@@ -341,7 +341,7 @@ fn counts_coverage() {
         membership_changes: 1,
         joint_memberships: 1,
         leadership_transfers: 1,
-        restarts: 0,
+        restarts_with_log: 0,
         replicated_entries: 0,
         leaders_after_commit: 0,
         repeated_commits: 0,

@@ -38,9 +38,9 @@ pub(crate) struct WriteState<P: Payload> {
     /// Sequence number of a write that must complete before another is issued.
     pub barrier_seq: Option<u32>,
     /// In-flight appends: sequence number and last entry.
-    pub appends: VecDeque<(u32, EntryId)>,
+    pub inflight_appends: VecDeque<(u32, EntryId)>,
     /// In-flight log writes: sequence number and first modified index.
-    pub log_changes: VecDeque<(u32, Index)>,
+    pub inflight_log_changes: VecDeque<(u32, Index)>,
     /// The write that persists a candidate's own vote.
     pub self_vote_seq: Option<u32>,
 }
@@ -57,8 +57,8 @@ impl<P: Payload> Default for WriteState<P> {
             deferred_events: Vec::new(),
             issued_seq: 0,
             durable_seq: 0,
-            appends: VecDeque::new(),
-            log_changes: VecDeque::new(),
+            inflight_appends: VecDeque::new(),
+            inflight_log_changes: VecDeque::new(),
             self_vote_seq: None,
         }
     }
@@ -112,7 +112,7 @@ impl<P: Payload> Node<P> {
     pub(crate) fn queue_write(&mut self, write: Write<P>) -> u32 {
         let write_seq = self.write_state.issued_seq.wrapping_add(1);
         if let Some(from) = write.first_modified_index() {
-            self.write_state.log_changes.push_back((write_seq, from));
+            self.write_state.inflight_log_changes.push_back((write_seq, from));
         }
         self.write_state.writes.push(write);
         write_seq
@@ -128,7 +128,7 @@ impl<P: Payload> Node<P> {
     /// Acknowledges the log through `upto`, immediately if that prefix and the hard state are
     /// already durable.
     pub(crate) fn acknowledge(&mut self, to: NodeId, upto: Index, ctx: &mut NodeContext<'_, P>) {
-        let defer = self.write_state.log_changes.iter().any(|(_, from)| *from <= upto);
+        let defer = self.write_state.inflight_log_changes.iter().any(|(_, from)| *from <= upto);
         self.send_or_defer(defer || self.is_hard_state_pending(), to, Body::Appended { upto }, ctx);
     }
 
@@ -216,19 +216,20 @@ impl<P: Payload> Node<P> {
         let mut last_durable = None;
         while self
             .write_state
-            .appends
+            .inflight_appends
             .front()
             .is_some_and(|(seq, _)| seq.wrapping_sub(write_seq) as i32 <= 0)
         {
-            last_durable = self.write_state.appends.pop_front().map(|(_, entry_id)| entry_id);
+            last_durable =
+                self.write_state.inflight_appends.pop_front().map(|(_, entry_id)| entry_id);
         }
         while self
             .write_state
-            .log_changes
+            .inflight_log_changes
             .front()
             .is_some_and(|(seq, _)| seq.wrapping_sub(write_seq) as i32 <= 0)
         {
-            self.write_state.log_changes.pop_front();
+            self.write_state.inflight_log_changes.pop_front();
         }
         // The entry may have been truncated from the log while its write was in flight.
         if let Some(entry_id) = last_durable.filter(|entry_id| self.log.contains(*entry_id)) {

@@ -55,7 +55,7 @@ fn wiped_node_is_readmitted() {
     assert_ne!(net.node(2).replica_id(), ReplicaId::FIRST);
     assert!(!net.node(2).needs_readmission() && net.node(2).is_promotable());
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
-    let is_demotion = |event: &(u32, RaftEvent<TestPayload>)| matches!(&event.1, RaftEvent::Members { members, .. } if members.learners == ids(&[2]));
+    let is_demotion = |event: &(u32, RaftEvent<TestPayload>)| matches!(&event.1, RaftEvent::MembershipChanged { members, .. } if members.learners == ids(&[2]));
     assert!(net.events.iter().any(is_demotion), "node 2 should rejoin as a learner");
     // The new replica id survives a restart.
     net.restart(2);
@@ -320,7 +320,7 @@ fn outgoing_voter_keeps_replica_id() {
     let joint = members.enter_joint(
         &[
             crate::membership::MembershipChange::Remove(NodeId(2)),
-            crate::membership::MembershipChange::Voter(NodeId(5)),
+            crate::membership::MembershipChange::MakeVoter(NodeId(5)),
         ],
         auto_leave,
     );
@@ -455,7 +455,7 @@ fn follower_with_data_loss_cannot_confirm_or_take_leadership() {
     // Node 1 is isolated and node 2 does not count, so no quorum confirms the read.
     assert_eq!(net.nodes[0].reads, []);
     let result = net.step(0, |node, ctx| node.transfer_leadership(NodeId(2), ctx));
-    assert_eq!(result, Err(RaftError::NotVoter));
+    assert_eq!(result, Err(RaftError::IneligibleTransferTarget));
     net.fire_timer(0, Timer::CheckQuorum);
     net.deliver_all();
     net.fire_timer(0, Timer::CheckQuorum);

@@ -335,7 +335,7 @@ fn uncommitted_bytes_are_bounded() {
         assert!(accepted < 50);
     }
     assert_eq!(accepted, 6, "at 20 bytes each, the sixth entry is the first to exceed the limit");
-    assert_eq!(net.propose(0, 99), Err(RaftError::Full));
+    assert_eq!(net.propose(0, 99), Err(RaftError::BacklogFull));
     net.heal();
     net.heartbeat(0);
     net.heartbeat(0);
@@ -348,7 +348,7 @@ fn uncommitted_bytes_are_bounded() {
     let mut net = TestNetwork::with_config(3, |config| config.max_uncommitted_bytes = 1);
     net.elect(0);
     assert!(net.propose(0, 1).is_ok());
-    assert_eq!(net.propose(0, 2), Err(RaftError::Full));
+    assert_eq!(net.propose(0, 2), Err(RaftError::BacklogFull));
     // A new leader recomputes the uncommitted bytes.
     net.deliver_all();
     net.elect(1);

@@ -46,14 +46,14 @@ fn changes_are_serial_and_need_commit_in_term() {
     assert_eq!(net.role(0), Role::Leader);
     assert_eq!(
         reconfigure(&mut net, 0, &[0, 1], &[]),
-        Err(RaftError::Busy),
+        Err(RaftError::NotReadyToReconfigure),
         "the leader has not yet committed in its term"
     );
     net.deliver_all();
     assert!(reconfigure(&mut net, 0, &[0, 1, 2], &[3]).is_ok());
     assert_eq!(
         reconfigure(&mut net, 0, &[0, 1], &[]),
-        Err(RaftError::Busy),
+        Err(RaftError::NotReadyToReconfigure),
         "another change is pending"
     );
     net.deliver_all();
@@ -76,7 +76,7 @@ fn new_leader_inherits_pending_change() {
     net.deliver(1, 2);
     net.deliver(2, 1);
     assert_eq!((net.role(1), net.node(1).members().learners.len()), (Role::Leader, 1));
-    assert_eq!(reconfigure(&mut net, 1, &[1, 2], &[]), Err(RaftError::Busy));
+    assert_eq!(reconfigure(&mut net, 1, &[1, 2], &[]), Err(RaftError::NotReadyToReconfigure));
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn last_voter_cannot_be_removed() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     let result = reconfigure(&mut net, 0, &[], &[0, 1, 2]);
-    assert_eq!(result, Err(RaftError::Members(MembershipError::NoVoters)));
+    assert_eq!(result, Err(RaftError::InvalidMembership(MembershipError::NoVoters)));
     assert_eq!(net.node(0).members().voters.len(), 3);
 }
 
@@ -101,7 +101,7 @@ fn simple_changes_add_and_remove_voter() {
     net.heartbeat(0);
     assert_eq!(net.nodes[3].applied, [1]);
     assert!(!net.events.iter().any(
-        |(_, event)| matches!(event, RaftEvent::Members { members, .. } if members.is_joint())
+        |(_, event)| matches!(event, RaftEvent::MembershipChanged { members, .. } if members.is_joint())
     ));
     reconfigure(&mut net, 0, &[0, 1, 2], &[]).expect("the leader should accept the request");
     net.deliver_all();
@@ -157,7 +157,7 @@ fn joint_change_auto_leaves_and_replaces_leader() {
     );
     assert!(!members.is_joint(), "new voters should first catch up as learners");
     net.deliver_all();
-    let enters_joint = |(node, event): &(u32, _)| matches!(event, RaftEvent::Members { members, .. } if *node == 0 && members.is_joint());
+    let enters_joint = |(node, event): &(u32, _)| matches!(event, RaftEvent::MembershipChanged { members, .. } if *node == 0 && members.is_joint());
     assert!(net.events.iter().any(enters_joint));
     assert_eq!(net.role(0), Role::Follower, "the removed leader should step down");
     net.elect(new_nodes[0]);
@@ -176,7 +176,7 @@ fn joint_change_waits_for_explicit_leave() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     let changes = [
-        MembershipChange::Voter(NodeId(3)),
+        MembershipChange::MakeVoter(NodeId(3)),
         MembershipChange::Remove(NodeId(1)),
         MembershipChange::Remove(NodeId(2)),
     ];
@@ -187,14 +187,18 @@ fn joint_change_waits_for_explicit_leave() {
     net.deliver_all();
     let new_node = add_node(&mut net);
     let leave = |net: &mut TestNetwork| net.step(0, Node::leave_joint);
-    assert_eq!(leave(&mut net), Err(RaftError::Busy), "the joint membership is not yet committed");
+    assert_eq!(
+        leave(&mut net),
+        Err(RaftError::NotReadyToReconfigure),
+        "the joint membership is not yet committed"
+    );
     net.heartbeat(0);
     net.heartbeat(0);
     assert!(net.node(0).members().is_joint() && net.commit_index(0) == net.last_entry(0).index.0);
     assert!(leave(&mut net).is_ok());
     net.deliver_all();
     assert_eq!(net.node(new_node).members().voters, ids(&[0, 3]));
-    assert_eq!(leave(&mut net), Err(RaftError::Members(MembershipError::NotJoint)));
+    assert_eq!(leave(&mut net), Err(RaftError::InvalidMembership(MembershipError::NotJoint)));
 }
 
 #[test]
@@ -204,7 +208,7 @@ fn joint_commits_elections_and_reads_need_both_majorities() {
     net.elect(0);
     let changes: Vec<MembershipChange> = new_nodes
         .iter()
-        .map(|node| MembershipChange::Voter(NodeId(*node)))
+        .map(|node| MembershipChange::MakeVoter(NodeId(*node)))
         .chain([1, 2].map(|node| MembershipChange::Remove(NodeId(node))))
         .collect();
     let auto_leave = false;
@@ -249,7 +253,8 @@ fn joint_commits_elections_and_reads_need_both_majorities() {
 fn demoted_voter_becomes_learner_after_leaving_joint() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    let changes = [MembershipChange::Learner(NodeId(2)), MembershipChange::Voter(NodeId(3))];
+    let changes =
+        [MembershipChange::MakeLearner(NodeId(2)), MembershipChange::MakeVoter(NodeId(3))];
     let auto_leave = false;
     net.step(0, |node, ctx| node.propose_membership_change(&changes, auto_leave, ctx))
         .expect("the leader should accept the request");
@@ -313,7 +318,7 @@ fn learner_grants_vote_requests() {
     net.heartbeat(0);
     assert_eq!(net.node(learner).members().learners, ids(&[2]));
     net.partition(&[0], &[learner]);
-    let promote = [MembershipChange::Voter(NodeId(2))];
+    let promote = [MembershipChange::MakeVoter(NodeId(2))];
     let auto_leave = true;
     net.step(0, |node, ctx| node.propose_membership_change(&promote, auto_leave, ctx))
         .expect("the leader should accept the request");
@@ -366,7 +371,7 @@ fn new_voters_are_promoted_after_catch_up() {
         .expect("the leader should accept the request");
     assert_eq!(
         reconfigure(&mut net, 0, &[0, 1, 2], &[]),
-        Err(RaftError::Busy),
+        Err(RaftError::NotReadyToReconfigure),
         "another change is pending"
     );
     for number in 0..5 {

@@ -299,7 +299,7 @@ impl TestNetwork {
     }
 
     pub(crate) fn read(&mut self, node: u32, read_id: u64, use_lease: bool) {
-        // Only the planted bug `ReusedRead` looks at this token.
+        // Only the planted bug `ReusedReadContext` looks at this token.
         let client_token = read_id;
         self.step(node, |node, ctx| node.request_read_index(read_id, client_token, use_lease, ctx));
     }

@@ -179,7 +179,7 @@ fn replaces_all_voters() {
     let new_voters = [NodeId(3), NodeId(4), NodeId(5)];
     world.request(
         leader,
-        Request::Members { voters: new_voters.to_vec(), learners: Vec::new() },
+        Request::ChangeMembership { voters: new_voters.to_vec(), learners: Vec::new() },
         &mut events,
     );
     run(&mut world, Duration::seconds(3), &mut events);
@@ -198,7 +198,7 @@ fn leadership_transfer_is_prompt() {
     run(&mut world, Duration::seconds(2), &mut events);
     let old_leader = leaders(&world)[0];
     let target = NodeId((old_leader.0 + 1) % 3);
-    world.request(old_leader, Request::Transfer(target), &mut events);
+    world.request(old_leader, Request::TransferLeadership(target), &mut events);
     run(&mut world, Duration::millis(50), &mut events);
     assert_eq!(leaders(&world), [target]);
 }

@@ -146,7 +146,7 @@ fn crash_restarts_transfer() {
         net.deliver(0, 2);
         net.deliver(2, 0);
     }
-    assert!(net.node(2).incoming_snapshot().is_some_and(|it| it.offset > 0));
+    assert!(net.node(2).incoming_snapshot().is_some_and(|it| it.received_bytes > 0));
     net.restart(2);
     assert!(net.node(2).incoming_snapshot().is_none());
     net.deliver_all();

@@ -78,14 +78,14 @@ fn transfer_to_self_or_non_voter_does_nothing() {
     let mut net = with_leader(3);
     assert_eq!(transfer(&mut net, 0, 0), Ok(()));
     assert_eq!(net.node(0).transferee(), None);
-    assert_eq!(transfer(&mut net, 0, 9), Err(RaftError::NotVoter));
+    assert_eq!(transfer(&mut net, 0, 9), Err(RaftError::IneligibleTransferTarget));
     assert_eq!(transfer(&mut net, 1, 2), Err(RaftError::NotLeader(Some(NodeId(0)))));
     net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx))
         .expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(
         transfer(&mut net, 0, 2),
-        Err(RaftError::NotVoter),
+        Err(RaftError::IneligibleTransferTarget),
         "a learner cannot be the target"
     );
     assert_eq!((net.node(0).transferee(), net.leaders()), (None, [0].to_vec()));
@@ -142,7 +142,7 @@ fn removing_target_aborts_transfer() {
         net.isolate(2);
         let changed = net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(learners), ctx));
         changed.expect("the leader should accept the request");
-        assert_eq!(transfer(&mut net, 0, 2), Err(RaftError::NotVoter));
+        assert_eq!(transfer(&mut net, 0, 2), Err(RaftError::IneligibleTransferTarget));
 
         // Removing the target during a transfer aborts the transfer.
         let mut net = with_leader(3);

@@ -45,8 +45,8 @@ fn safe_and_live_under_random_faults() {
     let counters: [(&str, Counter); 29] = [
         ("leaders", |run| run.coverage.leaders_elected),
         ("leader changes", |run| run.coverage.leaders_elected.saturating_sub(1)),
-        ("candidates", |run| run.coverage.candidates),
-        ("pre-candidates", |run| run.coverage.pre_candidates),
+        ("candidates", |run| run.coverage.elections_started),
+        ("pre-candidates", |run| run.coverage.pre_votes_started),
         ("votes", |run| run.coverage.votes),
         ("leaders that lost contact with a quorum", |run| run.coverage.quorums_lost),
         ("appends", |run| run.coverage.appends),
@@ -58,7 +58,7 @@ fn safe_and_live_under_random_faults() {
         ("memberships", |run| run.coverage.membership_changes),
         ("joint memberships", |run| run.coverage.joint_memberships),
         ("transfers", |run| run.coverage.leadership_transfers),
-        ("restarts", |run| run.coverage.restarts),
+        ("restarts", |run| run.coverage.restarts_with_log),
         ("reads", |run| run.reads),
         ("reads on followers", |run| run.follower_reads),
         ("torn writes", |run| run.torn_writes),
@@ -85,8 +85,8 @@ fn runs_are_deterministic() {
         let first = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
         let second = SwarmRun::new(seed, Bugs::default()).run_with_faults(FAULTS_PER_RUN);
         assert_eq!(
-            (first.trace_hash, first.events),
-            (second.trace_hash, second.events),
+            (first.trace_hash, first.event_count),
+            (second.trace_hash, second.event_count),
             "seed {seed}"
         );
     }
@@ -100,8 +100,8 @@ const SHALLOW_BUGS: [Bug; 8] = [
     Bug::TruncateMatching, // Truncates the log on append even without a conflict.
     Bug::ForgetMembers,    // Stores the initial membership in snapshots.
     Bug::SkipJointConsensus,
-    Bug::StaleAppend,   // Accepts appends from an earlier term.
-    Bug::LearnerCounts, // Counts learners toward the commit quorum.
+    Bug::StaleAppend,           // Accepts appends from an earlier term.
+    Bug::CountLearnersInQuorum, // Counts learners toward the commit quorum.
 ];
 
 #[test]

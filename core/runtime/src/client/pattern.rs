@@ -14,8 +14,8 @@ enum Segment {
     Literal(String),
     /// The key's number, zero-padded to this width.
     Number(usize),
-    Random,
-    Id,
+    ShortHash,
+    FullHash,
     Time,
     Tenant,
     Email,
@@ -89,8 +89,8 @@ impl KeyPattern {
             match segment {
                 Segment::Literal(literal) => text.extend_from_slice(literal.as_bytes()),
                 Segment::Number(width) => write_number(text, number, *width),
-                Segment::Random => write_hex(text, hash >> 48, 4),
-                Segment::Id => write_hex(text, hash, 16),
+                Segment::ShortHash => write_hex(text, hash >> 48, 4),
+                Segment::FullHash => write_hex(text, hash, 16),
                 Segment::Time => write_time(text, number),
                 Segment::Tenant => {
                     text.push(b't');
@@ -134,8 +134,8 @@ pub fn key_text(pattern: &str, number: u64) -> String {
 fn parse_placeholder(name: &str) -> Option<Segment> {
     Some(match name {
         "n" => Segment::Number(0),
-        "r" => Segment::Random,
-        "id" => Segment::Id,
+        "r" => Segment::ShortHash,
+        "id" => Segment::FullHash,
         "time" => Segment::Time,
         "tenant" => Segment::Tenant,
         "email" => Segment::Email,

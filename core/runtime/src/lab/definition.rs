@@ -162,7 +162,7 @@ pub struct LabInfo {
     pub has_clients: bool,
     /// Nodes are simulated. If false, they are only names to which a placement strategy assigns
     /// keys.
-    pub has_machines: bool,
+    pub simulates_nodes: bool,
     /// Every key's owner is computed before the run starts.
     pub precomputes_placement: bool,
     /// A placement strategy assigns keys to nodes.
@@ -203,7 +203,7 @@ impl LabInfo {
         unsupported_traffic_hint: None,
         holds_keys: false,
         has_clients: false,
-        has_machines: true,
+        simulates_nodes: true,
         precomputes_placement: false,
         uses_placement: false,
         is_consensus_group: false,

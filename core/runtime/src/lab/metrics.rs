@@ -94,7 +94,7 @@ pub enum LeadershipChange {
     /// Carries the term.
     Elected(u32),
     /// The node's role or term changed and it is not the leader now. It need not have led before.
-    SteppedDown,
+    NotLeading,
 }
 
 #[derive(Clone, Debug)]
@@ -104,7 +104,7 @@ pub struct ClusterMetrics {
     pub client: client::metrics::ClientMetrics,
     pub read_cost: ReadCost,
     pub lab: LabMetrics,
-    pub messages: u64,
+    pub sent_messages: u64,
     pub sent_bytes: u64,
     pub lost_messages: u64,
     /// How many table partitions the query of the last `explain` statement reads, out of how many.
@@ -127,7 +127,7 @@ impl RunMetrics {
             client: client::metrics::ClientMetrics::default(),
             read_cost: ReadCost::default(),
             lab: spec.new_metrics(),
-            messages: 0,
+            sent_messages: 0,
             sent_bytes: 0,
             lost_messages: 0,
             scanned_partitions: None,
@@ -204,7 +204,7 @@ impl ClusterMetrics {
         self.read_cost.record_event(event);
         match &event.kind {
             SimEventKind::Sent { bytes, .. } => {
-                self.messages += 1;
+                self.sent_messages += 1;
                 self.sent_bytes += u64::from(*bytes);
                 return false;
             }
@@ -228,7 +228,7 @@ impl ClusterMetrics {
             self.common.first_unavailable_seq = Some(event.seq);
         }
         let bucket = self.common.series.bucket_mut(now);
-        bucket.unavailable = unavailable.min(u64::from(u32::MAX)) as u32;
+        bucket.peak_unavailable_keys = unavailable.min(u64::from(u32::MAX)) as u32;
         true
     }
 

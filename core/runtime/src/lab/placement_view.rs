@@ -29,9 +29,9 @@ pub struct StreamView {
     /// Bytes received so far.
     pub bytes: u64,
     /// Keys that `from` has not sent yet.
-    pub remaining: u64,
+    pub unsent_keys: u64,
     /// Mean throughput since the stream started.
-    pub rate: u64,
+    pub bytes_per_second: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct MemberView {
     /// Relative capacity, in hundredths.
     pub weight: u32,
     /// Share of the key space, in parts per million.
-    pub share: u32,
+    pub key_space_ppm: u32,
 }
 
 /// A cluster's current placement map.
@@ -50,7 +50,7 @@ pub struct MemberView {
 pub struct PlacementView {
     pub epoch: u32,
     /// Description of the change in progress.
-    pub activity: Option<String>,
+    pub change_description: Option<String>,
     /// Sorted tokens on the 64-bit ring; empty if the strategy has no ring.
     pub points: Vec<(u64, NodeId)>,
     /// For strategies that hash keys to a table of slots: (owner, number of consecutive slots).
@@ -66,7 +66,7 @@ pub struct KeyLocation {
     /// number of a slot, range or shard.
     pub position: u64,
     /// The lookup's steps, as labels and values.
-    pub steps: Vec<(&'static str, String)>,
+    pub lookup_steps: Vec<(&'static str, String)>,
     /// Replicas, primary first.
     pub owners: Vec<String>,
 }
@@ -77,7 +77,7 @@ impl KeyLocation {
         let hashed_key = HashedKey::new(key.as_bytes());
         Self {
             position: explain::locate(placement, hashed_key),
-            steps: explain::lookup_steps(placement, hashed_key),
+            lookup_steps: explain::lookup_steps(placement, hashed_key),
             owners,
         }
     }

@@ -38,7 +38,7 @@ pub enum MessageRole {
     /// Counts by this share, in parts per million, and propagates it.
     Weighted(u32),
     /// Exists only to serve reads, like a ReadIndex request. Counts fully, without propagating.
-    Read,
+    ReadSupport,
     /// Inherits the share of its cause, without propagating.
     Inherit,
     /// Inherits the share of its cause and propagates it.
@@ -112,7 +112,7 @@ struct CurrentStep {
 /// The messages that reads caused so far.
 #[derive(Clone, Debug, Default)]
 pub struct ReadCost {
-    millionths: u64,
+    message_millionths: u64,
     /// The propagating shares of messages that have been sent but not yet delivered.
     in_flight: VecDeque<Attribution>,
     /// The shares of handled deliveries and write completions. If handling one started a disk
@@ -127,14 +127,14 @@ impl ReadCost {
     /// The message count, in millionths.
     #[must_use]
     pub fn message_millionths(&self) -> u64 {
-        self.millionths
+        self.message_millionths
     }
 
     pub fn record_event(&mut self, event: &Event<Process>) {
         match &event.kind {
             SimEventKind::Sent { to, message, .. } => {
                 let (share, propagates) = self.attribute(event, *to, message);
-                self.millionths += u64::from(share);
+                self.message_millionths += u64::from(share);
                 if propagates {
                     let attribution = Attribution { seq: event.seq, node: *to, share };
                     track(&mut self.in_flight, attribution, MAX_IN_FLIGHT);
@@ -203,7 +203,7 @@ impl ReadCost {
             }
             MessageRole::Response(op) => (self.record_response(to, op), false),
             MessageRole::Weighted(share) => (share, true),
-            MessageRole::Read => (FULL_SHARE, false),
+            MessageRole::ReadSupport => (FULL_SHARE, false),
             MessageRole::Inherit => (inherited, false),
             MessageRole::InheritAndPropagate => (inherited, true),
             MessageRole::HeartbeatRound => (if is_periodic { 0 } else { FULL_SHARE }, true),

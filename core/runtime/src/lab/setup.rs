@@ -44,7 +44,7 @@ pub struct CommonConfig {
     pub nodes: u32,
     pub replicas: u32,
     /// The client's per-attempt timeout and overall deadline.
-    pub timeout: (Duration, Duration),
+    pub timeout_and_deadline: (Duration, Duration),
 }
 
 impl CommonConfig {
@@ -54,7 +54,7 @@ impl CommonConfig {
             strategy,
             nodes: 3,
             replicas: 1,
-            timeout: (Duration::millis(250), Duration::seconds(1)),
+            timeout_and_deadline: (Duration::millis(250), Duration::seconds(1)),
         }
     }
 
@@ -77,7 +77,7 @@ impl CommonConfig {
 
     /// Parses a `timeout` or `deadline` option; returns false if neither is next.
     pub fn parse_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
-        let (timeout, deadline) = &mut self.timeout;
+        let (timeout, deadline) = &mut self.timeout_and_deadline;
         match reader.peek_text() {
             "timeout" => {
                 reader.next_token();

@@ -59,15 +59,15 @@ pub struct ReplicaLedger {
     /// By (sender, receiver).
     transfers: BTreeMap<(NodeId, NodeId), TransferStats>,
     /// Number of live keys, of which `lost` and `unavailable` count subsets.
-    keys: u64,
+    live_keys: u64,
     lost: u64,
     unavailable: u64,
     /// Keys that rebalancing has copied to a new node, each counted once per placement change.
-    moved: u64,
+    moved_keys: u64,
     /// Number of placement changes started.
     rebalance_epoch: u32,
     /// The sum of `transfers`.
-    copied: TransferStats,
+    total_transferred: TransferStats,
     hints: HintedVersions,
     unavailability: UnavailabilityTracker,
     peak_unavailable: u64,
@@ -135,7 +135,11 @@ impl ReplicaLedger {
                 return;
             }
             let (old_version, was_tombstone) = before;
-            adjust(&mut self.keys, old_version > Version(0) && !was_tombstone, entry.is_live());
+            adjust(
+                &mut self.live_keys,
+                old_version > Version(0) && !was_tombstone,
+                entry.is_live(),
+            );
             // `logs` counts live keys per acknowledged version; move this key to its new one.
             for (version_and_tombstone, is_added) in [(before, false), (after, true)] {
                 logs.adjust_key_count(version_and_tombstone, is_added);
@@ -146,7 +150,7 @@ impl ReplicaLedger {
         let before = Self::key_status(&self.node_usage, &self.hints, entry);
         change(entry, &mut self.node_usage, &mut self.hints);
         let after = Self::key_status(&self.node_usage, &self.hints, entry);
-        adjust(&mut self.keys, before.is_live, after.is_live);
+        adjust(&mut self.live_keys, before.is_live, after.is_live);
         adjust(&mut self.lost, before.lost, after.lost);
         adjust(&mut self.unavailable, before.unavailable, after.unavailable);
         match (before.unavailable, after.unavailable) {
@@ -171,7 +175,7 @@ impl ReplicaLedger {
                 unavailable.insert(entry.key.position());
             }
         }
-        self.keys = keys;
+        self.live_keys = keys;
         (self.lost, self.unavailable) = (lost, unavailable.len() as u64);
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
         self.unavailability.set(&unavailable, now);
@@ -205,7 +209,7 @@ impl ReplicaLedger {
         // `keys_after` counts the keys whose acknowledged version lies beyond a log index.
         self.lost = logs.keys_after(max_durable_index);
         self.unavailable =
-            max_running_index.map_or(self.keys, |last_index| logs.keys_after(last_index));
+            max_running_index.map_or(self.live_keys, |last_index| logs.keys_after(last_index));
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
         // Only counts are known here, so track the outage as that of one dummy key with hash 0.
         match self.unavailable {
@@ -282,8 +286,8 @@ impl ReplicaLedger {
         let transfer = self.transfers.entry((from, to)).or_default();
         transfer.keys += 1;
         transfer.bytes += bytes;
-        self.copied.keys += 1;
-        self.copied.bytes += bytes;
+        self.total_transferred.keys += 1;
+        self.total_transferred.bytes += bytes;
         if is_new && is_rebalance {
             // `moved_in_epoch` stores `rebalance_epoch + 1`, so that zero can mean never moved.
             let (mut is_first_move, epoch) = (false, self.rebalance_epoch + 1);
@@ -292,7 +296,7 @@ impl ReplicaLedger {
                     entry.moved_in_epoch != epoch && entry.highest_acked_version > Version(0);
                 entry.moved_in_epoch = if is_first_move { epoch } else { entry.moved_in_epoch };
             }
-            self.moved += u64::from(is_first_move);
+            self.moved_keys += u64::from(is_first_move);
         }
     }
 

@@ -13,7 +13,7 @@ pub struct SeriesBucket {
     /// Included in `failed` and in the latency totals.
     pub wrong_results: u32,
     /// Peak number of unavailable keys.
-    pub unavailable: u32,
+    pub peak_unavailable_keys: u32,
     /// Bytes streamed between nodes.
     pub moved_bytes: u64,
     /// In microseconds.
@@ -23,7 +23,7 @@ pub struct SeriesBucket {
     /// Elections won.
     pub elections: u32,
     /// Total number of log entries known to be committed so far, including earlier buckets.
-    pub committed: u64,
+    pub committed_entries: u64,
     /// Length of the longest Raft log.
     pub max_log_len: u64,
 }
@@ -57,10 +57,10 @@ impl Series {
         while self.buckets.len() <= index {
             // Gauges carry over; counters start at zero.
             let last = self.buckets.last().copied().unwrap_or_default();
-            let SeriesBucket { unavailable, committed, max_log_len, .. } = last;
+            let SeriesBucket { peak_unavailable_keys, committed_entries, max_log_len, .. } = last;
             self.buckets.push(SeriesBucket {
-                unavailable,
-                committed,
+                peak_unavailable_keys,
+                committed_entries,
                 max_log_len,
                 ..SeriesBucket::default()
             });

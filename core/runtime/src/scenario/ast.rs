@@ -261,11 +261,11 @@ pub struct TrafficSpec {
     /// Mean pause between a response and the client's next request. If set, clients run in a closed
     /// loop and `rate_millionths` is ignored.
     pub think_time: Option<Duration>,
-    pub gets: u32,
-    pub puts: u32,
-    pub appends: u32,
-    pub compare_and_swaps: u32,
-    pub scans: u32,
+    pub get_ppm: u32,
+    pub put_ppm: u32,
+    pub append_ppm: u32,
+    pub compare_and_swap_ppm: u32,
+    pub scan_ppm: u32,
     pub write_pattern: WritePattern,
     pub distribution: KeyDistribution,
     /// Defaults to the number of loaded keys.
@@ -318,7 +318,7 @@ pub enum Command {
     /// Corrupts data on the nodes' disks.
     Corrupt(Vec<String>),
     /// Makes the next crash tear in-flight writes.
-    Tear(Vec<String>),
+    EnableTornWrites(Vec<String>),
     /// Shifts wall clocks, in microseconds.
     Skew {
         nodes: Vec<String>,
@@ -331,7 +331,7 @@ pub enum Command {
     },
     Disk(Vec<String>, DiskChange),
     /// Sets processing costs and network card bandwidth.
-    Node(Vec<String>, NodeCostChange),
+    SetNodeCosts(Vec<String>, NodeCostChange),
     /// Partitions the network; an empty side means all other nodes.
     Partition {
         left: Vec<String>,
@@ -354,7 +354,7 @@ pub enum Command {
         from: String,
         to: String,
         /// Which of the link's in-flight messages: 1 is the next to arrive.
-        number: u32,
+        arrival_rank: u32,
         action: MessageFault,
     },
     /// Modifies an in-flight message.
@@ -362,7 +362,7 @@ pub enum Command {
         from: String,
         to: String,
         /// Which of the link's in-flight messages: 1 is the next to arrive.
-        number: u32,
+        arrival_rank: u32,
         mutation: MessageMutation,
     },
     /// Adds nodes with this weight, in hundredths.
@@ -453,9 +453,9 @@ pub struct DiskChange {
     /// after it. `Some(None)` makes the disk honest again.
     pub durability_lag: Option<Option<Duration>>,
     /// Capacity in bytes; `Some(None)` for no limit.
-    pub size: Option<Option<u64>>,
+    pub capacity: Option<Option<u64>>,
     /// Probability that a write fails, in parts per million.
-    pub failure_rate: Option<u32>,
+    pub failure_ppm: Option<u32>,
 }
 
 /// An `expect` statement.
@@ -495,7 +495,7 @@ pub enum Assertion {
 pub struct TargetedCommand {
     pub cluster: Subject,
     /// Target nodes; all if empty.
-    pub names: Vec<String>,
+    pub target_nodes: Vec<String>,
     pub keyword: &'static str,
     pub command: LabCommand,
 }

@@ -122,8 +122,8 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
                 .any(|cluster| cluster.lab_spec.accepts_command(&targeted.command)),
             Command::Traffic(traffic) => {
                 // These fields are shares of the generated operations.
-                (traffic.appends == 0 || supports_kind(OpKind::Append))
-                    && (traffic.compare_and_swaps == 0 || supports_kind(OpKind::Cas))
+                (traffic.append_ppm == 0 || supports_kind(OpKind::Append))
+                    && (traffic.compare_and_swap_ppm == 0 || supports_kind(OpKind::Cas))
             }
             _ => true,
         };
@@ -280,7 +280,7 @@ pub(super) fn check_names_and_timing(
 ) {
     let known = known_names(scenario);
     let has_only_analyses = !scenario.clusters.is_empty()
-        && scenario.clusters.iter().all(|cluster| !cluster.lab_spec.lab().has_machines);
+        && scenario.clusters.iter().all(|cluster| !cluster.lab_spec.lab().simulates_nodes);
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
     check_expectations(scenario, lines, &subjects, diagnostics);
@@ -517,7 +517,7 @@ fn warn_inapplicable_metric(
     // A placement analysis reports metrics that other labs define, so it is never warned about.
     let has_metric = |cluster: usize| {
         let is_analysis =
-            scenario.cluster(cluster).is_some_and(|spec| !spec.lab_spec.lab().has_machines);
+            scenario.cluster(cluster).is_some_and(|spec| !spec.lab_spec.lab().simulates_nodes);
         is_analysis || scenario.has_metric(cluster, keyword)
     };
     if !depends_on_cluster_kind || targets().next().is_none() || targets().any(has_metric) {
@@ -721,11 +721,11 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
         | Command::Resume(names)
         | Command::Wipe(names)
         | Command::Corrupt(names)
-        | Command::Tear(names)
+        | Command::EnableTornWrites(names)
         | Command::Skew { nodes: names, .. }
         | Command::Drift { nodes: names, .. }
         | Command::Disk(names, _)
-        | Command::Node(names, _)
+        | Command::SetNodeCosts(names, _)
         | Command::Leave(names)
         | Command::Weight { nodes: names, .. } => Box::new(names.iter().map(String::as_str)),
         Command::Partition { left, right, .. } => {
@@ -752,7 +752,7 @@ pub fn referenced_names(command: &Command) -> alloc::boxed::Box<dyn Iterator<Ite
         | Command::Stop => Box::new(core::iter::empty()),
         Command::Lab(targeted) => {
             let (argument_nodes, _) = targeted.command.referenced_nodes();
-            Box::new(targeted.names.iter().map(String::as_str).chain(argument_nodes))
+            Box::new(targeted.target_nodes.iter().map(String::as_str).chain(argument_nodes))
         }
         Command::Move { destination: node, .. } => Box::new([node.as_str()].into_iter()),
     }

@@ -30,9 +30,9 @@ pub struct NemesisSpec {
     /// Fault keywords.
     pub faults: Vec<&'static str>,
     /// Minimum and maximum time between faults.
-    pub interval: (Duration, Duration),
+    pub interval_range: (Duration, Duration),
     /// Minimum and maximum duration of a fault.
-    pub duration: (Duration, Duration),
+    pub duration_range: (Duration, Duration),
     pub from: Time,
     pub until: Time,
     /// If set, about half of the crashes, pauses and partitions hit the current leader.
@@ -50,8 +50,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
     reader.next_token();
     let mut spec = NemesisSpec {
         faults: Vec::new(),
-        interval: (Duration::millis(500), Duration::seconds(2)),
-        duration: (Duration::millis(200), Duration::seconds(3)),
+        interval_range: (Duration::millis(500), Duration::seconds(2)),
+        duration_range: (Duration::millis(200), Duration::seconds(3)),
         from: Time::ZERO + Duration::seconds(1),
         until: Time::ZERO + Duration::seconds(20),
         targets_leader: false,
@@ -63,15 +63,15 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             }
             "every" => {
                 reader.next_token();
-                spec.interval = parse_duration_range(reader)?;
-                let (min_interval, _) = spec.interval;
+                spec.interval_range = parse_duration_range(reader)?;
+                let (min_interval, _) = spec.interval_range;
                 if min_interval < Duration::millis(1) {
                     return reader.fail(String::from("fault interval must be at least 1ms"));
                 }
             }
             "lasting" => {
                 reader.next_token();
-                spec.duration = parse_duration_range(reader)?;
+                spec.duration_range = parse_duration_range(reader)?;
             }
             "from" => {
                 reader.next_token();

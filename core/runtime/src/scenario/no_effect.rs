@@ -86,7 +86,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
     // Clusters without machines only compute key placement; `check::check_names_and_timing` reports
     // commands that need simulated nodes there.
     if super::check::needs_machines(command)
-        && scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().has_machines)
+        && scenario.clusters.iter().any(|cluster| cluster.lab_spec.lab().simulates_nodes)
         && !scenario.clusters.iter().any(has_clients)
         && matches!(
             command,
@@ -145,18 +145,18 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
             ),
             Command::Lab(TargetedCommand {
                 cluster: cluster_name,
-                names,
+                target_nodes,
                 command: lab_command,
                 ..
             }) => {
                 // `names` are the nodes that the command addresses; none means the whole cluster.
-                let is_targeted = |cluster: &ClusterSpec| match names.is_empty() {
+                let is_targeted = |cluster: &ClusterSpec| match target_nodes.is_empty() {
                     // An unknown cluster is reported by `check_target_exists`.
                     true => cluster_name.as_deref().is_none_or(|cluster_name| {
                         cluster_name == cluster.name
                             || scenario.cluster_names().all(|other| other != cluster_name)
                     }),
-                    false => may_target(scenario, cluster, names),
+                    false => may_target(scenario, cluster, target_nodes),
                 };
                 let accepting_clusters = || {
                     scenario.clusters.iter().filter(|it| it.lab_spec.accepts_command(lab_command))

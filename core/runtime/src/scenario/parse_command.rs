@@ -71,7 +71,7 @@ pub(super) fn parse(
         let cluster = subject.map(String::from);
         return Ok(Command::Lab(TargetedCommand {
             cluster,
-            names: qualify(names),
+            target_nodes: qualify(names),
             keyword: lab_keyword,
             command,
         }));
@@ -89,7 +89,7 @@ pub(super) fn parse(
                 "wipe" => Command::Wipe(names),
                 "corrupt" => Command::Corrupt(names),
                 // Makes the next crash tear in-flight writes.
-                "tear" => Command::Tear(names),
+                "tear" => Command::EnableTornWrites(names),
                 _ => Command::Leave(names),
             })
         }
@@ -154,7 +154,8 @@ pub(super) fn parse(
         }
         "node" => {
             reader.next_token();
-            parse_node_costs(reader).map(|(names, change)| Command::Node(qualify(names), change))
+            parse_node_costs(reader)
+                .map(|(names, change)| Command::SetNodeCosts(qualify(names), change))
         }
         "network" => {
             reader.next_token();
@@ -256,7 +257,7 @@ fn session_step(
     }
     command.set_session(subject);
     let cluster = cluster.map(String::from);
-    Ok(Command::Lab(TargetedCommand { cluster, names: Vec::new(), keyword, command }))
+    Ok(Command::Lab(TargetedCommand { cluster, target_nodes: Vec::new(), keyword, command }))
 }
 
 /// Parses a client's operations, with an optional lab-specific mode, such as `by lease` for a Raft
@@ -354,13 +355,14 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
                 change.durability_lag = Some(Some(reader.duration("a durability delay")?));
             }
             "honest" => change.durability_lag = Some(None),
-            "size" if reader.accept("none") => change.size = Some(None),
+            "size" if reader.accept("none") => change.capacity = Some(None),
             "size" => {
-                change.size = Some(Some(reader.bytes("a disk capacity", /* max */ u64::MAX >> 1)?));
+                change.capacity =
+                    Some(Some(reader.bytes("a disk capacity", /* max */ u64::MAX >> 1)?));
             }
-            "full" => change.size = Some(Some(0)),
+            "full" => change.capacity = Some(Some(0)),
             "fails" => {
-                change.failure_rate = Some(parse_fraction_ppm(reader, "a percentage of writes")?);
+                change.failure_ppm = Some(parse_fraction_ppm(reader, "a percentage of writes")?);
             }
             other => return reader.fail_not_one_of(other, &options),
         }
@@ -518,9 +520,14 @@ fn parse_link(
         }
         // Without a percentage, `duplicate n1 -> n2` duplicates a single in-flight message.
         if keyword == "duplicate" && to.len() == 1 && from.len() == 1 && !next_is_fraction(reader) {
-            let number = parse_message_position(reader)?;
+            let arrival_rank = parse_message_position(reader)?;
             let (from, to) = (from.remove(0), to.remove(0));
-            return Ok(Command::Intercept { from, to, number, action: MessageFault::Duplicate });
+            return Ok(Command::Intercept {
+                from,
+                to,
+                arrival_rank,
+                action: MessageFault::Duplicate,
+            });
         }
     }
     let expected = "a percentage of messages";
@@ -581,14 +588,14 @@ fn parse_message_fault(
         return reader.fail(format!("expected `->` after the sender, as in `{keyword} n1 -> n2`"));
     }
     let to = parse_node(reader)?;
-    let number = parse_message_position(reader)?;
+    let arrival_rank = parse_message_position(reader)?;
     if keyword == "edit" {
         let mutation = match reader.word("`term` or `value`")? {
             "term" => MessageMutation::Term(reader.count("a term", 0, u64::from(u32::MAX))? as u32),
             "value" => MessageMutation::Value(reader.text("a value")?.into()),
             _ => return reader.expected("`term` or `value`"),
         };
-        return Ok(Command::Mutate { from, to, number, mutation });
+        return Ok(Command::Mutate { from, to, arrival_rank, mutation });
     }
     let action = if keyword == "drop" {
         MessageFault::Drop
@@ -596,7 +603,7 @@ fn parse_message_fault(
         reader.accept("by");
         MessageFault::Delay(reader.duration("a delay")?)
     };
-    Ok(Command::Intercept { from, to, number, action })
+    Ok(Command::Intercept { from, to, arrival_rank, action })
 }
 
 fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
@@ -607,11 +614,11 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
         cluster: None,
         rate_millionths: 100_000_000,
         think_time: None,
-        gets: 800_000,
-        puts: 200_000,
-        appends: 0,
-        compare_and_swaps: 0,
-        scans: 0,
+        get_ppm: 800_000,
+        put_ppm: 200_000,
+        append_ppm: 0,
+        compare_and_swap_ppm: 0,
+        scan_ppm: 0,
         write_pattern: WritePattern::Blind,
         distribution: KeyDistribution::Uniform,
         key_count: None,
@@ -683,7 +690,8 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
 fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
     let workload = reader.word("a YCSB workload from `a` to `f`")?;
     // Shares are in parts per million. The remainder is scans, which only workload E has.
-    (spec.gets, spec.puts, spec.write_pattern) = match workload.to_ascii_lowercase().as_str() {
+    (spec.get_ppm, spec.put_ppm, spec.write_pattern) = match workload.to_ascii_lowercase().as_str()
+    {
         "a" => (500_000, 500_000, WritePattern::Blind),
         "b" | "d" => (950_000, 50_000, WritePattern::Blind),
         "c" => (1_000_000, 0, WritePattern::Blind),
@@ -691,7 +699,8 @@ fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResul
         "f" => (500_000, 500_000, WritePattern::ReadModifyWrite),
         _ => return reader.fail_not_one_of(workload, &["a", "b", "c", "d", "e", "f"]),
     };
-    (spec.appends, spec.compare_and_swaps, spec.scans) = (0, 0, 1_000_000 - spec.gets - spec.puts);
+    (spec.append_ppm, spec.compare_and_swap_ppm, spec.scan_ppm) =
+        (0, 0, 1_000_000 - spec.get_ppm - spec.put_ppm);
     spec.distribution = if workload.eq_ignore_ascii_case("d") {
         KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
     } else {
@@ -723,9 +732,9 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
         return reader.fail(String::from("operation percentages must sum to 100%"));
     }
     // The share of deletes is not stored: it is whatever the others leave.
-    (spec.gets, spec.puts, spec.appends, spec.compare_and_swaps) =
+    (spec.get_ppm, spec.put_ppm, spec.append_ppm, spec.compare_and_swap_ppm) =
         (gets, puts, appends, compare_and_swaps);
-    spec.scans = scans;
+    spec.scan_ppm = scans;
     Ok(())
 }
 

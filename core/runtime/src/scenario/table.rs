@@ -198,16 +198,16 @@ fn parse_query(
     if spec.queries.len() == MAX_QUERIES {
         return reader.fail(format!("too many queries on one table (at most {MAX_QUERIES})"));
     }
-    let share = reader.fraction("a percentage of queries")?;
+    let share_ppm = reader.fraction("a percentage of queries")?;
     let columns = parse_columns(reader, spec)?;
-    spec.queries.push(Query { columns, access, share });
+    spec.queries.push(Query { columns, access, share_ppm });
     Ok(())
 }
 
 /// Warns, at the start of the scenario, if a table's query shares do not sum to 100 %.
 pub(super) fn check_query_shares(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     for spec in &scenario.tables {
-        let total_ppm: u64 = spec.queries.iter().map(|query| u64::from(query.share)).sum();
+        let total_ppm: u64 = spec.queries.iter().map(|query| u64::from(query.share_ppm)).sum();
         if total_ppm != 1_000_000 && !spec.queries.is_empty() {
             let message = format!(
                 "query percentages of table `{}` sum to {}.{:02}%; they are normalized to 100%",

@@ -22,7 +22,7 @@ fn period_stats(operations: &[FinishedOperation], span: Duration) -> PeriodStats
         // `completed` counts only the successful operations.
         completed: histogram.sample_count(),
         failed: operations.len() as u64 - histogram.sample_count(),
-        mean: histogram.mean(),
+        mean_latency: histogram.mean(),
         percentiles: percentiles(&histogram),
     }
 }
@@ -36,11 +36,11 @@ impl Session {
         let names = self.script.scenario.cluster_names();
         let clusters = names
             .zip(&self.time_series.clusters)
-            .filter(|(_, cluster)| !cluster.completed.is_empty());
+            .filter(|(_, cluster)| !cluster.finished_operations.is_empty());
         let to_view = |(name, cluster): (&str, &super::time_series::ClusterLatency)| {
             let (before, after) = cluster
-                .completed
-                .split_at(cluster.completed.partition_point(|(time, _)| *time < split));
+                .finished_operations
+                .split_at(cluster.finished_operations.partition_point(|(time, _)| *time < split));
             BeforeAfterView {
                 name: name.to_string(),
                 before: period_stats(

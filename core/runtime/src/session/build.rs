@@ -99,9 +99,10 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     assert!(added == node, "the world and the node table must assign the same node ID");
     run.apply_clock_overrides(node);
     let is_data_node = run.nodes.data_nodes().any(|other| other == node);
-    // `Command::Node` sets processing costs and network card bandwidth.
+    // `Command::SetNodeCosts` sets processing costs and network card bandwidth.
     for statement in &scenario.statements {
-        if let (When::Start, Command::Node(names, change)) = (&statement.when, &statement.command)
+        if let (When::Start, Command::SetNodeCosts(names, change)) =
+            (&statement.when, &statement.command)
             && (names.is_empty() && is_data_node
                 || names.iter().any(|name| run.nodes.resolve(name).contains(&node)))
         {
@@ -117,8 +118,8 @@ pub(super) fn apply_disk_change(profile: &mut DiskProfile, change: &DiskChange) 
     profile.group_commit = change.group_commit.unwrap_or(profile.group_commit);
     profile.bandwidth = change.bandwidth.unwrap_or(profile.bandwidth);
     profile.durability_lag = change.durability_lag.unwrap_or(profile.durability_lag);
-    profile.capacity = change.size.unwrap_or(profile.capacity);
-    profile.failure_ppm = change.failure_rate.unwrap_or(profile.failure_ppm);
+    profile.capacity = change.capacity.unwrap_or(profile.capacity);
+    profile.failure_ppm = change.failure_ppm.unwrap_or(profile.failure_ppm);
 }
 
 /// Gives a lab access to the run while it builds or reconfigures one cluster.

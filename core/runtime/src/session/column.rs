@@ -72,7 +72,7 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
     let query = |query: &shardlab_placement::column::Query| QueryCostView {
         columns: names(&query.columns),
         is_full_scan: query.access == AccessPattern::Scan,
-        share: query.share,
+        share: query.share_ppm,
         bytes_read: (spec.table.bytes_read(&before, query), spec.table.bytes_read(&after, query)),
         groups: spec
             .table

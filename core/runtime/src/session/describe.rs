@@ -91,7 +91,7 @@ fn describe_event(
             let reason = match reason {
                 LossReason::Random => "random loss",
                 LossReason::Partitioned => "network partition",
-                LossReason::Down => "receiver is down",
+                LossReason::ReceiverDown => "receiver is down",
                 LossReason::Dropped => "dropped by the scenario",
             };
             (TimelineLane::Network, "lost", format!("⇥ message lost: {reason}"))
@@ -219,9 +219,9 @@ fn fault_kind(fault: Fault) -> &'static str {
         Fault::Healed => "healed",
         Fault::LinkRuleAdded { .. } => "network",
         Fault::DiskChanged { .. } => "disk",
-        Fault::Delayed { .. } => "delayed",
-        Fault::Duplicated => "duplicated",
-        Fault::Mutated => "edited",
+        Fault::MessageDelayed { .. } => "delayed",
+        Fault::MessageDuplicated => "duplicated",
+        Fault::MessageMutated => "edited",
         Fault::NodeCostChanged { .. } => "node-cost",
     }
 }
@@ -264,11 +264,11 @@ fn format_fault(fault: Fault) -> String {
             "disk becomes faster or more reliable"
         }
         Fault::DiskChanged { .. } => "disk settings changed",
-        Fault::Delayed { delay_micros } => {
+        Fault::MessageDelayed { delay_micros } => {
             return format!("has an incoming message delayed by {}", Duration(delay_micros));
         }
-        Fault::Duplicated => "has an incoming message duplicated",
-        Fault::Mutated => {
+        Fault::MessageDuplicated => "has an incoming message duplicated",
+        Fault::MessageMutated => {
             "has an incoming message tampered with; the run is now outside the fault model"
         }
         Fault::NodeCostChanged { before, after } if after.0 > before.0 => "slows down",

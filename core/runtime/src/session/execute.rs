@@ -49,19 +49,19 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             run.world.start(node, out);
             // `eventually` expectations measure their deadline from the last fault, and a restart
             // counts as one.
-            run.checker.record_fault(run.world.now());
+            run.expectation_checker.record_fault(run.world.now());
         }),
-        // `Tear` makes the next crash tear in-flight writes. `Disk` and `Node` change the simulated
+        // `EnableTornWrites` makes the next crash tear in-flight writes. `Disk` and `SetNodeCosts` change the simulated
         // hardware: the disk, or processing costs and network card bandwidth.
         Command::Pause(names)
         | Command::Resume(names)
         | Command::Wipe(names)
         | Command::Corrupt(names)
-        | Command::Tear(names)
+        | Command::EnableTornWrites(names)
         | Command::Skew { nodes: names, .. }
         | Command::Drift { nodes: names, .. }
         | Command::Disk(names, _)
-        | Command::Node(names, _) => fault::inject(run, &resolver, command, names, out),
+        | Command::SetNodeCosts(names, _) => fault::inject(run, &resolver, command, names, out),
         Command::Partition { .. }
         | Command::Heal
         | Command::Link { .. }
@@ -187,9 +187,9 @@ fn execute_lab_command(
     command: &TargetedCommand,
     out: EventBuffer<'_>,
 ) {
-    let TargetedCommand { cluster, names, command: lab_command, .. } = command;
-    let nodes = match names.is_empty() {
-        false => resolver.nodes(run, names),
+    let TargetedCommand { cluster, target_nodes, command: lab_command, .. } = command;
+    let nodes = match target_nodes.is_empty() {
+        false => resolver.nodes(run, target_nodes),
         true => {
             let clusters = select_clusters(resolver.scenario, cluster.as_deref());
             let entries = (0..).zip(run.nodes.all());
@@ -265,7 +265,8 @@ fn explain(
             continue;
         };
         let pruned = prune(levels, predicates);
-        let (touched, total, tree) = (pruned.touched, pruned.total, pruned.render().into());
+        let (touched, total, tree) =
+            (pruned.scanned_partitions, pruned.total_partitions, pruned.render().into());
         let node = run.clusters[cluster].coordinator();
         run.world.record_event(
             node,
@@ -459,11 +460,11 @@ pub(super) fn start_traffic(
             let workload = Workload {
                 mean_interval: Duration(interval.min(MAX_INTERVAL_MICROS) as u64),
                 // The share of each kind of operation, in parts per million.
-                get_ppm: spec.gets,
-                put_ppm: spec.puts,
-                append_ppm: spec.appends,
-                cas_ppm: spec.compare_and_swaps,
-                scan_ppm: spec.scans,
+                get_ppm: spec.get_ppm,
+                put_ppm: spec.put_ppm,
+                append_ppm: spec.append_ppm,
+                cas_ppm: spec.compare_and_swap_ppm,
+                scan_ppm: spec.scan_ppm,
                 write_pattern: spec.write_pattern,
                 keys: keys.clone(),
                 value_bytes: spec.value_bytes.unwrap_or(DEFAULT_VALUE_BYTES),

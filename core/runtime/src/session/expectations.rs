@@ -371,7 +371,7 @@ impl ExpectationChecker {
                     evidence,
                     basis: match holds_now {
                         // The metric or invariant is undefined in this scenario.
-                        None if no_samples_reason.is_none() => VerdictBasis::Missing,
+                        None if no_samples_reason.is_none() => VerdictBasis::UnknownName,
                         _ if vacuous.is_some() => VerdictBasis::Vacuous,
                         _ if holds.is_none() && truncated.is_some() => VerdictBasis::Truncated,
                         _ => VerdictBasis::Measured,

@@ -21,7 +21,7 @@ pub struct KeyLookupView {
     /// The primary node; empty for a real system.
     pub owner: String,
     /// The replicas other than `owner`.
-    pub replicas: Vec<String>,
+    pub other_replicas: Vec<String>,
 }
 
 #[must_use]
@@ -32,7 +32,9 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
             .clusters
             .get(index)
             .and_then(|it| it.locate_key(&run.world, &run.nodes, index, key));
-        let Some(KeyLocation { position, steps, owners: mut names }) = found else { continue };
+        let Some(KeyLocation { position, lookup_steps, owners: mut names }) = found else {
+            continue;
+        };
         let owner = if names.is_empty() { String::new() } else { names.remove(0) };
         // An unnamed cluster is labeled with the keyword that declares it, such as `ring`.
         let keyword = spec.lab_spec.capabilities().keyword(&spec.common);
@@ -41,9 +43,9 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
             system,
             cluster: Some(index),
             position,
-            steps,
+            steps: lookup_steps,
             owner,
-            replicas: names,
+            other_replicas: names,
         });
     }
     let digest = md5(key.as_bytes());
@@ -55,7 +57,7 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
         position: 0,
         steps,
         owner: String::new(),
-        replicas: Vec::new(),
+        other_replicas: Vec::new(),
     };
     let hashed_part = String::from_utf8_lossy(hash_tag(key.as_bytes())).into_owned();
     views.push(real_system(

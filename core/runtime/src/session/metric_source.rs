@@ -58,7 +58,7 @@ impl MetricSource<'_> {
                     self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
                 }),
                 false => {
-                    lab_spec.is_some_and(|lab_spec| lab_spec.lab().has_machines)
+                    lab_spec.is_some_and(|lab_spec| lab_spec.lab().simulates_nodes)
                         && self.scenario.has_metric(*index, keyword)
                 }
             }
@@ -146,7 +146,7 @@ impl MetricSource<'_> {
             return Some(number);
         }
         let has_machines =
-            clusters.is_empty() || lab_specs.clone().any(|lab_spec| lab_spec.lab().has_machines);
+            clusters.is_empty() || lab_specs.clone().any(|lab_spec| lab_spec.lab().simulates_nodes);
         match keyword {
             // `touched` counts the partitions read by the query of the last `explain` statement.
             "touched" if per_cluster.iter().all(|m| m.scanned_partitions.is_none()) => return None,
@@ -186,7 +186,7 @@ impl MetricSource<'_> {
         let spec_and_metrics =
             self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
         spec_and_metrics.map_or(0, |(spec, metrics)| {
-            let (attempt_timeout, _deadline) = spec.common.timeout;
+            let (attempt_timeout, _deadline) = spec.common.timeout_and_deadline;
             metrics.client.overdue_op_count(self.now, attempt_timeout, &queued)
         })
     }
@@ -241,7 +241,7 @@ impl MetricSource<'_> {
                     i64::try_from(read_message_millionths / reads).unwrap_or(MAX_MILLIONTHS),
                 )
             }
-            "messages" => Number::count(sum(|m| m.messages)),
+            "messages" => Number::count(sum(|m| m.sent_messages)),
             "sent-bytes" => Number::bytes(sum(|m| m.sent_bytes)),
             "lost-messages" => Number::count(sum(|m| m.lost_messages)),
             "touched" => {

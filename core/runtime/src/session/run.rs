@@ -115,7 +115,7 @@ pub struct Run {
     pub metrics: RunMetrics,
     /// Invariant monitors by cluster; `None` for a cluster without nodes.
     pub monitors: Vec<Option<ClusterMonitor>>,
-    pub checker: ExpectationChecker,
+    pub expectation_checker: ExpectationChecker,
     /// Kept for nodes that join later.
     pub clock_overrides: Vec<ClockOverride>,
     /// The start time and text of the narration set by the latest `caption` statement.
@@ -164,7 +164,7 @@ impl Run {
             clusters: Rc::default(),
             metrics: RunMetrics::new(scenario.clusters.iter().map(|it| &it.lab_spec), script.end),
             monitors: Vec::new(),
-            checker: ExpectationChecker::new(scenario),
+            expectation_checker: ExpectationChecker::new(scenario),
             clock_overrides: Vec::new(),
             caption: None,
             ended_at: None,
@@ -189,7 +189,7 @@ impl Run {
         run.monitors = (0..scenario.cluster_names().count()).map(new_monitor).collect();
         let (metrics, monitors, nodes, world) =
             (&run.metrics, &run.monitors[..], &run.nodes, &run.world);
-        run.checker.observe_initial(MetricSource {
+        run.expectation_checker.observe_initial(MetricSource {
             metrics,
             monitors,
             nodes,
@@ -550,7 +550,7 @@ impl Run {
             // A node's boot is traced as a `Fault` but is not one. The checker needs the time of
             // the last fault because `eventually` expectations measure their deadline from it.
             SimEventKind::Fault(fault) if *fault != Fault::Started => {
-                self.checker.record_fault(now);
+                self.expectation_checker.record_fault(now);
             }
             _ => {}
         }
@@ -587,7 +587,7 @@ impl Run {
     fn check_expectations(&mut self, script: &Script, now: Time, seq: u32) {
         let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
         let world = &self.world;
-        self.checker.observe(
+        self.expectation_checker.observe(
             MetricSource { metrics, monitors, nodes, world, scenario: &script.scenario, now },
             seq,
         );

@@ -159,7 +159,7 @@ impl Script {
     }
 }
 
-/// Whether the command configures the network (`Link`), a disk, a node's speed (`Node`) or a clock.
+/// Whether the command configures the network (`Link`), a disk, a node's speed (`SetNodeCosts`) or a clock.
 /// If untimed, it is applied before any node starts.
 #[must_use]
 pub fn is_environment_setting(command: &Command) -> bool {
@@ -167,7 +167,7 @@ pub fn is_environment_setting(command: &Command) -> bool {
         command,
         Command::Link { .. }
             | Command::Disk(..)
-            | Command::Node(..)
+            | Command::SetNodeCosts(..)
             | Command::Skew { .. }
             | Command::Drift { .. }
     )

@@ -40,7 +40,7 @@ pub struct Shrinker {
     /// The failure to preserve; `None` before the first run.
     failure: Option<FailureSignature>,
     /// Cache for `holds_without_faults`: the last scenario text that it ran, and the result.
-    baseline: Option<(String, bool)>,
+    fault_free_result: Option<(String, bool)>,
     /// Contents of the files from which the scenario loads keys.
     files: Rc<Files>,
 }
@@ -58,11 +58,11 @@ enum Stage {
     },
     /// Shorten the run. Of the time that follows both the failure and the last `at` statement, keep
     /// this many eighths: 0, then 1, 2 and 4.
-    End {
+    ShortenRun {
         eighths: u64,
     },
     /// Reduce the count, if any, at this line and word index of `best`.
-    Numbers {
+    ReduceCounts {
         line: usize,
         word: usize,
     },
@@ -101,7 +101,7 @@ impl Shrinker {
             attempts: 0,
             failure_and_end_times: None,
             failure: None,
-            baseline: None,
+            fault_free_result: None,
             files: Rc::default(),
         }
     }
@@ -147,8 +147,8 @@ impl Shrinker {
                 };
             }
             Stage::Remove { size, from, removed_any } => self.remove(size, from, removed_any),
-            Stage::End { eighths } => self.shrink_end(eighths),
-            Stage::Numbers { line, word } => self.shrink_number(line, word),
+            Stage::ShortenRun { eighths } => self.shrink_end(eighths),
+            Stage::ReduceCounts { line, word } => self.shrink_number(line, word),
             Stage::Done => {}
         }
         self.is_done()
@@ -179,7 +179,7 @@ impl Shrinker {
         if from >= removable.len() {
             self.stage = match size {
                 0 | 1 if removed_any => Stage::Remove { size: 1, from: 0, removed_any: false },
-                0 | 1 => Stage::End { eighths: 0 },
+                0 | 1 => Stage::ShortenRun { eighths: 0 },
                 _ => Stage::Remove { size: size / 2, from: 0, removed_any: false },
             };
             return;
@@ -207,7 +207,7 @@ impl Shrinker {
     /// Tries ending right after the failure and the last statement, then progressively later, since
     /// other expectations may need time.
     fn shrink_end(&mut self, eighths: u64) {
-        self.stage = Stage::Numbers { line: 0, word: 0 };
+        self.stage = Stage::ReduceCounts { line: 0, word: 0 };
         let Some((failed_at, ended)) = self.failure_and_end_times else { return };
         let (scenario, _) = parse(self.labs, &join_lines(&self.best));
         let statement_times =
@@ -228,7 +228,7 @@ impl Shrinker {
         if self.reproduces_failure(&text) {
             self.accept(text);
         } else if eighths < 4 {
-            self.stage = Stage::End { eighths: (2 * eighths).max(1) };
+            self.stage = Stage::ShortenRun { eighths: (2 * eighths).max(1) };
         }
     }
 
@@ -240,10 +240,10 @@ impl Shrinker {
         };
         let words: Vec<&str> = text.split_whitespace().collect();
         if word >= words.len() {
-            self.stage = Stage::Numbers { line: line + 1, word: 0 };
+            self.stage = Stage::ReduceCounts { line: line + 1, word: 0 };
             return;
         }
-        self.stage = Stage::Numbers { line, word: word + 1 };
+        self.stage = Stage::ReduceCounts { line, word: word + 1 };
         let next_word = words.get(word + 1).map(|next| next.trim_end_matches(','));
         let is_count = matches!(next_word, Some("nodes" | "clients" | "keys"))
             || word > 0 && words[word - 1] == "of";
@@ -319,7 +319,7 @@ impl Shrinker {
     fn holds_without_faults(&mut self, lines: &[String]) -> bool {
         let text = without_faults(self.labs, lines);
         if let Some((_, holds)) =
-            self.baseline.as_ref().filter(|(cached_text, _)| *cached_text == text)
+            self.fault_free_result.as_ref().filter(|(cached_text, _)| *cached_text == text)
         {
             return *holds;
         }
@@ -327,7 +327,7 @@ impl Shrinker {
         let verdicts = session.verdicts();
         let mut verdicts = verdicts.iter().filter(|verdict| verdict.text == self.expectation);
         let holds = verdicts.any(|verdict| verdict.holds == Some(true));
-        self.baseline = Some((text, holds));
+        self.fault_free_result = Some((text, holds));
         holds
     }
 }

@@ -72,7 +72,7 @@ fn cluster_snapshot(
     let points = placement.map_or(&[][..], |placement| &placement.points);
     let activity = placement.and_then(|placement| {
         placement
-            .activity
+            .change_description
             .clone()
             .or_else(|| describe_down_nodes(run, placement.members.keys().copied()))
     });
@@ -83,12 +83,12 @@ fn cluster_snapshot(
         replicas: spec.common.replicas,
         epoch: placement.map_or(0, |placement| placement.epoch),
         activity,
-        keys: ledger.live_key_count(),
-        unavailable: ledger.unavailable(),
-        lost: ledger.lost(),
-        moved: ledger.moved(),
+        live_keys: ledger.live_key_count(),
+        unavailable_keys: ledger.unavailable(),
+        lost_keys: ledger.lost(),
+        moved_keys: ledger.moved(),
         moved_bytes: ledger.total_transferred().bytes,
-        points: points
+        ring_points: points
             .iter()
             .map(|(position, node)| RingPointView { position: *position, node: *node })
             .collect(),
@@ -145,16 +145,16 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                 keys: usage.keys,
                 bytes: usage.bytes,
                 // The node's share of the key space, in millionths.
-                share: member.map_or(0, |member| member.share),
-                clock_error: run.world.clock(id).wall_error_micros(run.now()),
+                key_space_ppm: member.map_or(0, |member| member.key_space_ppm),
+                clock_error_micros: run.world.clock(id).wall_error_micros(run.now()),
                 unsynced_writes: run.world.non_durable_writes(id) as u32,
-                queue: run.world.cpu_load(id).map(|load| load.queue_len),
+                cpu_queue_len: run.world.cpu_load(id).map(|load| load.queue_len),
                 utilization: run
                     .world
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now())),
                 fault_labels: fault_labels(run, id, message_cpu_micros(id), fastest_peer_cost),
-                slowed: u64::from(run.world.network().slowdown_percent(id)) != NO_SLOWDOWN,
+                has_slow_links: u64::from(run.world.network().slowdown_percent(id)) != NO_SLOWDOWN,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: node_state_fields(run, id),
             }
@@ -234,7 +234,7 @@ fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {
                 kind: message.kind(),
                 class: message.class(),
                 text: isolate_rtl(message.text(&run.nodes)),
-                number: *position_on_link,
+                arrival_rank: *position_on_link,
             }
         })
         .collect();

@@ -30,10 +30,10 @@ pub struct SweepPoint {
     /// The value in its base unit (microseconds for durations), if numeric.
     pub numeric_value: Option<f64>,
     /// The variant's scenario text.
-    pub text: String,
+    pub scenario_text: String,
     pub metrics: Vec<MetricView>,
     /// The reason why the run stopped early, if it did.
-    pub truncation: Option<String>,
+    pub truncation_reason: Option<String>,
 }
 
 impl ParameterSweep {
@@ -101,9 +101,9 @@ impl ParameterSweep {
         let point = SweepPoint {
             value: value.clone(),
             numeric_value,
-            text: text.clone(),
+            scenario_text: text.clone(),
             metrics: session.final_metrics(),
-            truncation: session.truncation().map(|truncation| truncation.message()),
+            truncation_reason: session.truncation().map(|truncation| truncation.message()),
         };
         self.running = None;
         self.current_variant += 1;

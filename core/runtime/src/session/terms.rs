@@ -77,7 +77,7 @@ impl LeaderTerms {
             cluster: term.cluster as u32,
             term: term.term,
             leader: term.leader,
-            name: nodes.name(term.leader),
+            leader_name: nodes.name(term.leader),
             from: term.began.at,
             until: term.ended.map(|ended| ended.at),
             seq: term.began.seq,

@@ -43,7 +43,7 @@ pub(super) struct ClusterLatency {
     buckets: Vec<Histogram>,
     failures_per_bucket: Vec<u32>,
     /// Completion time and latency, in time order. Failed operations have no latency.
-    pub(super) completed: Vec<(Time, Option<Duration>)>,
+    pub(super) finished_operations: Vec<(Time, Option<Duration>)>,
 }
 
 /// Returns `list[index]`, growing the list with defaults if needed.
@@ -124,7 +124,7 @@ impl ClusterLatency {
             AttemptOutcome::Succeeded(latency) => Some(latency),
             AttemptOutcome::Failed => None,
         };
-        self.completed.push((now, latency));
+        self.finished_operations.push((now, latency));
         match latency {
             Some(latency) => {
                 self.overall.add(latency);
@@ -233,8 +233,9 @@ impl Session {
         let names = self.script.scenario.cluster_names();
         let clusters = names.zip(&self.time_series.clusters).enumerate();
         // `common.timeout` is the pair of per-attempt timeout and overall deadline.
-        let timeout =
-            |cluster| self.script.scenario.cluster(cluster).map(|spec| spec.common.timeout.0);
+        let timeout = |cluster| {
+            self.script.scenario.cluster(cluster).map(|spec| spec.common.timeout_and_deadline.0)
+        };
         let active = clusters.filter(|(_, (_, latency))| {
             latency.overall.sample_count() > 0 || !latency.failures_per_bucket.is_empty()
         });
@@ -257,7 +258,8 @@ impl Session {
             // Operations pending past the timeout, plus those queued behind them.
             overdue: source.overdue_op_count(cluster),
             cdf: latency.overall.cumulative_counts().collect(),
-            client_timeout: timeout(cluster).and_then(|timeout| latency.dominant_timeout(timeout)),
+            timeout_dominating_p99: timeout(cluster)
+                .and_then(|timeout| latency.dominant_timeout(timeout)),
             closed_loop: self.script.scenario.is_closed_loop(name),
         };
         active.map(to_view).collect()

@@ -470,8 +470,8 @@ impl Markers {
                 TimelineMarker::Hidden => true,
                 TimelineMarker::Plain
                 | TimelineMarker::LabelledWithNode
-                | TimelineMarker::Rejected => false,
-                TimelineMarker::IfWasLeader => !lost_leadership,
+                | TimelineMarker::RejectedCommand => false,
+                TimelineMarker::IfLostLeadership => !lost_leadership,
             },
             SimEventKind::Sent { .. }
             | SimEventKind::Delivered { .. }
@@ -496,8 +496,8 @@ impl Markers {
                 match &event.kind {
                     SimEventKind::Traced(traced) => match traced.marker() {
                         TimelineMarker::LabelledWithNode
-                        | TimelineMarker::Rejected
-                        | TimelineMarker::IfWasLeader => {
+                        | TimelineMarker::RejectedCommand
+                        | TimelineMarker::IfLostLeadership => {
                             let prefix = if lost_leadership { "steps down: " } else { "" };
                             alloc::format!("{} {prefix}{}", view.node_name, view.text)
                         }
@@ -524,7 +524,7 @@ impl Markers {
             _ => false,
         };
         let marker = MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery };
-        let rejected = matches!(&event.kind, SimEventKind::Traced(traced) if traced.marker() == TimelineMarker::Rejected);
+        let rejected = matches!(&event.kind, SimEventKind::Traced(traced) if traced.marker() == TimelineMarker::RejectedCommand);
         if rejected && self.rejections.len() < MAX_MARKERS {
             self.rejections.push(marker.clone());
         }

@@ -73,7 +73,7 @@ impl Session {
     #[must_use]
     pub fn verdicts(&self) -> Vec<Verdict> {
         let frontier = self.timeline.frontier();
-        let mut verdicts = frontier.checker.verdicts(
+        let mut verdicts = frontier.expectation_checker.verdicts(
             &self.metric_source(frontier),
             frontier.ended_at.is_some(),
             frontier.truncation,
@@ -94,7 +94,9 @@ impl Session {
     pub fn untested_conjuncts(&self, index: usize) -> Vec<(&'static str, &'static str)> {
         let frontier = self.timeline.frontier();
         match frontier.ended_at {
-            Some(_) => frontier.checker.vacuous_conjuncts(&self.metric_source(frontier), index),
+            Some(_) => {
+                frontier.expectation_checker.vacuous_conjuncts(&self.metric_source(frontier), index)
+            }
             None => Vec::new(),
         }
     }

@@ -50,18 +50,18 @@ pub struct ClusterSnapshot {
     /// Current activity, such as `joining n5`; `None` in steady state.
     pub activity: Option<String>,
     /// Number of keys whose latest acknowledged write is not a deletion.
-    pub keys: u64,
+    pub live_keys: u64,
     /// Number of keys whose latest acknowledged write is on no running replica.
-    pub unavailable: u64,
+    pub unavailable_keys: u64,
     /// Number of keys whose latest acknowledged write has no surviving copy.
-    pub lost: u64,
+    pub lost_keys: u64,
     /// Keys moved by rebalancing so far.
-    pub moved: u64,
+    pub moved_keys: u64,
     /// Bytes streamed between nodes so far.
     pub moved_bytes: u64,
     /// Ring points sorted by position; empty without a ring. A node owns the arc that ends at its
     /// point.
-    pub points: Vec<RingPointView>,
+    pub ring_points: Vec<RingPointView>,
     /// For strategies with a table of slots or ranges: each owner and its number of consecutive
     /// slots. Empty for other strategies, or if there are too many to draw.
     pub slot_runs: Vec<(NodeId, u32)>,
@@ -92,19 +92,19 @@ pub struct NodeSnapshot {
     pub keys: u64,
     pub bytes: u64,
     /// Owned share of the key space, in millionths.
-    pub share: u32,
+    pub key_space_ppm: u32,
     /// The node's wall clock minus true time; positive if the clock is ahead.
-    pub clock_error: i64,
+    pub clock_error_micros: i64,
     /// Writes that are not yet durable.
     pub unsynced_writes: u32,
     /// Queued messages; `None` unless processing cost is simulated.
-    pub queue: Option<u32>,
+    pub cpu_queue_len: Option<u32>,
     /// Share of the elapsed time for which the CPU was busy, in millionths.
     pub utilization: u32,
     /// Labels for active hardware faults, such as `disk full` or `slow 10×`.
     pub fault_labels: Vec<String>,
     /// Whether a slowdown factor applies to the node's links.
-    pub slowed: bool,
+    pub has_slow_links: bool,
     /// Short status badges, such as `2 hints`.
     pub badges: Vec<String>,
     /// Internal state as `(label, value)`.
@@ -131,7 +131,7 @@ pub struct InFlightMessageView {
     pub text: String,
     /// One-based position among the link's in-flight messages, by arrival time. The scenario
     /// command `drop n1 -> n2 2` drops the message at position 2.
-    pub number: u32,
+    pub arrival_rank: u32,
 }
 
 /// The route and timing of an in-flight message, without its payload.
@@ -240,7 +240,7 @@ pub struct LeaderTermView {
     pub term: u32,
     pub leader: NodeId,
     /// The leader's name.
-    pub name: String,
+    pub leader_name: String,
     pub from: Time,
     /// When the leader stepped down or crashed; `None` while it still leads.
     pub until: Option<Time>,
@@ -300,7 +300,7 @@ pub enum VerdictBasis {
     #[default]
     Measured,
     /// The expectation refers to a name or metric that does not exist.
-    Missing,
+    UnknownName,
     /// The check is vacuous: nothing relevant happened.
     Vacuous,
     /// The checker reached its limit on search work or memory.
@@ -311,11 +311,11 @@ pub enum VerdictBasis {
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MetricView {
-    /// Name in scenario syntax, such as `moved(b)`.
+    /// Name in scenario syntax, such as `moved_keys(b)`.
     pub name: String,
-    /// The metric's keyword, such as `moved`.
+    /// The metric's keyword, such as `moved_keys`.
     pub keyword: &'static str,
-    /// The cluster or table that is measured, if named: `b` in `moved(b)`.
+    /// The cluster or table that is measured, if named: `b` in `moved_keys(b)`.
     pub subject: Option<String>,
     /// Formatted value with unit, such as `18.9 %`.
     pub formatted: String,
@@ -359,7 +359,7 @@ pub struct LatencyView {
     pub cdf: Vec<(Duration, u64)>,
     /// The client's request timeout, but only if retries put p99 just above it. p99 then reflects
     /// that setting rather than the speed of the servers.
-    pub client_timeout: Option<Duration>,
+    pub timeout_dominating_p99: Option<Duration>,
     /// Whether each client waits for a response before it sends its next request.
     pub closed_loop: bool,
 }
@@ -381,7 +381,7 @@ pub struct PeriodStats {
     pub completed: u64,
     /// Operations that got no response.
     pub failed: u64,
-    pub mean: Duration,
+    pub mean_latency: Duration,
     /// p50, p99 and p99.9; `None` without any response.
     pub percentiles: Option<[Duration; 3]>,
 }

@@ -411,11 +411,11 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
         // These are checked statically or always emit an event.
         Command::Restart(_)
         | Command::Wipe(_)
-        | Command::Tear(_)
+        | Command::EnableTornWrites(_)
         | Command::Skew { .. }
         | Command::Drift { .. }
         | Command::Disk(..)
-        | Command::Node(..)
+        | Command::SetNodeCosts(..)
         | Command::Partition { .. }
         | Command::Heal
         | Command::Link { .. }
@@ -442,11 +442,13 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         Command::Intercept { .. } if from_nemesis => {
             "no message was in flight on any of the chosen links"
         }
-        Command::Intercept { from, to, number, .. } => return no_message_reason(from, to, *number),
-        Command::Mutate { from, to, number, .. } => {
+        Command::Intercept { from, to, arrival_rank, .. } => {
+            return no_message_reason(from, to, *arrival_rank);
+        }
+        Command::Mutate { from, to, arrival_rank, .. } => {
             return format!(
                 "{}, or the message has no such field",
-                no_message_reason(from, to, *number)
+                no_message_reason(from, to, *arrival_rank)
             );
         }
         Command::Crash(_) => "the node was already down or had not joined yet",

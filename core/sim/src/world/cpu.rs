@@ -240,7 +240,7 @@ impl<M: Machine> World<M> {
         let Some(cpu) = &mut self.nodes[node.index()].cpu else { return };
         cpu.stop(now);
         for queued in core::mem::take(&mut cpu.queue) {
-            let lost = SimEventKind::Lost { reason: LossReason::Down };
+            let lost = SimEventKind::Lost { reason: LossReason::ReceiverDown };
             self.trace.write(out, now, node, queued.send_seq, lost);
         }
     }

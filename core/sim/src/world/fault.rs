@@ -72,7 +72,7 @@ impl<M: Machine> World<M> {
                     now,
                     node,
                     send_seq,
-                    SimEventKind::Lost { reason: LossReason::Down },
+                    SimEventKind::Lost { reason: LossReason::ReceiverDown },
                 );
             }
         }

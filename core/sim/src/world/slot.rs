@@ -139,7 +139,7 @@ impl<M: Machine> NodeSlot<M> {
 /// Assigns sequence numbers to events and maintains the trace hash.
 #[derive(Clone, Debug)]
 pub(super) struct TraceWriter {
-    pub(super) seq: u32,
+    pub(super) next_seq: u32,
     pub(super) hash: u64,
 }
 
@@ -180,7 +180,7 @@ impl TraceWriter {
     #[inline(always)]
     fn advance(&mut self, digest: u64) -> u32 {
         self.hash = (self.hash.rotate_left(29) ^ digest).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.seq += 1;
-        self.seq - 1
+        self.next_seq += 1;
+        self.next_seq - 1
     }
 }

@@ -29,7 +29,13 @@ impl<M: Machine> World<M> {
             mutated_seq = Some(*send_seq);
         }
         if let Some(send_seq) = mutated_seq {
-            self.trace.write(out, self.now, to, send_seq, SimEventKind::Fault(Fault::Mutated));
+            self.trace.write(
+                out,
+                self.now,
+                to,
+                send_seq,
+                SimEventKind::Fault(Fault::MessageMutated),
+            );
         }
         self.queue.push(due, pending);
         mutated_seq.is_some()
@@ -77,7 +83,7 @@ impl<M: Machine> World<M> {
                 );
             }
             MessageFault::Delay(delay) => {
-                let kind = SimEventKind::Fault(Fault::Delayed { delay_micros: delay.0 });
+                let kind = SimEventKind::Fault(Fault::MessageDelayed { delay_micros: delay.0 });
                 self.trace.write(out, self.now, to, send_seq, kind);
                 self.queue.push(due + delay, pending);
             }
@@ -87,7 +93,7 @@ impl<M: Machine> World<M> {
                     self.now,
                     to,
                     send_seq,
-                    SimEventKind::Fault(Fault::Duplicated),
+                    SimEventKind::Fault(Fault::MessageDuplicated),
                 );
                 self.queue.push(due, pending.clone());
                 self.queue.push(due, pending);

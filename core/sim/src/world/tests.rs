@@ -188,7 +188,7 @@ fn losses_record_their_reason() {
         &mut out,
     );
     run(&mut world, Time(90_000), &mut out);
-    for expected in [LossReason::Down, LossReason::Partitioned] {
+    for expected in [LossReason::ReceiverDown, LossReason::Partitioned] {
         assert!(out.iter().any(
             |event| matches!(event.kind, SimEventKind::Lost { reason } if reason == expected)
         ));
@@ -286,7 +286,7 @@ fn crash_clears_cpu_queue() {
     world.crash(NodeId(1), &mut out);
     let lost = out
         .iter()
-        .filter(|e| matches!(e.kind, SimEventKind::Lost { reason: LossReason::Down }))
+        .filter(|e| matches!(e.kind, SimEventKind::Lost { reason: LossReason::ReceiverDown }))
         .count();
     assert_eq!(lost as u32, queued);
     let load = world.cpu_load(NodeId(1)).unwrap_or_default();

@@ -23,7 +23,7 @@ pub struct RowProjection {
     exprs: Vec<PlanExpr>,
     output_columns: Vec<ColumnId>,
     /// Output column names.
-    pub names: Vec<String>,
+    pub output_names: Vec<String>,
     /// Indexed by `ColumnId`.
     pub column_info: Vec<ColumnInfo>,
 }
@@ -44,10 +44,10 @@ impl RowProjection {
         mut column_info: Vec<ColumnInfo>,
         input_columns: Vec<ColumnId>,
         exprs: Vec<PlanExpr>,
-        names: Vec<String>,
+        output_names: Vec<String>,
     ) -> Self {
         let mut output_columns = Vec::with_capacity(exprs.len());
-        for (expr, name) in exprs.iter().zip(&names) {
+        for (expr, name) in exprs.iter().zip(&output_names) {
             output_columns.push(if let BoundExpr::Column(id) = expr {
                 *id
             } else {
@@ -55,7 +55,7 @@ impl RowProjection {
                 column_info.len() as ColumnId - 1
             });
         }
-        Self { input_columns, exprs, output_columns, names, column_info }
+        Self { input_columns, exprs, output_columns, output_names, column_info }
     }
 }
 

@@ -264,7 +264,7 @@ impl Binder<'_> {
             },
         };
         self.resolve_unknown_types(&bound.plan);
-        let names = aliased_names(bound.names.iter().map(String::as_str), source)?;
+        let names = aliased_names(bound.output_names.iter().map(String::as_str), source)?;
         // As in PostgreSQL, a function's alias also names its column.
         let names = match (&source.kind, &alias) {
             (TableRefKind::Function(..), Some(alias)) if source.column_aliases.is_empty() => {
@@ -327,7 +327,7 @@ impl Binder<'_> {
         let id = self.add_column(ColumnInfo { name: name.text.clone(), data_type, source: None });
         let plan =
             LogicalPlan { operation: LogicalOp::Series(series_args.into()), columns: vec![id] };
-        Ok(BoundQuery { plan, names: vec![name.text.clone()] })
+        Ok(BoundQuery { plan, output_names: vec![name.text.clone()] })
     }
 
     /// Inlines the CTE or view called `name`, if there is one.
@@ -415,14 +415,14 @@ impl Binder<'_> {
 }
 
 pub(super) fn apply_column_aliases(bound: &mut BoundQuery, names: &[Ident]) -> SqlResult<()> {
-    if let Some(extra) = names.get(bound.names.len()) {
+    if let Some(extra) = names.get(bound.output_names.len()) {
         let message = format!(
             "too many column names specified: the query has {} column(s)",
-            bound.names.len()
+            bound.output_names.len()
         );
         return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
     }
-    for (name, alias) in bound.names.iter_mut().zip(names) {
+    for (name, alias) in bound.output_names.iter_mut().zip(names) {
         name.clone_from(&alias.text);
     }
     Ok(())

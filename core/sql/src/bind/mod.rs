@@ -59,7 +59,7 @@ pub struct Binder<'c> {
 pub struct BoundQuery {
     pub plan: LogicalPlan,
     /// Output column names.
-    pub names: Vec<String>,
+    pub output_names: Vec<String>,
 }
 
 /// The visible CTEs of one WITH clause, linked to the enclosing clauses.

@@ -53,8 +53,8 @@ impl Binder<'_> {
             bound.plan = LogicalPlan { operation, columns };
         }
         // Project away the trailing columns that only ORDER BY needed; they have no name.
-        if bound.plan.columns.len() > bound.names.len() {
-            let columns = bound.plan.columns[..bound.names.len()].to_vec();
+        if bound.plan.columns.len() > bound.output_names.len() {
+            let columns = bound.plan.columns[..bound.output_names.len()].to_vec();
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
             bound.plan =
                 LogicalPlan { operation: LogicalOp::Project(bound.plan.into(), exprs), columns };
@@ -157,8 +157,8 @@ impl Binder<'_> {
                 }
             }
         }
-        let names: Vec<String> = (1..=width).map(|i| format!("column{i}")).collect();
-        let info = names.iter().zip(types).map(|(name, data_type)| ColumnInfo {
+        let output_names: Vec<String> = (1..=width).map(|i| format!("column{i}")).collect();
+        let info = output_names.iter().zip(types).map(|(name, data_type)| ColumnInfo {
             name: name.clone(),
             data_type,
             source: None,
@@ -166,7 +166,7 @@ impl Binder<'_> {
         let columns = info.map(|info| self.add_column(info)).collect();
         Ok(BoundQuery {
             plan: LogicalPlan { operation: LogicalOp::Values(values), columns },
-            names,
+            output_names,
         })
     }
 
@@ -178,7 +178,7 @@ impl Binder<'_> {
         span: Span,
         depth: &mut u16,
     ) -> SqlResult<BoundQuery> {
-        let (width, right_width) = (left.names.len(), right.names.len());
+        let (width, right_width) = (left.output_names.len(), right.output_names.len());
         if width != right_width {
             let message = format!(
                 "each query of a set operation must have the same number of columns: \
@@ -206,7 +206,7 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
         }
         let mut columns = Vec::with_capacity(width);
-        for (name, data_type) in left.names.iter().zip(types) {
+        for (name, data_type) in left.output_names.iter().zip(types) {
             columns.push(self.add_column(ColumnInfo {
                 name: name.clone(),
                 data_type,
@@ -214,7 +214,7 @@ impl Binder<'_> {
             }));
         }
         let operation = LogicalOp::Set(operator, vec![left.plan, right]);
-        Ok(BoundQuery { plan: LogicalPlan { operation, columns }, names: left.names })
+        Ok(BoundQuery { plan: LogicalPlan { operation, columns }, output_names: left.output_names })
     }
 
     fn set_operation_types(
@@ -248,8 +248,8 @@ impl Binder<'_> {
         if order.is_empty() {
             return Ok(bound);
         }
-        let BoundQuery { mut plan, names } = bound;
-        let columns = names.iter().zip(&plan.columns);
+        let BoundQuery { mut plan, output_names } = bound;
+        let columns = output_names.iter().zip(&plan.columns);
         let columns = columns.map(|(name, id)| ScopeColumn {
             name: name.clone(),
             id: *id,
@@ -259,16 +259,19 @@ impl Binder<'_> {
         let scope = Scope { relations: vec![source], parent: Some(outer_scope) };
         let mut keys: Vec<SortKey> = Vec::with_capacity(order.len());
         for key in order {
-            let expr =
-                match resolve_output_ref(&key.expr, &names, /* select_list_len */ names.len())? {
-                    Some(i) => Expr::Column(plan.columns[i]),
-                    None => self.bind_expr(
-                        &key.expr,
-                        &scope,
-                        ctes,
-                        &mut CallCollector::forbidden(ScalarContext::Other),
-                    )?,
-                };
+            let expr = match resolve_output_ref(
+                &key.expr,
+                &output_names,
+                /* select_list_len */ output_names.len(),
+            )? {
+                Some(i) => Expr::Column(plan.columns[i]),
+                None => self.bind_expr(
+                    &key.expr,
+                    &scope,
+                    ctes,
+                    &mut CallCollector::forbidden(ScalarContext::Other),
+                )?,
+            };
             let Expr::Column(id) = expr else {
                 let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause: only result \
                  columns can be used";
@@ -278,7 +281,7 @@ impl Binder<'_> {
         }
         let columns = plan.columns.clone();
         plan = LogicalPlan { operation: LogicalOp::Sort(plan.into(), keys), columns };
-        Ok(BoundQuery { plan, names })
+        Ok(BoundQuery { plan, output_names })
     }
 }
 

@@ -57,11 +57,11 @@ impl Binder<'_> {
             data_type: *data_type,
             source: None,
         };
-        let names = columns.iter().map(|(name, _)| name.clone()).collect();
+        let output_names = columns.iter().map(|(name, _)| name.clone()).collect();
         let columns = columns.iter().map(|it| self.add_column(info(it))).collect();
         Ok(BoundQuery {
             plan: LogicalPlan { operation: LogicalOp::WorkTable(*cte_id), columns },
-            names,
+            output_names,
         })
     }
 
@@ -98,7 +98,7 @@ impl Binder<'_> {
         )?;
         apply_column_aliases(&mut base, &cte.column_aliases)?;
         let types = base.plan.columns.iter().map(|id| self.columns[*id as usize].data_type);
-        let columns: Vec<_> = base.names.iter().cloned().zip(types).collect();
+        let columns: Vec<_> = base.output_names.iter().cloned().zip(types).collect();
         let cte_id = self.next_recursive_cte_id;
         self.next_recursive_cte_id += 1;
         let allowed_reference = make_reference(Some((cte_id, columns.clone())));
@@ -128,8 +128,8 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
                 .hint("move the clause to the outer query"));
         }
-        if recursive_term.names.len() != columns.len() {
-            let (found, expected) = (recursive_term.names.len(), columns.len());
+        if recursive_term.output_names.len() != columns.len() {
+            let (found, expected) = (recursive_term.output_names.len(), columns.len());
             let message = format!(
                 "each UNION query must have the same number of columns: \
              expected {expected}, found {found}"
@@ -182,7 +182,7 @@ impl Binder<'_> {
                 columns,
             };
         }
-        Ok(BoundQuery { plan, names: base.names })
+        Ok(BoundQuery { plan, output_names: base.output_names })
     }
 }
 

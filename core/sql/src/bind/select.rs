@@ -44,15 +44,22 @@ impl Binder<'_> {
         }
         // Collects the aggregate and window calls, each with the ID of its result column.
         let mut calls = CallCollector::allowed(&select.windows);
-        let (mut outputs, mut names) =
+        let (mut outputs, mut output_names) =
             self.bind_select_items(&select.items, &scope, ctes, &mut calls, select.span)?;
         let select_list_len = outputs.len();
-        let group_keys = self.bind_group_keys(&select.group_by, &outputs, &names, &scope, ctes)?;
+        let group_keys =
+            self.bind_group_keys(&select.group_by, &outputs, &output_names, &scope, ctes)?;
         reject_aggregate_keys(&group_keys, &calls, &select.group_by)?;
         let mut sort_positions = Vec::with_capacity(order.len());
         for key in order {
-            let position =
-                self.find_or_add_output(&key.expr, &mut outputs, &names, &scope, ctes, &mut calls)?;
+            let position = self.find_or_add_output(
+                &key.expr,
+                &mut outputs,
+                &output_names,
+                &scope,
+                ctes,
+                &mut calls,
+            )?;
             if position >= select_list_len && select.distinct {
                 let message =
                     "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
@@ -65,7 +72,7 @@ impl Binder<'_> {
             distinct_positions.push(self.find_or_add_output(
                 expr,
                 &mut outputs,
-                &names,
+                &output_names,
                 &scope,
                 ctes,
                 &mut calls,
@@ -128,8 +135,8 @@ impl Binder<'_> {
             plan = LogicalPlan { operation: LogicalOp::Window(plan.into(), calls), columns };
         }
         // The extra outputs get a placeholder name.
-        names.resize(outputs.len(), "order".to_string());
-        let (exprs, columns) = self.assign_output_columns(outputs, &names, &plan.columns);
+        output_names.resize(outputs.len(), "order".to_string());
+        let (exprs, columns) = self.assign_output_columns(outputs, &output_names, &plan.columns);
         if plan.columns != columns {
             plan = LogicalPlan {
                 operation: LogicalOp::Project(plan.into(), exprs),
@@ -166,8 +173,8 @@ impl Binder<'_> {
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
             plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         }
-        names.truncate(select_list_len);
-        Ok(BoundQuery { plan, names })
+        output_names.truncate(select_list_len);
+        Ok(BoundQuery { plan, output_names })
     }
 
     /// Returns the position of `expr` in `outputs`, appending it if necessary.

@@ -57,12 +57,12 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
             && !planner.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns))
         {
             // Uncorrelated: run once, as an earlier stage.
-            let stage = planner.plan_uncorrelated(query, builds_hash_set)?;
+            let source_stage = planner.plan_uncorrelated(query, builds_hash_set)?;
             if self.on_shards {
                 // Without repartitioning, every shard receives the whole result.
-                self.exchanges.push(Exchange { stage, repartition: None });
+                self.exchanges.push(Exchange { source_stage, repartition: None });
             }
-            return Ok(SubPlan::Materialized(stage));
+            return Ok(SubPlan::Materialized(source_stage));
         }
         planner.outer_scopes.push(OuterScope { columns: self.columns.to_vec() });
         let was_in_shard_subquery =

@@ -588,7 +588,7 @@ impl Planner<'_> {
         input: Fragment,
         repartition: Option<(Partitioning, Vec<usize>)>,
     ) -> Fragment {
-        let stage = match input.physical_plan {
+        let source_stage = match input.physical_plan {
             PhysicalPlan::StageOutput(stage) => stage,
             // Materialize the rows as a stage first.
             physical_plan => {
@@ -609,9 +609,9 @@ impl Planner<'_> {
         };
         let explain = self.explain_node(|| label.into(), vec![input.explain]);
         Fragment {
-            physical_plan: PhysicalPlan::StageOutput(stage),
+            physical_plan: PhysicalPlan::StageOutput(source_stage),
             location,
-            exchanges: vec![Exchange { stage, repartition }],
+            exchanges: vec![Exchange { source_stage, repartition }],
             explain,
             ..input
         }

@@ -2,7 +2,7 @@
 //! small side of a join.
 //!
 //! A distributed plan runs as a sequence of stages. An `Exchange` sends one stage's output to the
-//! shards of a later one, where `AccessPath::Batch` uses those rows as lookup keys. A `Fragment` is
+//! shards of a later one, where `AccessPath::BatchedIndexLookup` uses those rows as lookup keys. A `Fragment` is
 //! a physical subplan together with the location of its output.
 
 use super::scan::implies_index_predicate;
@@ -19,7 +19,7 @@ use alloc::vec;
 /// Whether `plan` yields nothing on a shard that receives no rows of stage `key_stage`.
 fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
     match plan {
-        PhysicalPlan::Scan(_, AccessPath::Batch { stage, .. }) => *stage == key_stage,
+        PhysicalPlan::Scan(_, AccessPath::BatchedIndexLookup { stage, .. }) => *stage == key_stage,
         PhysicalPlan::Filter(input, _)
         | PhysicalPlan::Project(input, _)
         | PhysicalPlan::Sort { input, .. }
@@ -58,7 +58,7 @@ impl Exchange {
     /// Whether shards that receive no rows can skip `plan`.
     #[must_use]
     pub fn prunes_shards(&self, plan: &PhysicalPlan) -> bool {
-        self.repartition.is_some() && is_empty_without_keys(plan, self.stage)
+        self.repartition.is_some() && is_empty_without_keys(plan, self.source_stage)
     }
 }
 
@@ -120,13 +120,17 @@ impl Planner<'_> {
                 &ColumnSet::from_columns(&required),
             );
             // `gather` has just added the stage that outputs these entries.
-            let stage = self.stages.len() - 1;
+            let source_stage = self.stages.len() - 1;
             let (columns, rule) = ((1..required.len()).collect(), table.sharding.rule.clone());
             let repartition = Some((Sharding { columns, rule }, self.shard_count));
-            scan.exchanges.push(Exchange { stage, repartition });
+            scan.exchanges.push(Exchange { source_stage, repartition });
             scan.physical_plan = PhysicalPlan::Scan(
                 table.name.clone(),
-                AccessPath::Batch { index: pos, stage, key_positions: vec![0] },
+                AccessPath::BatchedIndexLookup {
+                    index: pos,
+                    stage: source_stage,
+                    key_positions: vec![0],
+                },
             );
             let label =
                 || format!("Index Lookup on {} (shards located by {})", table.name, index.name);
@@ -178,7 +182,11 @@ impl Planner<'_> {
             Some(position),
         ) = (plan, &key_source.physical_plan, position)
         {
-            *access = AccessPath::Batch { index, stage: *stage, key_positions: vec![position] };
+            *access = AccessPath::BatchedIndexLookup {
+                index,
+                stage: *stage,
+                key_positions: vec![position],
+            };
             let mut explain = &mut side.explain;
             while !explain.children.is_empty() {
                 explain = &mut explain.children[0];

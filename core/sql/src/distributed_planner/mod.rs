@@ -63,14 +63,14 @@ pub enum StageKind {
     Remote { physical_plan: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
     /// Runs at the gateway.
     Local(PhysicalPlan),
-    /// Evaluates a recursive CTE: repeats the stages after `work_table` until
+    /// Evaluates a recursive CTE: repeats the stages after `work_table_stage` until
     /// `physical_plan`, the recursive term, yields no rows. Outputs the rows of all iterations.
     Iterate {
         physical_plan: PhysicalPlan,
         /// Stage holding the previous iteration's rows; initially the non-recursive term.
-        work_table: usize,
+        work_table_stage: usize,
         /// Stages that run only once.
-        loop_invariant: Vec<usize>,
+        loop_invariant_stages: Vec<usize>,
         union_all: bool,
         /// A pushed-down LIMIT: iteration stops once this many rows are produced.
         limit: Option<u64>,
@@ -80,7 +80,7 @@ pub enum StageKind {
 /// Sends the output of an earlier stage to shards.
 #[derive(Clone, Debug)]
 pub struct Exchange {
-    pub stage: usize,
+    pub source_stage: usize,
     /// The sharding and shard count that route each row; `None` sends all rows to every shard.
     pub repartition: Option<(Sharding, usize)>,
 }

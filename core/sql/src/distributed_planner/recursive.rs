@@ -19,7 +19,7 @@ const ESTIMATED_ITERATIONS: u64 = 10;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActiveCte {
     id: u32,
-    stage: usize,
+    work_table_stage: usize,
     estimated_rows: u64,
 }
 
@@ -40,16 +40,16 @@ impl Planner<'_> {
         let (estimated_rows, base_explain) = (base.estimated_rows, base.explain);
         self.stages
             .push(Stage { kind: StageKind::Local(base.physical_plan), builds_hash_set: false });
-        let work_table = self.stages.len() - 1;
-        self.active_ctes.push(ActiveCte { id: cte.id, stage: work_table, estimated_rows });
+        let work_table_stage = self.stages.len() - 1;
+        self.active_ctes.push(ActiveCte { id: cte.id, work_table_stage, estimated_rows });
         let recursive_term = self.plan_at_gateway(&cte.recursive_term)?;
         self.active_ctes.pop();
-        let loop_invariant = self.loop_invariant_stages(work_table);
+        let loop_invariant_stages = self.loop_invariant_stages(work_table_stage);
         let RecursiveCte { union_all, limit, .. } = *cte;
         let kind = StageKind::Iterate {
             physical_plan: recursive_term.physical_plan,
-            work_table,
-            loop_invariant,
+            work_table_stage,
+            loop_invariant_stages,
             union_all,
             limit,
         };
@@ -77,24 +77,24 @@ impl Planner<'_> {
             ));
         };
         let explain = self.explain_node(|| "WorkTable Scan".into(), Vec::new());
-        Ok(self.stage_fragment(cte.stage, &plan.columns, cte.estimated_rows, explain))
+        Ok(self.stage_fragment(cte.work_table_stage, &plan.columns, cte.estimated_rows, explain))
     }
 
     fn stage_fragment(
         &self,
-        stage: usize,
+        source_stage: usize,
         columns: &[ColumnId],
         estimated_rows: u64,
         explain: super::ExplainNode,
     ) -> Fragment {
         // A subquery on a shard needs the rows broadcast: an exchange without repartitioning.
         let (location, exchanges) = if self.in_shard_subquery {
-            (Location::Anywhere, vec![Exchange { stage, repartition: None }])
+            (Location::Anywhere, vec![Exchange { source_stage, repartition: None }])
         } else {
             (Location::Gateway, Vec::new())
         };
         Fragment {
-            physical_plan: PhysicalPlan::StageOutput(stage),
+            physical_plan: PhysicalPlan::StageOutput(source_stage),
             columns: columns.to_vec(),
             location,
             estimated_rows,
@@ -114,9 +114,9 @@ impl Planner<'_> {
         let mut loop_invariant = Vec::new();
         for (pos, stage) in self.stages.iter().enumerate().skip(work_table + 1) {
             if let StageKind::Remote { exchanges, .. } = &stage.kind
-                && exchanges
-                    .iter()
-                    .all(|it| it.stage < work_table || loop_invariant.contains(&it.stage))
+                && exchanges.iter().all(|it| {
+                    it.source_stage < work_table || loop_invariant.contains(&it.source_stage)
+                })
             {
                 loop_invariant.push(pos);
             }

@@ -121,7 +121,8 @@ impl Planner<'_> {
         let label = || {
             let method = match &access {
                 AccessPath::FullScan => "Seq Scan".into(),
-                AccessPath::Index { index: pos, .. } | AccessPath::Batch { index: pos, .. } => {
+                AccessPath::Index { index: pos, .. }
+                | AccessPath::BatchedIndexLookup { index: pos, .. } => {
                     format!("Index Scan using {}", table.indexes[*pos].name)
                 }
             };

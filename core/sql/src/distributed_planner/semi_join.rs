@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 /// A subquery correlated only through column equalities.
 pub(super) struct SemiJoin<'e> {
     /// The subquery without those equalities, projecting their columns.
-    keys: LogicalPlan,
+    key_plan: LogicalPlan,
     /// The correlating equalities, which become the join condition.
     on: Vec<&'e PlanExpr>,
     is_anti: bool,
@@ -43,11 +43,11 @@ impl<'e> SemiJoin<'e> {
             columns.push(*input.columns.iter().find(|id| *id == lhs || *id == rhs)?);
             on.push(term);
         }
-        let keys =
+        let key_plan =
             LogicalPlan { operation: LogicalOp::Filter(input.clone(), uncorrelated), columns };
         let is_decorrelated =
-            !on.is_empty() && !ColumnSet::from_plan(&keys).contains_any(&outer.columns);
-        is_decorrelated.then_some(Self { keys, on, is_anti })
+            !on.is_empty() && !ColumnSet::from_plan(&key_plan).contains_any(&outer.columns);
+        is_decorrelated.then_some(Self { key_plan, on, is_anti })
     }
 }
 
@@ -59,7 +59,7 @@ impl Planner<'_> {
         required: &ColumnSet,
     ) -> SqlResult<Fragment> {
         let (left_estimated_rows, keys) =
-            (left.estimated_rows, self.plan_distinct(&semi_join.keys)?);
+            (left.estimated_rows, self.plan_distinct(&semi_join.key_plan)?);
         let (join_type, label) = match semi_join.is_anti {
             true => (JoinType::Left, "Anti Join"),
             false => (JoinType::Inner, "Semi Join"),
@@ -70,14 +70,14 @@ impl Planner<'_> {
             self.plan_join(left, keys, &semi_join.on, join_type, required, max_output_rows)?;
         if semi_join.is_anti {
             let is_unmatched = Expr::IsNull {
-                operand: Expr::Column(semi_join.keys.columns[0]).into(),
+                operand: Expr::Column(semi_join.key_plan.columns[0]).into(),
                 negated: false,
             };
             let predicate = self.compile_for_fragment(&is_unmatched, &mut fragment)?;
             fragment.physical_plan =
                 PhysicalPlan::Filter(fragment.physical_plan.into(), vec![predicate]);
         }
-        let is_left_column = |id| !semi_join.keys.columns.contains(&id);
+        let is_left_column = |id| !semi_join.key_plan.columns.contains(&id);
         if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
             partitioning.retain_columns(&is_left_column);
         }

@@ -36,9 +36,9 @@ pub(super) struct JoinHashTable {
     pub(super) rows: Vec<Row>,
     /// Assigns a dense ID to each distinct join key.
     pub(super) keys: KeyInterner,
-    /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
+    /// First row per key ID. `next_in_chain` chains rows with equal keys, up to `NO_ENTRY`.
     pub(super) chain_heads: Vec<u32>,
-    pub(super) next: Vec<u32>,
+    pub(super) next_in_chain: Vec<u32>,
 }
 
 /// Sentinel for an absent row index or key ID. Also terminates a chain of rows.
@@ -85,7 +85,7 @@ impl Executor<'_> {
                         return Ok(RowFlow::Stop);
                     }
                 }
-                pos = table.next[pos as usize];
+                pos = table.next_in_chain[pos as usize];
             }
             if has_match || join.join_type == JoinType::Inner {
                 return Ok(RowFlow::Continue);
@@ -117,7 +117,7 @@ impl Executor<'_> {
     ) -> SqlResult<JoinHashTable> {
         let rows = self.collect_rows(source)?;
         let mut table = JoinHashTable {
-            next: vec![NO_ENTRY; rows.len()],
+            next_in_chain: vec![NO_ENTRY; rows.len()],
             rows,
             keys: KeyInterner::default(),
             chain_heads: Vec::new(),
@@ -125,7 +125,7 @@ impl Executor<'_> {
         if keys.is_empty() {
             // Every row is a candidate for every probe, so all rows form one chain.
             for pos in 1..table.rows.len() {
-                table.next[pos - 1] = pos as u32;
+                table.next_in_chain[pos - 1] = pos as u32;
             }
             return Ok(table);
         }
@@ -145,7 +145,7 @@ impl Executor<'_> {
                 table.chain_heads.push(pos as u32);
                 chain_tails.push(pos as u32);
             } else {
-                table.next[chain_tails[key_id] as usize] = pos as u32;
+                table.next_in_chain[chain_tails[key_id] as usize] = pos as u32;
                 chain_tails[key_id] = pos as u32;
             }
         }

@@ -468,7 +468,7 @@ impl Executor<'_> {
             sink(RowRef::shared(row))
         };
         // A batched lookup probes the index once per distinct key from an earlier stage.
-        if let AccessPath::Batch { index, stage, key_positions: positions } = access {
+        if let AccessPath::BatchedIndexLookup { index, stage, key_positions: positions } = access {
             let mut seen = KeyInterner::default();
             let (low_bound, high_bound) = (None, None);
             for row in self.stage_output(*stage)?.rows() {

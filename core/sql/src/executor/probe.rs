@@ -74,7 +74,7 @@ impl Executor<'_> {
         // The outer expressions read only the enclosing query's row, so the local row is empty.
         let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
-        // Rows with equal keys form a list, linked through `next` and ended by `NO_ENTRY`.
+        // Rows with equal keys form a list, linked through `next_in_chain` and ended by `NO_ENTRY`.
         let mut next_match = match &mut tables.borrow_mut()[table_index].1 {
             ProbeTable::Rows(table) => {
                 table.keys.find(&key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
@@ -94,14 +94,14 @@ impl Executor<'_> {
             let is_stopped = match &guard[table_index].1 {
                 ProbeTable::Rows(table) => {
                     let row = Rc::clone(&table.rows[row_index]);
-                    next_match = table.next[row_index];
+                    next_match = table.next_in_chain[row_index];
                     drop(guard);
                     sink(RowRef::shared(&row))?
                 }
                 ProbeTable::Chunks(index, offsets) => {
                     let chunk = offsets.partition_point(|it| *it <= row_index) - 1;
                     let row = &chunks[chunk].rows[row_index - offsets[chunk]];
-                    next_match = index.next[row_index];
+                    next_match = index.next_in_chain[row_index];
                     drop(guard);
                     sink(RowRef::shared(row))?
                 }

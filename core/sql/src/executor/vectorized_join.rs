@@ -26,9 +26,9 @@ pub(super) struct JoinIndex {
     keys: Vec<ColumnVector<'static>>,
     /// Assigns consecutive IDs to distinct keys.
     interner: BatchInterner,
-    /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
+    /// First row per key ID. `next_in_chain` chains rows with equal keys, up to `NO_ENTRY`.
     chain_heads: Vec<u32>,
-    pub(super) next: Vec<u32>,
+    pub(super) next_in_chain: Vec<u32>,
     /// Whether all keys are distinct and non-NULL, in which case a key's ID is its row index.
     is_unique: bool,
 }
@@ -39,17 +39,19 @@ impl JoinIndex {
         let mut interner = BatchInterner::new(&keys, untyped);
         let insert_missing = true;
         let ids = interner.key_ids(&keys, len, insert_missing);
-        let (mut chain_heads, mut next) = (vec![NO_ENTRY; interner.len()], vec![NO_ENTRY; len]);
+        let (mut chain_heads, mut next_in_chain) =
+            (vec![NO_ENTRY; interner.len()], vec![NO_ENTRY; len]);
         let mut is_unique = chain_heads.len() == len;
         for pos in (0..len).rev() {
             // NULL keys never match.
             if keys.iter().any(|vector| vector.is_null(pos)) {
                 is_unique = false;
             } else {
-                next[pos] = core::mem::replace(&mut chain_heads[ids[pos] as usize], pos as u32);
+                next_in_chain[pos] =
+                    core::mem::replace(&mut chain_heads[ids[pos] as usize], pos as u32);
             }
         }
-        Self { keys, interner, chain_heads, next, is_unique }
+        Self { keys, interner, chain_heads, next_in_chain, is_unique }
     }
 
     /// The first matching build row for each probe row, or `NO_ENTRY`.
@@ -58,7 +60,7 @@ impl JoinIndex {
             // The probe keys have other types than the build keys, so rebuild the index untyped.
             *self = Self::new(
                 core::mem::take(&mut self.keys),
-                self.next.len(),
+                self.next_in_chain.len(),
                 /* untyped */ true,
             );
         }
@@ -134,7 +136,8 @@ impl Executor<'_> {
         let (mut build_columns, mut index) =
             self.build_join_index(&join.right, &right_columns, &join.keys)?;
         // Unmatched rows of an outer join pair with an appended all-NULL row.
-        let (null_row, is_outer) = (index.next.len() as u32, join.join_type == JoinType::Left);
+        let (null_row, is_outer) =
+            (index.next_in_chain.len() as u32, join.join_type == JoinType::Left);
         if is_outer {
             build_columns
                 .iter_mut()
@@ -192,7 +195,7 @@ impl Executor<'_> {
                         emit(batch.select(&left_rows), core::mem::take(&mut right_rows))?;
                         left_rows.clear();
                     }
-                    pos = index.next.get(pos as usize).copied().unwrap_or(NO_ENTRY);
+                    pos = index.next_in_chain.get(pos as usize).copied().unwrap_or(NO_ENTRY);
                     if pos == NO_ENTRY {
                         break;
                     }

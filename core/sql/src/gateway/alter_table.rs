@@ -173,7 +173,7 @@ impl Gateway {
                 Binder::new(catalog, self.settings.dialect)
                     .bind(&view.query)
                     .ok()
-                    .map(|it| it.names)
+                    .map(|it| it.output_names)
             };
             if names(&catalog) != names(&self.catalog) {
                 let message = format!("cannot alter the columns used by view \"{view_name}\"");

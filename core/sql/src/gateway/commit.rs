@@ -27,7 +27,7 @@ impl Gateway {
             self.transactions.commit_read_only(txn_id);
             return Ok(JobState::Done(reply));
         }
-        Ok(JobState::Send { requests, next: JobState::Decide(reply).into() })
+        Ok(JobState::Send { requests, next: JobState::DecideCommit(reply).into() })
     }
 
     pub(super) fn prepare_requests(&self, txn_id: TxnId) -> Vec<(usize, ShardRequest)> {
@@ -73,7 +73,10 @@ impl Gateway {
         };
         txn.is_finishing_prepared = true;
         let state = if is_commit {
-            JobState::Decide(Reply { command_tag: "COMMIT PREPARED".into(), ..Reply::default() })
+            JobState::DecideCommit(Reply {
+                command_tag: "COMMIT PREPARED".into(),
+                ..Reply::default()
+            })
         } else {
             // A shard discards the write intents that a prepare request does not list, so an empty
             // list rolls the transaction back.

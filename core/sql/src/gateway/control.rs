@@ -27,7 +27,7 @@ pub(super) struct LockingSelect {
     pub(super) targets: Vec<RowLockTarget>,
     pub(super) wait_policy: LockWaitPolicy,
     /// Output column names, without the appended row IDs.
-    pub(super) names: Vec<String>,
+    pub(super) column_names: Vec<String>,
     /// OFFSET and LIMIT count only rows that were locked.
     pub(super) offset: u64,
     pub(super) limit: Option<u64>,
@@ -102,7 +102,7 @@ impl Gateway {
                 // and kept under `name`.
                 let state = JobState::Send {
                     requests: self.prepare_requests(txn_id),
-                    next: JobState::Detach(name.clone()).into(),
+                    next: JobState::DetachPrepared(name.clone()).into(),
                 };
                 return Ok((state, Some(StatementTxn { txn_id, autocommit: true })));
             }
@@ -247,8 +247,8 @@ impl Gateway {
             ..query.clone()
         };
         let mut bound = binder.bind(&unlimited)?;
-        let output_width = bound.names.len() - targets.len();
-        bound.names.truncate(output_width);
+        let output_width = bound.output_names.len() - targets.len();
+        bound.output_names.truncate(output_width);
         targets
             .iter_mut()
             .zip(output_width..)
@@ -258,7 +258,7 @@ impl Gateway {
         let lock = LockingSelect {
             targets,
             wait_policy,
-            names: bound.names,
+            column_names: bound.output_names,
             offset,
             limit,
             sort_by_row_id: query.order_by.is_empty(),

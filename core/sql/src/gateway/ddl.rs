@@ -86,7 +86,7 @@ impl Gateway {
         }
         // Bind the query now to reject an invalid view at creation.
         let bound = Binder::new(&self.catalog, self.settings.dialect).bind(&create.query)?;
-        if let Some(extra) = create.column_aliases.get(bound.names.len()) {
+        if let Some(extra) = create.column_aliases.get(bound.output_names.len()) {
             return Err(SqlError::at(
                 SqlState::SyntaxError,
                 extra.span,
@@ -122,12 +122,12 @@ impl Gateway {
                     default: Value::Null,
                     is_identity: false,
                 };
-                columns = bound.names.iter().zip(data_types).map(make_column).collect();
+                columns = bound.output_names.iter().zip(data_types).map(make_column).collect();
             }
-            if columns.len() != bound.names.len() {
+            if columns.len() != bound.output_names.len() {
                 let message = format!(
                     "query returns {} columns, but the table has {}",
-                    bound.names.len(),
+                    bound.output_names.len(),
                     columns.len()
                 );
                 return Err(SqlError::at(SqlState::SyntaxError, create.name.span, message));

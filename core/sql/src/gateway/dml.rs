@@ -123,10 +123,10 @@ impl Gateway {
         let bound = binder.bind(query)?;
         let read = self.plan_read(bound.plan, &binder.columns, explain.is_some())?;
         if explain.is_none() {
-            self.cache_plan(query, &read, &bound.names);
+            self.cache_plan(query, &read, &bound.output_names);
         }
         Ok(match explain {
-            None => JobState::Read(read.into(), Continuation::Return(bound.names)),
+            None => JobState::Read(read.into(), Continuation::Return(bound.output_names)),
             Some(explain) if explain.analyze => {
                 JobState::Read(read.with_stats().into(), Continuation::ExplainAnalyze(explain))
             }
@@ -201,7 +201,7 @@ impl Gateway {
         // types.
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
         let bound = binder.bind(&column_defaults::expand_values(rows, &table, &positions))?;
-        let (value_count, column_count) = (bound.names.len(), positions.len());
+        let (value_count, column_count) = (bound.output_names.len(), positions.len());
         // Only PostgreSQL accepts too few values, and only without a column list.
         if value_count > column_count
             || value_count < column_count
@@ -265,11 +265,11 @@ impl Gateway {
             Continuation::AlterTable(alteration) => return self.alter_table(*alteration, rows),
             Continuation::LockingSelect(lock) => {
                 // Columns after `output_width` were read only for locking.
-                let (output_width, offset) = (lock.names.len(), lock.offset as usize);
+                let (output_width, offset) = (lock.column_names.len(), lock.offset as usize);
                 let limit = lock.limit.map_or(usize::MAX, |limit| limit as usize);
                 let rows = rows.into_iter().skip(offset).take(limit);
                 return self.continue_with_rows(
-                    Continuation::Return(lock.names),
+                    Continuation::Return(lock.column_names),
                     rows.map(|row| row[..output_width].into()).collect(),
                 );
             }

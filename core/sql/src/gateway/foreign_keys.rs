@@ -128,7 +128,7 @@ fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> State
         assignments,
         from: Vec::new(),
         filter: Some(filter),
-        conflict: crate::parse::statement::ConflictResolution::Fail,
+        conflict_resolution: crate::parse::statement::ConflictResolution::Fail,
         returning: Vec::new(),
     })
 }

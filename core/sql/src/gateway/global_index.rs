@@ -78,14 +78,7 @@ pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestR
     });
     per_shard
         .map(|(shard, ShardWrite { deleted_row_ids, inserted })| {
-            (
-                shard,
-                ShardRequest::Write {
-                    table: table.name.clone(),
-                    deleted: deleted_row_ids,
-                    inserted,
-                },
-            )
+            (shard, ShardRequest::Write { table: table.name.clone(), deleted_row_ids, inserted })
         })
         .collect()
 }
@@ -157,7 +150,7 @@ impl Gateway {
 
     pub(super) fn drop_global_index(&mut self, index: &Index) -> Option<RequestRound> {
         let name = &index.backing_table.as_ref()?.name;
-        self.outbox.remove(name);
+        self.async_index_outbox.remove(name);
         Some(self.requests_for_all_shards(&ShardRequest::DropTable(name.clone())))
     }
 
@@ -181,7 +174,7 @@ impl Gateway {
     /// Puts committed changes into the outbox.
     pub(super) fn enqueue_index_deltas(&mut self, deltas: AsyncIndexDeltas) {
         for (index, delta) in deltas {
-            let outbox = self.outbox.entry(index).or_default();
+            let outbox = self.async_index_outbox.entry(index).or_default();
             for (row_id, (old, new)) in delta.iter() {
                 // The index still holds the entry from before the row's first queued change.
                 let old = outbox.get(row_id).map_or(old, |(oldest, _)| oldest).clone();
@@ -199,7 +192,7 @@ impl Gateway {
                 format!("index \"{}\" does not exist", name.text),
             ));
         };
-        let pending = index.backing_table.as_ref().zip(self.outbox.remove(&name.text));
+        let pending = index.backing_table.as_ref().zip(self.async_index_outbox.remove(&name.text));
         let round = pending.map(|(index_table, delta)| self.index_write_round(index_table, &delta));
         Ok(send_rounds(round.into_iter().collect(), "REFRESH INDEX"))
     }

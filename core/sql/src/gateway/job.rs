@@ -67,10 +67,10 @@ pub(super) enum JobState {
     /// DDL waiting until no transaction is open.
     AwaitIdle(Box<Statement>),
     /// All participants have prepared; the commit decision is next.
-    Decide(Reply),
+    DecideCommit(Reply),
     /// All participants have prepared for PREPARE TRANSACTION with this identifier. Detaching the
     /// transaction from its session is next.
-    Detach(String),
+    DetachPrepared(String),
     /// All participants have acknowledged ROLLBACK PREPARED.
     RolledBack,
     /// All participants have acknowledged the commit.
@@ -307,7 +307,7 @@ impl StatementJob {
                     self.state = command_complete("ROLLBACK PREPARED");
                     continue;
                 }
-                JobState::Detach(name) => {
+                JobState::DetachPrepared(name) => {
                     self.state = gateway.detach_prepared(name)?;
                     self.txn = None;
                     continue;
@@ -321,7 +321,7 @@ impl StatementJob {
                     self.state = *next;
                     continue;
                 }
-                JobState::Decide(reply) => {
+                JobState::DecideCommit(reply) => {
                     let requests = gateway.decide_commit()?;
                     self.state =
                         JobState::Send { requests, next: JobState::Committed(reply).into() };

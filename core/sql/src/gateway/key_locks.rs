@@ -144,7 +144,7 @@ impl WriteExecution {
             deleted.insert(*row_id);
         }
         let mut existing = ExistingRows::new();
-        for (Probe { index: index_position, .. }, response) in probes.iter().zip(responses) {
+        for (Probe { index_position, .. }, response) in probes.iter().zip(responses) {
             let ShardResponse::Rows(rows) = response else { continue };
             for row in rows {
                 // The row ID follows the table's columns.
@@ -174,8 +174,9 @@ impl WriteExecution {
         }
         let tolerates_conflict = self.options.on_conflict.is_some()
             || self.options.default_resolution != ConflictResolution::Fail;
-        let is_probed =
-            |index_position: &usize| probes.iter().any(|probe| probe.index == *index_position);
+        let is_probed = |index_position: &usize| {
+            probes.iter().any(|probe| probe.index_position == *index_position)
+        };
         let indexes: Vec<usize> = (0..self.table.indexes.len()).filter(is_probed).collect();
         for (row_index, row) in self.changes.inserted.iter().enumerate() {
             for index_position in &indexes {

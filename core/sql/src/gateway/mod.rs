@@ -68,7 +68,7 @@ pub struct Gateway {
     session: u32,
     options_by_session: BTreeMap<u32, options::SessionOptions>,
     /// Committed changes not yet applied to asynchronous global indexes, by index name.
-    outbox: BTreeMap<String, global_index::IndexDelta>,
+    async_index_outbox: BTreeMap<String, global_index::IndexDelta>,
 }
 
 impl Gateway {

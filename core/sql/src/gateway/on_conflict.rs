@@ -160,11 +160,11 @@ impl WriteExecution {
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
         // For each index, the (shard, row) of every key in `existing_keys`, by key ID.
         let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
-        for (Probe { shard, index }, response) in probes.iter().zip(responses) {
+        for (Probe { shard, index_position }, response) in probes.iter().zip(responses) {
             let rows = match response {
                 ShardResponse::Rows(rows) => rows,
                 ShardResponse::Failed(error) => return Err(error),
-                ShardResponse::Done | ShardResponse::Groups(_) => {
+                ShardResponse::Done | ShardResponse::PartialAggregates(_) => {
                     return Err(SqlError::new(
                         SqlState::InternalError,
                         "unexpected shard response to an index probe",
@@ -172,9 +172,10 @@ impl WriteExecution {
                 }
             };
             for row in rows {
-                let (_, is_new) = existing_keys[*index].intern(&table.indexes[*index].key(&row));
+                let (_, is_new) = existing_keys[*index_position]
+                    .intern(&table.indexes[*index_position].key(&row));
                 if is_new {
-                    existing_rows[*index].push((*shard, row));
+                    existing_rows[*index_position].push((*shard, row));
                 }
             }
         }

@@ -26,7 +26,7 @@ struct FastPath {
     /// Compared by pointer to detect schema changes.
     table: Rc<Table>,
     /// Position among the table's indexes.
-    index: usize,
+    index_position: usize,
     /// Whether the parameter is the shard key.
     is_shard_key: bool,
     projection: Vec<usize>,
@@ -53,7 +53,7 @@ impl Cluster {
                 let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
                 let column = table.column_position(&lookup.column.text)?;
                 // An index with a backing table is global: its entries may be on another shard.
-                let index = table.indexes.iter().position(|index| {
+                let index_position = table.indexes.iter().position(|index| {
                     index.columns.first() == Some(&column)
                         && index.backing_table.is_none()
                         && index.predicate.is_none()
@@ -79,7 +79,7 @@ impl Cluster {
                     table.columns[column].data_type.is_integer() && !has_column_aliases;
                 is_eligible.then(|| FastPath {
                     table: Rc::clone(table),
-                    index,
+                    index_position,
                     is_shard_key,
                     projection,
                 })
@@ -97,7 +97,7 @@ impl Cluster {
                 && gateway.transactions.is_idle()
                 && gateway.options_by_session.is_empty()
         });
-        let Some(FastPath { table, index, is_shard_key, projection }) = fast_path else {
+        let Some(FastPath { table, index_position, is_shard_key, projection }) = fast_path else {
             let replies = self.run(&prepared.text.replace("$1", &parameter.to_string()))?;
             return Ok(replies.into_iter().flat_map(|it| it.rows).collect());
         };
@@ -111,7 +111,7 @@ impl Cluster {
         };
         let mut rows = Vec::new();
         for store in stores {
-            store.look_up_in_index(&table.name, *index, &value, &mut |row| {
+            store.look_up_in_index(&table.name, *index_position, &value, &mut |row| {
                 rows.push(projection.iter().map(|position| row[*position].clone()).collect());
             })?;
         }

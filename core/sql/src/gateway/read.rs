@@ -28,7 +28,7 @@ const NO_HASH_SET: bool = false;
 pub(super) struct QueryExecution {
     distributed_plan: DistributedPlan,
     /// The output of each completed stage.
-    results: Vec<Option<Rc<StageOutput>>>,
+    stage_outputs: Vec<Option<Rc<StageOutput>>>,
     /// Half-open range of the stages awaiting responses.
     pending_stages: Range<usize>,
     /// Stage and shard of each outstanding request.
@@ -50,10 +50,10 @@ pub(super) enum QueryStep {
 
 impl QueryExecution {
     pub(super) fn new(distributed_plan: DistributedPlan, settings: Settings) -> Self {
-        let results = vec![None; distributed_plan.stages.len()];
+        let stage_outputs = vec![None; distributed_plan.stages.len()];
         Self {
             distributed_plan,
-            results,
+            stage_outputs,
             pending_stages: 0..0,
             outstanding: SmallVec::new(),
             stage_stats: None,
@@ -90,24 +90,29 @@ impl QueryExecution {
             match &stage.kind {
                 StageKind::Local(fragment) => {
                     let rows = self.run_locally(fragment)?;
-                    self.results[stage_index] =
+                    self.stage_outputs[stage_index] =
                         Some(Rc::new(StageOutput::new(rows, stage.builds_hash_set)));
                     stage_index += 1;
                 }
                 StageKind::Iterate { .. } => stage_index = self.iterate_recursion(stage_index)?,
                 // Inside a recursive CTE, a loop-invariant stage keeps its first result.
-                StageKind::Remote { .. } if self.results[stage_index].is_some() => stage_index += 1,
+                StageKind::Remote { .. } if self.stage_outputs[stage_index].is_some() => {
+                    stage_index += 1
+                }
                 StageKind::Remote { .. } => {
                     let stages = &self.distributed_plan.stages;
                     let is_ready = |(stage, results): &(&Stage, &Option<_>)| match &stage.kind {
                         StageKind::Remote { exchanges, .. } => {
                             results.is_none()
-                                && exchanges.iter().all(|exchange| exchange.stage < stage_index)
+                                && exchanges
+                                    .iter()
+                                    .all(|exchange| exchange.source_stage < stage_index)
                         }
                         _ => false,
                     };
-                    let next =
-                        stages[stage_index + 1..].iter().zip(&self.results[stage_index + 1..]);
+                    let next = stages[stage_index + 1..]
+                        .iter()
+                        .zip(&self.stage_outputs[stage_index + 1..]);
                     let count = 1 + next.take_while(is_ready).count();
                     self.pending_stages = stage_index..stage_index + count;
                     let requests = self.build_requests();
@@ -127,19 +132,20 @@ impl QueryExecution {
     /// Finishes one iteration of a recursive CTE and returns the stage to run next.
     ///
     /// `work_table` is the stage whose output holds the previous iteration's rows. The stages from
-    /// there to `stage_index` are the loop body; those in `loop_invariant` run only once.
+    /// there to `stage_index` are the loop body; those in `loop_invariant_stages` run only once.
     fn iterate_recursion(&mut self, stage_index: usize) -> SqlResult<usize> {
         let StageKind::Iterate {
             physical_plan: fragment,
-            work_table,
-            loop_invariant,
+            work_table_stage,
+            loop_invariant_stages,
             union_all,
             limit,
         } = &self.distributed_plan.stages[stage_index].kind
         else {
             return Ok(stage_index + 1);
         };
-        let (work_table, work_table_output) = (*work_table, self.results[*work_table].clone());
+        let (work_table, work_table_output) =
+            (*work_table_stage, self.stage_outputs[*work_table_stage].clone());
         if self.recursions.last().is_none_or(|(stage, _)| *stage != stage_index) {
             let recursion = RecursionState::new(
                 work_table_output.as_ref().map_or(&[], |it| it.rows()),
@@ -157,7 +163,7 @@ impl QueryExecution {
             let executor = Executor {
                 dialect: self.settings.dialect,
                 store: None,
-                stage_outputs: &self.results,
+                stage_outputs: &self.stage_outputs,
                 outer: None,
                 meter: &meter,
             };
@@ -167,13 +173,14 @@ impl QueryExecution {
         if new_rows.is_empty() || limit_reached(recursion) {
             let rows = core::mem::take(&mut recursion.rows);
             self.recursions.pop();
-            self.results[stage_index] = Some(Rc::new(StageOutput::new(rows, NO_HASH_SET)));
+            self.stage_outputs[stage_index] = Some(Rc::new(StageOutput::new(rows, NO_HASH_SET)));
             return Ok(stage_index + 1);
         }
-        for stage in (work_table + 1..stage_index).filter(|it| !loop_invariant.contains(it)) {
-            self.results[stage] = None;
+        for stage in (work_table + 1..stage_index).filter(|it| !loop_invariant_stages.contains(it))
+        {
+            self.stage_outputs[stage] = None;
         }
-        self.results[work_table] = Some(Rc::new(StageOutput::new(new_rows, NO_HASH_SET)));
+        self.stage_outputs[work_table] = Some(Rc::new(StageOutput::new(new_rows, NO_HASH_SET)));
         Ok(work_table + 1)
     }
 
@@ -201,7 +208,7 @@ impl QueryExecution {
                         core::mem::swap(&mut rows, &mut shard_rows);
                     }
                     Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
-                    Some(ShardResponse::Groups(block)) => partial_aggregates.push(block),
+                    Some(ShardResponse::PartialAggregates(block)) => partial_aggregates.push(block),
                     Some(ShardResponse::Failed(error)) => return Err(error),
                     Some(ShardResponse::Done) | None => {
                         return Err(SqlError::new(
@@ -211,7 +218,7 @@ impl QueryExecution {
                     }
                 }
             }
-            self.results[stage_index] = Some(Rc::new(
+            self.stage_outputs[stage_index] = Some(Rc::new(
                 StageOutput::new(rows, stage.builds_hash_set).with_blocks(partial_aggregates),
             ));
         }
@@ -242,7 +249,7 @@ impl QueryExecution {
                 self.outstanding.push((stage_index, *shard));
                 let shard_inputs = partitioned_inputs.map(|(exchange, partitions)| {
                     (
-                        exchange.stage,
+                        exchange.source_stage,
                         Rc::clone(&partitions[if partitions.len() == 1 { 0 } else { *shard }]),
                     )
                 });
@@ -260,7 +267,7 @@ impl QueryExecution {
 
     /// Splits an earlier stage's output by destination shard. A single partition is broadcast.
     fn partitions(&self, exchange: &Exchange) -> Vec<Rc<StageOutput>> {
-        let Some(results) = &self.results[exchange.stage] else {
+        let Some(results) = &self.stage_outputs[exchange.source_stage] else {
             return vec![Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET))];
         };
         let Some((sharding, shard_count)) = &exchange.repartition else {
@@ -278,7 +285,7 @@ impl QueryExecution {
         let executor = Executor {
             dialect: self.settings.dialect,
             store: None,
-            stage_outputs: &self.results,
+            stage_outputs: &self.stage_outputs,
             outer: None,
             meter: &meter,
         };

@@ -86,7 +86,7 @@ pub(super) struct Savepoint {
     /// The ID of the first write after the savepoint.
     first_write_id: u32,
     /// The number of the first lock after the savepoint; locks are numbered as they are acquired.
-    lock_sequence: u64,
+    first_lock_sequence: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -334,12 +334,12 @@ impl TransactionManager {
     }
 
     pub(super) fn create_savepoint(&mut self, txn_id: TxnId, name: &str) {
-        let lock_sequence = self.locks.next_sequence();
+        let first_lock_sequence = self.locks.next_sequence();
         if let Some(txn) = self.open.get_mut(&txn_id) {
             txn.savepoints.push(Savepoint {
                 name: name.into(),
                 first_write_id: txn.next_write_id,
-                lock_sequence,
+                first_lock_sequence,
             });
         }
     }
@@ -366,9 +366,9 @@ impl TransactionManager {
         }
         txn.savepoints.truncate(position + 1);
         txn.failed = false;
-        let Savepoint { first_write_id, lock_sequence, .. } = txn.savepoints[position];
+        let Savepoint { first_write_id, first_lock_sequence, .. } = txn.savepoints[position];
         txn.discard_writes_from(first_write_id);
-        self.locks.release_since(txn_id, lock_sequence);
+        self.locks.release_since(txn_id, first_lock_sequence);
         Ok(())
     }
 
@@ -377,7 +377,7 @@ impl TransactionManager {
         let Some(txn) = self.open.get_mut(&txn_id) else { return };
         txn.failed = true;
         let (write_id, lock_sequence) =
-            txn.savepoints.last().map_or((0, 0), |it| (it.first_write_id, it.lock_sequence));
+            txn.savepoints.last().map_or((0, 0), |it| (it.first_write_id, it.first_lock_sequence));
         txn.discard_writes_from(write_id);
         let is_unrecoverable = txn.savepoints.is_empty();
         self.locks.release_since(txn_id, lock_sequence);

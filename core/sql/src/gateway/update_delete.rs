@@ -36,7 +36,7 @@ impl Gateway {
     ) -> SqlResult<JobState> {
         let table = self.resolve_table(&update.table)?;
         if let (Some(from), true) =
-            (update.from.first(), update.conflict != ConflictResolution::Fail)
+            (update.from.first(), update.conflict_resolution != ConflictResolution::Fail)
         {
             let message = "UPDATE OR IGNORE and UPDATE OR REPLACE do not support FROM";
             return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
@@ -47,7 +47,7 @@ impl Gateway {
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &update.returning)?;
         let options = WriteOptions {
-            default_resolution: update.conflict,
+            default_resolution: update.conflict_resolution,
             returning,
             ..WriteOptions::default()
         };

@@ -90,7 +90,7 @@ pub(super) struct WriteExecution {
 pub(super) struct Probe {
     pub(super) shard: usize,
     /// Position among the table's indexes.
-    pub(super) index: usize,
+    pub(super) index_position: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -137,7 +137,8 @@ impl WriteExecution {
     }
 
     pub(super) fn reply(&mut self) -> Reply {
-        let columns = self.options.returning.as_ref().map_or_else(Vec::new, |it| it.names.clone());
+        let columns =
+            self.options.returning.as_ref().map_or_else(Vec::new, |it| it.output_names.clone());
         let rows = core::mem::take(&mut self.returned);
         let command_tag = format!("{} {}", self.command, self.affected_rows);
         Reply { columns, rows, command_tag, ..Reply::default() }
@@ -356,7 +357,7 @@ impl WriteExecution {
             for (shard, keys) in
                 keys_by_shard.into_iter().enumerate().filter(|(_, it)| !it.is_empty())
             {
-                probes.push(Probe { shard, index: index_position });
+                probes.push(Probe { shard, index_position });
                 // A global index is stored as a table, whose first index covers the indexed key.
                 let (table, index_position) =
                     index_table.map_or((&self.table, index_position), |it| (it, 0));
@@ -386,11 +387,11 @@ impl WriteExecution {
         for (_, row_id) in &self.changes.deleted_locations {
             deleted_ids.intern(&[Value::Integer(*row_id)]);
         }
-        for (Probe { shard, index: index_position }, response) in probes.iter().zip(responses) {
+        for (Probe { shard, index_position }, response) in probes.iter().zip(responses) {
             let rows = match response {
                 ShardResponse::Rows(rows) => rows,
                 ShardResponse::Failed(error) => return Err(error),
-                ShardResponse::Done | ShardResponse::Groups(_) => {
+                ShardResponse::Done | ShardResponse::PartialAggregates(_) => {
                     return Err(SqlError::new(
                         SqlState::InternalError,
                         "unexpected shard response to an index probe",
@@ -487,7 +488,7 @@ impl WriteExecution {
         for index in &self.table.indexes {
             let Some(index_table) = &index.backing_table else { continue };
             let delta = index_delta(&self.table, index, &change);
-            if index.scope == IndexScope::Async {
+            if index.scope == IndexScope::GlobalAsync {
                 async_index_deltas.push((index.name.clone(), delta));
             } else {
                 rounds.push(gateway.index_write_round(index_table, &delta));

@@ -101,7 +101,7 @@ impl Parser<'_> {
         // A LOCAL index is stored with the rows. A GLOBAL one is sharded by its own key, and with
         // ASYNC it is updated asynchronously.
         let scope = if self.eat_keyword("global") {
-            if self.eat_keyword("async") { IndexScope::Async } else { IndexScope::Global }
+            if self.eat_keyword("async") { IndexScope::GlobalAsync } else { IndexScope::Global }
         } else {
             self.eat_keyword("local");
             IndexScope::Local

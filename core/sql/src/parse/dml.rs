@@ -180,9 +180,9 @@ impl Parser<'_> {
 
     pub(super) fn parse_update(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("update")?;
-        let mut conflict = ConflictResolution::Fail;
+        let mut conflict_resolution = ConflictResolution::Fail;
         if self.dialect.is_sqlite() && self.eat_keyword("or") {
-            conflict = self.parse_conflict_resolution()?;
+            conflict_resolution = self.parse_conflict_resolution()?;
         }
         let table = self.parse_table_name()?;
         let alias = self.parse_target_alias()?;
@@ -198,7 +198,7 @@ impl Parser<'_> {
             assignments,
             from,
             filter,
-            conflict,
+            conflict_resolution,
             returning,
         }))
     }

@@ -24,7 +24,7 @@ pub enum Statement {
     Reindex(Option<Ident>),
     Transaction(TransactionControl),
     AlterTable(Ident, AlterTableAction),
-    /// Brings an index with `IndexScope::Async` up to date.
+    /// Brings an index with `IndexScope::GlobalAsync` up to date.
     RefreshIndex(Ident),
     /// SET of a session option, or RESET if there is no value.
     Set {
@@ -49,7 +49,7 @@ pub enum IndexScope {
     /// Sharded by the index key and updated synchronously.
     Global,
     /// Sharded by the index key and updated asynchronously.
-    Async,
+    GlobalAsync,
 }
 
 /// The inline CSV of a COPY statement.
@@ -316,7 +316,7 @@ pub struct Update {
     /// WHERE.
     pub filter: Option<Expr>,
     /// Set by SQLite's `UPDATE OR IGNORE` and `UPDATE OR REPLACE`.
-    pub conflict: ConflictResolution,
+    pub conflict_resolution: ConflictResolution,
     pub returning: Vec<SelectItem>,
 }
 

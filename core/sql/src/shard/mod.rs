@@ -34,7 +34,7 @@ pub enum AccessPath {
     },
     /// Probes an index with the keys produced by a stage: a part of the distributed plan that ran
     /// earlier and whose rows were materialized.
-    Batch {
+    BatchedIndexLookup {
         index: usize,
         stage: usize,
         /// Positions of the leading index columns in the stage's rows.

@@ -162,9 +162,9 @@ impl ShardStore {
                     .overlays(context, /* read_latest */ true)
                     .and_then(|overlays| self.probe_index(table, (*index, keys), Some(&overlays)))
                     .map(ShardResponse::Rows),
-                ShardRequest::Write { table, deleted, inserted } => {
-                    self.write(context, table, deleted, inserted).map(|()| ShardResponse::Done)
-                }
+                ShardRequest::Write { table, deleted_row_ids, inserted } => self
+                    .write(context, table, deleted_row_ids, inserted)
+                    .map(|()| ShardResponse::Done),
                 ShardRequest::DefineTable(_)
                 | ShardRequest::DropTable(_)
                 | ShardRequest::InTransaction(..)

@@ -17,7 +17,7 @@ pub(super) type RowOverrides = BTreeMap<i64, Option<Row>>;
 #[derive(Clone, Debug)]
 struct Overlay {
     /// IDs of the overridden base rows.
-    hidden: BTreeSet<i64>,
+    hidden_row_ids: BTreeSet<i64>,
     /// The replacement rows, with their own indexes.
     partition: TablePartition,
 }
@@ -28,10 +28,12 @@ pub(super) struct Overlays(BTreeMap<String, Overlay>);
 
 impl Overlays {
     pub(super) fn insert(&mut self, table: &Rc<Table>, overrides: &RowOverrides) {
-        let mut overlay =
-            Overlay { hidden: BTreeSet::new(), partition: TablePartition::empty(Rc::clone(table)) };
+        let mut overlay = Overlay {
+            hidden_row_ids: BTreeSet::new(),
+            partition: TablePartition::empty(Rc::clone(table)),
+        };
         for (row_id, row) in overrides.iter() {
-            overlay.hidden.insert(*row_id);
+            overlay.hidden_row_ids.insert(*row_id);
             if let Some(row) = row {
                 overlay.partition.insert_unchecked(row);
             }
@@ -104,7 +106,7 @@ impl<'s> TableReadView<'s> {
     /// A lower bound on the number of visible rows.
     #[must_use]
     pub fn min_row_count(&self) -> usize {
-        self.partition.len().saturating_sub(self.overlay.map_or(0, |it| it.hidden.len()))
+        self.partition.len().saturating_sub(self.overlay.map_or(0, |it| it.hidden_row_ids.len()))
     }
 
     /// Visits all rows in row ID order.
@@ -113,7 +115,7 @@ impl<'s> TableReadView<'s> {
             return merge_scan(
                 self.partition.rows_with_ids(),
                 overlay.partition.rows_with_ids(),
-                &overlay.hidden,
+                &overlay.hidden_row_ids,
                 visit,
             );
         }
@@ -138,7 +140,7 @@ impl<'s> TableReadView<'s> {
         let base = self.partition.index_range(index, prefix, low, high)?;
         if let Some(overlay) = self.overlay {
             let overlaid = overlay.partition.index_range(index, prefix, low, high)?;
-            return merge_scan(base, overlaid, &overlay.hidden, visit);
+            return merge_scan(base, overlaid, &overlay.hidden_row_ids, visit);
         }
         for (_, row) in base {
             if visit(row)? == RowFlow::Stop {

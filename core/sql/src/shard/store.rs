@@ -103,9 +103,9 @@ impl ShardStore {
                 self.probe_index(table, (*index, keys), /* overlays */ None)
                     .map(ShardResponse::Rows)
             }
-            ShardRequest::Write { table, deleted, inserted } => self
+            ShardRequest::Write { table, deleted_row_ids, inserted } => self
                 .require_partition_mut(table)
-                .and_then(|partition| partition.apply_write(deleted, inserted, budget))
+                .and_then(|partition| partition.apply_write(deleted_row_ids, inserted, budget))
                 .map(|()| ShardResponse::Done),
             ShardRequest::InTransaction(context, request) => {
                 return self.handle_in_transaction(context, request);
@@ -164,7 +164,7 @@ impl ShardStore {
         let response = match fragment {
             // Partial aggregate states go to the gateway in one block instead of row by row.
             PhysicalPlan::Aggregate(aggregate) if aggregate.mode == AggregateMode::PartialBlock => {
-                executor.aggregate_to_block(aggregate).map(ShardResponse::Groups)
+                executor.aggregate_to_block(aggregate).map(ShardResponse::PartialAggregates)
             }
             _ => executor.collect_rows(fragment).map(ShardResponse::Rows),
         };

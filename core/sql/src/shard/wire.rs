@@ -65,7 +65,7 @@ pub enum ShardRequest {
     /// Atomically deletes row IDs and inserts rows. Fails on a local unique violation.
     Write {
         table: String,
-        deleted: Vec<i64>,
+        deleted_row_ids: Vec<i64>,
         inserted: Vec<Row>,
     },
     /// Runs the inner request in a transaction.
@@ -125,7 +125,7 @@ pub enum ShardResponse {
     Done,
     Rows(Vec<Row>),
     /// One row per group.
-    Groups(RowBlock),
+    PartialAggregates(RowBlock),
     Failed(SqlError),
 }
 
@@ -173,8 +173,8 @@ impl ShardRequest {
                     inputs.iter().map(|(_, it)| total_row_bytes(it.rows())).sum()
                 }
                 Self::Probe { keys: rows, .. } => total_row_bytes(rows),
-                Self::Write { deleted, inserted: rows, .. } => {
-                    ID_BYTES * deleted.len() as u64 + total_row_bytes(rows)
+                Self::Write { deleted_row_ids, inserted: rows, .. } => {
+                    ID_BYTES * deleted_row_ids.len() as u64 + total_row_bytes(rows)
                 }
                 Self::InTransaction(context, request) => {
                     let in_progress = ID_BYTES * context.snapshot.in_progress.len() as u64;
@@ -202,7 +202,7 @@ impl ShardResponse {
     pub fn row_count(&self) -> u64 {
         match self {
             Self::Rows(rows) => rows.len() as u64,
-            Self::Groups(block) => block.rows().len() as u64,
+            Self::PartialAggregates(block) => block.rows().len() as u64,
             Self::Done | Self::Failed(_) => 0,
         }
     }
@@ -213,7 +213,7 @@ impl ShardResponse {
         HEADER_BYTES
             + match self {
                 Self::Rows(rows) => total_row_bytes(rows),
-                Self::Groups(block) => block.rows().map(row_bytes).sum(),
+                Self::PartialAggregates(block) => block.rows().map(row_bytes).sum(),
                 Self::Done | Self::Failed(_) => 0,
             }
     }

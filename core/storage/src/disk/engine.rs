@@ -40,28 +40,28 @@ impl StorageOp {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StorageResponse {
     /// `None` if the key is absent.
-    Found(Option<Entry>),
+    GetResult(Option<Entry>),
     /// The write is durable.
     Written(Entry),
     Scanned(Vec<Entry>),
 }
 
 // `tagged!` implements `Hash` with fixed tags, so reordering variants keeps trace hashes stable.
-tagged!(StorageResponse { 0 Found(payload), 1 Written(payload), 2 Scanned(payload) });
+tagged!(StorageResponse { 0 GetResult(payload), 1 Written(payload), 2 Scanned(payload) });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IoCost {
     pub blocks_accessed: u32,
     /// How many of `blocks_accessed` had to wait for a disk read.
-    pub blocks_read: u32,
+    pub cache_misses: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackgroundEvent {
     /// A write stall began.
-    Stalled,
+    WritesStalled,
     /// The write stall ended.
-    Resumed,
+    WritesResumed,
     /// A memtable flush completed.
     Flushed {
         bytes: u64,
@@ -83,8 +83,8 @@ pub enum BackgroundEvent {
 }
 
 tagged!(BackgroundEvent {
-    0 Stalled,
-    1 Resumed,
+    0 WritesStalled,
+    1 WritesResumed,
     2 Flushed { bytes },
     3 CompactionStarted { source_level, input_bytes },
     4 Compacted { source_level, output_bytes },

@@ -28,7 +28,7 @@ pub enum Block {
     WalRecord(Rc<[Entry]>),
     /// A sorted SSTable data block.
     Data(Rc<[Entry]>),
-    Table(Rc<SsTable>),
+    SsTableFooter(Rc<SsTable>),
     Manifest(Rc<Manifest>),
     Page(Rc<Page>),
     Superblock(Superblock),
@@ -43,7 +43,7 @@ impl Block {
             Self::WalRecord(entries) | Self::Data(entries) => {
                 BLOCK_HEADER_BYTES + entry::bytes(entries)
             }
-            Self::Table(table) => table.footer_bytes(),
+            Self::SsTableFooter(table) => table.footer_bytes(),
             Self::Manifest(manifest) => manifest.bytes(),
             Self::Page(page) => u64::from(page.size),
             Self::Superblock(_) => Superblock::BYTES,
@@ -131,7 +131,7 @@ impl Files {
     /// Missing blocks read as `Torn`.
     #[must_use]
     pub fn read(&self, read: &BlockRead) -> Vec<Block> {
-        let BlockAddr { file, block } = read.from;
+        let BlockAddr { file, block } = read.first_block;
         let addrs =
             (block..block.saturating_add(read.count)).map(|block| BlockAddr { file, block });
         addrs.map(|addr| self.block(addr).cloned().unwrap_or(Block::Torn)).collect()
@@ -167,7 +167,7 @@ impl Files {
 pub struct BlockRead {
     /// Passed back to the engine on completion.
     pub id: u32,
-    pub from: BlockAddr,
+    pub first_block: BlockAddr,
     pub count: u32,
     /// Estimated total size of the `count` blocks.
     pub bytes: u64,

@@ -18,14 +18,21 @@ pub struct Task {
     /// Resume key of a scan.
     pub resume_key: Key,
     /// Immutable blocks already read, pinned against cache eviction.
-    pub pinned: Vec<(BlockAddr, Rc<[Entry]>)>,
+    pub pinned_blocks: Vec<(BlockAddr, Rc<[Entry]>)>,
 }
 
 impl Task {
     #[must_use]
     pub fn new(op_id: u32, op: StorageOp) -> Self {
-        let (scan_results, pinned) = (Vec::new(), Vec::new());
-        Self { op_id, op, cost: IoCost::default(), scan_results, resume_key: op.key(), pinned }
+        let (scan_results, pinned_blocks) = (Vec::new(), Vec::new());
+        Self {
+            op_id,
+            op,
+            cost: IoCost::default(),
+            scan_results,
+            resume_key: op.key(),
+            pinned_blocks,
+        }
     }
 }
 
@@ -51,14 +58,14 @@ impl PendingReads {
         bytes: u64,
         reads: &mut Vec<BlockRead>,
     ) {
-        task.cost.blocks_read += 1;
+        task.cost.cache_misses += 1;
         if let Some((_, tasks)) = self.in_flight.values_mut().find(|(pending, _)| *pending == addr)
         {
             tasks.push(task);
             return;
         }
         let id = self.next_read_id();
-        reads.push(BlockRead { id, from: addr, count: 1, bytes });
+        reads.push(BlockRead { id, first_block: addr, count: 1, bytes });
         self.in_flight.insert(id, (addr, Vec::from([task])));
     }
 

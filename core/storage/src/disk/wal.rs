@@ -23,7 +23,7 @@ pub struct Wal {
     /// Latest non-durable sequence number per key.
     unsynced: BTreeMap<Key, u32>,
     /// Responses awaiting durability: `(sequence number, operation ID, response, cost)`.
-    deferred: VecDeque<(u32, u32, StorageResponse, IoCost)>,
+    deferred_responses: VecDeque<(u32, u32, StorageResponse, IoCost)>,
     /// Planted bug: respond without waiting for durability.
     early_ack: bool,
 }
@@ -33,7 +33,7 @@ impl Wal {
     #[must_use]
     pub fn new(mut files: Vec<u32>, active_segment: u32, last_seq: u32, early_ack: bool) -> Self {
         files.push(active_segment);
-        let (unsynced, deferred) = (BTreeMap::new(), VecDeque::new());
+        let (unsynced, deferred_responses) = (BTreeMap::new(), VecDeque::new());
         Self {
             files,
             next_block: 0,
@@ -41,7 +41,7 @@ impl Wal {
             active_segment_bytes: 0,
             batch: Vec::new(),
             unsynced,
-            deferred,
+            deferred_responses,
             early_ack,
         }
     }
@@ -95,7 +95,7 @@ impl Wal {
         out: &mut EngineOutput,
     ) {
         match depends_on.filter(|_| !self.early_ack) {
-            Some(seq) => self.deferred.push_back((seq, op_id, response, cost)),
+            Some(seq) => self.deferred_responses.push_back((seq, op_id, response, cost)),
             None => out.responses.push((op_id, response, cost)),
         }
     }
@@ -121,10 +121,10 @@ impl Wal {
     pub fn on_durable(&mut self, seq: u32, out: &mut EngineOutput) {
         self.unsynced.retain(|_, pending| *pending > seq);
         let mut index = 0;
-        while let Some((depends_on, ..)) = self.deferred.get(index) {
+        while let Some((depends_on, ..)) = self.deferred_responses.get(index) {
             if *depends_on > seq {
                 index += 1;
-            } else if let Some((_, op_id, response, cost)) = self.deferred.remove(index) {
+            } else if let Some((_, op_id, response, cost)) = self.deferred_responses.remove(index) {
                 out.responses.push((op_id, response, cost));
             }
         }

@@ -32,18 +32,19 @@ impl Mvcc {
         {
             self.gc_pending.insert(key, ());
         }
-        while self.sweeps.len() < MAX_CONCURRENT_SWEEPS {
+        while self.gc_ops_outstanding.len() < MAX_CONCURRENT_SWEEPS {
             // Round-robin, so that hot keys cannot starve the others.
             let candidates = self.gc_pending.range(self.gc_cursor..).chain(self.gc_pending.iter());
-            let Some(key) =
-                candidates.map(|(key, ())| *key).find(|key| !self.sweeps.contains_key(key))
+            let Some(key) = candidates
+                .map(|(key, ())| *key)
+                .find(|key| !self.gc_ops_outstanding.contains_key(key))
             else {
                 return;
             };
             self.gc_cursor = key + 1;
             self.gc_pending.remove(&key);
-            // `sweeps` counts each key's outstanding operations, starting with this scan.
-            self.sweeps.insert(key, 1);
+            // `gc_ops_outstanding` counts each key's outstanding operations, starting with this scan.
+            self.gc_ops_outstanding.insert(key, 1);
             self.enqueue(
                 StorageOp::Scan { start: seek_key(key, self.gc_watermark), limit: SWEEP_BATCH },
                 Task::GcScan(key),
@@ -62,17 +63,17 @@ impl Mvcc {
             self.gc_pending.insert(key, ());
         }
         for entry in entries[..version_count].iter().skip(versions_to_keep) {
-            *self.sweeps.entry(key).or_default() += 1;
+            *self.gc_ops_outstanding.entry(key).or_default() += 1;
             self.enqueue(StorageOp::Delete(entry.key), Task::GcDelete(key));
         }
         self.finish_sweep_op(key);
     }
 
     pub(super) fn finish_sweep_op(&mut self, key: Key) {
-        let outstanding_ops = self.sweeps.entry(key).or_default();
+        let outstanding_ops = self.gc_ops_outstanding.entry(key).or_default();
         *outstanding_ops -= 1;
         if *outstanding_ops == 0 {
-            self.sweeps.remove(&key);
+            self.gc_ops_outstanding.remove(&key);
         }
     }
 }

@@ -63,7 +63,7 @@ pub struct Mvcc {
     /// The key at which the round-robin over `gc_pending` resumes.
     gc_cursor: Key,
     /// Outstanding GC operations for each key that is being collected.
-    sweeps: BTreeMap<Key, u32>,
+    gc_ops_outstanding: BTreeMap<Key, u32>,
     /// Queued and running engine operations, by engine operation ID.
     tasks: BTreeMap<u32, Task>,
     last_engine_op_id: u32,

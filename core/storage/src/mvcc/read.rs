@@ -35,12 +35,12 @@ impl SnapshotRead {
     /// Consumes scanned entries; returns the response once complete.
     pub(super) fn consume(&mut self, entries: &[Entry], cost: IoCost) -> Option<StorageResponse> {
         self.cost.blocks_accessed += cost.blocks_accessed;
-        // `blocks_read` counts only the accesses that missed the cache.
-        self.cost.blocks_read += cost.blocks_read;
+        // `cache_misses` counts only the accesses that missed the cache.
+        self.cost.cache_misses += cost.cache_misses;
         // A decoded version has its timestamp in `seq`, and no `value_len` if it is a tombstone.
         let mut versions = entries.iter().map(decode);
         let Some(limit) = self.limit.map(|it| it as usize) else {
-            return Some(StorageResponse::Found(
+            return Some(StorageResponse::GetResult(
                 versions.next().filter(|it| it.key == self.resume_key && it.value_len.is_some()),
             ));
         };

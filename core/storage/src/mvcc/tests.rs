@@ -93,7 +93,10 @@ impl Harness {
                 &response,
             ) {
                 ((StorageOp::Get(key), timestamp), _) => {
-                    assert_eq!(response, StorageResponse::Found(self.model_get(key, timestamp)));
+                    assert_eq!(
+                        response,
+                        StorageResponse::GetResult(self.model_get(key, timestamp))
+                    );
                 }
                 ((StorageOp::Scan { start: from, limit: count }, timestamp), _) => {
                     let all = (from..KEY_COUNT).filter_map(|key| self.model_get(key, timestamp));
@@ -282,7 +285,7 @@ fn visible_timestamps(config: EngineConfig, op: StorageOp, timestamp: Timestamp)
     harness.submit(op, Some(timestamp)).expect("the operation should be accepted");
     harness.run_until_idle();
     match harness.last_response {
-        Some(StorageResponse::Found(found)) => found.iter().map(|it| it.seq).collect(),
+        Some(StorageResponse::GetResult(found)) => found.iter().map(|it| it.seq).collect(),
         Some(StorageResponse::Scanned(found)) => found.iter().map(|it| it.seq).collect(),
         other => panic!("{other:?}"),
     }

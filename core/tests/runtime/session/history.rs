@@ -6,8 +6,8 @@
 //! The argument of `compute` is a work limit in events. `is_complete` refers to the run alone.
 //!
 //! A *verdict* is the result of an `expect` line, and its `evidence` lists trace events. Keys that
-//! a batch writes together are checked as one group: `group_key_count` is the size of the selected
-//! group, and `keys` counts all keys of the history.
+//! a batch writes together are checked as one group: `selection_key_count` is the size of the selected
+//! group, and `key_count` counts all keys of the history.
 
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
@@ -61,7 +61,11 @@ fn partially_visible_batch_is_reported() {
     let counterexample =
         session.history(0, None, COUNTEREXAMPLE_ONLY).expect("history should have been checked");
     assert_eq!(
-        (counterexample.key.as_str(), counterexample.group_key_count, counterexample.keys),
+        (
+            counterexample.selection_label.as_str(),
+            counterexample.selection_key_count,
+            counterexample.key_count
+        ),
         ("x, y", 2, 3)
     );
     let labels: Vec<&str> = counterexample.bars.iter().map(|bar| bar.label.as_str()).collect();
@@ -70,13 +74,14 @@ fn partially_visible_batch_is_reported() {
         "{labels:?}"
     );
     assert!(counterexample.bars.iter().all(|bar| bar.in_counterexample));
-    // A bar's `state` gives the keys' values after its operation in the linearization.
-    let states: Vec<&str> = counterexample.bars.iter().map(|bar| bar.state.as_str()).collect();
+    // A bar's `state_after` gives the keys' values after its operation in the linearization.
+    let states: Vec<&str> =
+        counterexample.bars.iter().map(|bar| bar.state_after.as_str()).collect();
     assert!(states.contains(&"x = 1, y = 1"), "{states:?}");
     let unrelated_history = session
         .history(0, Some("z"), COUNTEREXAMPLE_ONLY)
         .expect("history should have been checked");
-    assert_eq!((unrelated_history.group_key_count, unrelated_history.bars.len()), (1, 1));
+    assert_eq!((unrelated_history.selection_key_count, unrelated_history.bars.len()), (1, 1));
 }
 
 #[test]

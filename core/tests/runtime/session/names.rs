@@ -129,7 +129,12 @@ fn initial_clock_settings_apply_to_later_nodes() {
     let clock_error = |text: &str, name: &str| {
         let mut session = run_to_end(text);
         session.seek(session.end());
-        session.snapshot().nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
+        session
+            .snapshot()
+            .nodes
+            .iter()
+            .find(|node| node.name == name)
+            .map(|node| node.clock_error_micros)
     };
     // Drift accumulates from the time the node joins: 10% of 2 s, in microseconds.
     let ring = "end 3s\nring 3 nodes\nclock n4 drift 10%\nat 1s join n4\n";

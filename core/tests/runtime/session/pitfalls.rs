@@ -78,7 +78,7 @@ fn clock_settings_apply_when_node_appears() {
         let mut session = run_to_end(text);
         session.seek(session.end());
         let nodes = session.snapshot().nodes;
-        nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
+        nodes.iter().find(|node| node.name == name).map(|node| node.clock_error_micros)
     };
     let late_client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms skew c1 10s\n\
                   at 700ms skew c1 -1s\nat 1s c1: put x 1\n";

@@ -178,7 +178,7 @@ expect agreement\nexpect durable\n";
     // the simulation's state at the furthest time computed, here the end of the run.
     let violated = |session: &Session| {
         let frontier = session.timeline().frontier();
-        frontier.checker.violated_conjuncts(&session.metric_source(frontier), 0)
+        frontier.expectation_checker.violated_conjuncts(&session.metric_source(frontier), 0)
     };
     assert_eq!(violated(&before).len(), 1, "{:?}", before.verdicts());
     let session = shrink_and_check(text, "agreement");

@@ -87,8 +87,9 @@ load     100 keys \"user:{n}\"
 traffic  c: 200/s, 80% get 20% put
 at 1s    crash n2
 ";
-    // `client_timeout` is set only if the timeout determines the p99 latency.
-    let flagged_timeout = |text: &str| run_with_series(text, 10_000).latencies()[0].client_timeout;
+    // `timeout_dominating_p99` is set only if the timeout determines the p99 latency.
+    let flagged_timeout =
+        |text: &str| run_with_series(text, 10_000).latencies()[0].timeout_dominating_p99;
     assert_eq!(flagged_timeout(text), Some(Duration::millis(250)));
     assert_eq!(flagged_timeout(&text.replace("250ms", "90ms")), Some(Duration::millis(90)));
     assert_eq!(flagged_timeout(&text.replace("at 1s    crash n2\n", "")), None);

@@ -2,7 +2,7 @@
 //!
 //! `holds` is `None` while a verdict is undecided, and `evidence` lists the trace events behind it.
 //! An invariant is *untested* if the run never exercised it; then it fails, even when negated.
-//! `Verdict::basis` is `Missing` if the cluster has no such invariant or metric. `measured` is the
+//! `Verdict::basis` is `UnknownName` if the cluster has no such invariant or metric. `measured` is the
 //! final value as text. `Session::lanes` returns the rows of the UI's timeline.
 //!
 //! `SCENARIO` is a hash ring that one node joins. `fresh` requires that reads see acknowledged
@@ -92,7 +92,7 @@ fn unsupported_invariant_is_reported_missing() {
             let holds: Vec<_> =
                 verdicts.iter().map(|verdict| verdict.holds == Some(true)).collect();
             assert_eq!(holds, [supported, false], "{text}{verdicts:?}");
-            assert_eq!(verdicts[0].basis == VerdictBasis::Missing, !supported, "{text}");
+            assert_eq!(verdicts[0].basis == VerdictBasis::UnknownName, !supported, "{text}");
             let is_warning = |diagnostic: &&Diagnostic| {
                 diagnostic.is_warning && diagnostic.message.contains(invariant)
             };
@@ -119,7 +119,7 @@ fn unsupported_metric_is_reported_missing() {
             let session = run_to_end(&format!("end 1s\n{kind}\nexpect {metric} = 0\n"));
             let verdicts = session.verdicts();
             assert_eq!(verdicts[0].holds, Some(false), "{kind}: {verdicts:?}");
-            assert_eq!(verdicts[0].basis, VerdictBasis::Missing, "{kind}: {verdicts:?}");
+            assert_eq!(verdicts[0].basis, VerdictBasis::UnknownName, "{kind}: {verdicts:?}");
         }
     }
 }

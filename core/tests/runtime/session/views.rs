@@ -123,7 +123,7 @@ fn ring_points_match_vnode_count() {
         let snapshot = run_to_end(text).snapshot();
         let (cluster, nodes) = (&snapshot.clusters[0], &snapshot.nodes);
         let storage_nodes = nodes.iter().filter(|node| node.role == Role::Storage).count();
-        assert_eq!(cluster.points.len(), storage_nodes * cluster.vnodes as usize, "{text}");
+        assert_eq!(cluster.ring_points.len(), storage_nodes * cluster.vnodes as usize, "{text}");
     }
 }
 

@@ -122,7 +122,7 @@ impl Store for ShardlabStore {
     }
 
     fn get(&mut self, key: u32) -> Option<u32> {
-        let StorageResponse::Found(found) = self.execute(StorageOp::Get(key.into())) else {
+        let StorageResponse::GetResult(found) = self.execute(StorageOp::Get(key.into())) else {
             return None;
         };
         // Rebuild and decode the value's bytes, so that the timing includes what other stores do.

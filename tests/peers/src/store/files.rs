@@ -117,7 +117,7 @@ impl Disk {
 
     /// Reads consecutive blocks with one system call. A missing block reads as `Torn` (unreadable).
     pub(crate) fn read(&mut self, read: &BlockRead) -> Vec<Block> {
-        let BlockAddr { file, block } = read.from;
+        let BlockAddr { file, block } = read.first_block;
         let Some(block_file) = self.files.get(&file) else {
             return vec![Block::Torn; read.count as usize];
         };
@@ -174,7 +174,7 @@ fn encode(block: &Block, bytes: &mut Vec<u8>) {
                 PageKind::Inner(_) => {}
             }
         }
-        Block::Table(_) | Block::Manifest(_) | Block::Superblock(_) | Block::Torn => {}
+        Block::SsTableFooter(_) | Block::Manifest(_) | Block::Superblock(_) | Block::Torn => {}
     }
     bytes.resize(from + block.bytes() as usize, 0);
     // Use checksums, as redb and fjall do.
@@ -190,7 +190,7 @@ fn checksum_offset(block: &Block) -> Option<usize> {
     match block {
         Block::WalRecord(_) | Block::Data(_) => Some(4),
         Block::Page(_) => Some(PAGE_HEADER_BYTES + 4),
-        Block::Table(_) | Block::Manifest(_) | Block::Superblock(_) | Block::Torn => None,
+        Block::SsTableFooter(_) | Block::Manifest(_) | Block::Superblock(_) | Block::Torn => None,
     }
 }
 

@@ -32,7 +32,7 @@ fn period_summary(stats: &PeriodStats) -> PeriodSummary {
         duration: stats.duration.0 as f64,
         succeeded: stats.completed as f64,
         failed: stats.failed as f64,
-        mean_latency: stats.mean.0 as f64,
+        mean_latency: stats.mean_latency.0 as f64,
         latency_quantiles: stats.percentiles.map(|times| times.map(|latency| latency.0 as f64)),
     }
 }

@@ -373,7 +373,7 @@ fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str
     for lab_ui in labs.views {
         for cluster in (lab_ui.clusters)(session) {
             keyword_cluster_pairs
-                .extend(lab_ui.time_series.iter().map(|keyword| (*keyword, cluster)));
+                .extend(lab_ui.time_series_metrics.iter().map(|keyword| (*keyword, cluster)));
         }
     }
     // Group by metric, then by cluster.

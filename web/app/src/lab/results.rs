@@ -272,7 +272,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         let last_caption =
             player.timeline_lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         let has_few_samples =
-            cluster_stats.iter().map(|stats| stats.completed + stats.failed).sum::<u64>()
+            cluster_stats.iter().map(|stats| stats.succeeded + stats.failed).sum::<u64>()
                 < summary::MIN_QUANTILE_SAMPLES;
         if let Some(caption) = last_caption
             .filter(|_| has_few_samples && all_passed.get() && overlay.with(Option::is_none))
@@ -357,7 +357,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         })
     });
     let has_simulated_nodes = player.watch_text(|session| {
-        session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().has_machines)
+        session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().simulates_nodes)
     });
     // Sheets (a lab's HTML tables on the stage) do not fit next to the summary.
     let has_no_sheets = player.watch_text(move |session| {
@@ -477,7 +477,7 @@ fn latency_quantile(stats: &LatencyView, per_mille: u64) -> f64 {
 fn request_stats(stats: &LatencyView, stale_reads: u64) -> RequestStats {
     RequestStats {
         name: stats.name.clone(),
-        completed: completed_count(stats),
+        succeeded: completed_count(stats),
         // Overdue requests are still pending past their timeout, or are queued behind one that is.
         failed: stats.failed.iter().map(|count| u64::from(*count)).sum::<u64>() + stats.overdue,
         stale_reads,
@@ -485,7 +485,7 @@ fn request_stats(stats: &LatencyView, stale_reads: u64) -> RequestStats {
         p99: latency_quantile(stats, 990),
         closed_loop: stats.closed_loop,
         // Set only if p99 is explained by requests that timed out and were retried.
-        timeout_in_p99: stats.client_timeout.map(|time| time.0 as f64),
+        timeout_in_p99: stats.timeout_dominating_p99.map(|time| time.0 as f64),
     }
 }
 

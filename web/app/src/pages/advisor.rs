@@ -40,7 +40,7 @@ thread_local! {
 struct WorkloadInput {
     queries: String,
     /// The queries were guessed from the column names.
-    guessed: bool,
+    queries_are_guessed: bool,
     /// For rows generated from column names, a note on what was assumed about their values.
     assumptions: String,
 }
@@ -55,7 +55,7 @@ struct Analysis {
 #[derive(Clone, Copy)]
 struct AdvisorState {
     sample: StoredValue<Option<TableSample>, LocalStorage>,
-    table: RwSignal<(String, f64)>,
+    table_name_and_fraction_read: RwSignal<(String, f64)>,
     nodes: RwSignal<u32>,
     nodes_after_resize: RwSignal<u32>,
     replicas: RwSignal<u32>,
@@ -63,7 +63,7 @@ struct AdvisorState {
     include_all_pairs: RwSignal<bool>,
     queries: RwSignal<String>,
     /// The queries were guessed from the column names.
-    guessed: RwSignal<bool>,
+    queries_are_guessed: RwSignal<bool>,
     /// See [`WorkloadInput::assumptions`].
     assumptions: RwSignal<String>,
     status: RwSignal<String>,
@@ -78,13 +78,13 @@ impl AdvisorState {
     fn new() -> Self {
         Self {
             sample: StoredValue::new_local(None),
-            table: RwSignal::new((String::new(), 1.0)),
+            table_name_and_fraction_read: RwSignal::new((String::new(), 1.0)),
             nodes: RwSignal::new(8),
             nodes_after_resize: RwSignal::new(9),
             replicas: RwSignal::new(3),
             include_all_pairs: RwSignal::new(false),
             queries: RwSignal::new(String::new()),
-            guessed: RwSignal::new(false),
+            queries_are_guessed: RwSignal::new(false),
             assumptions: RwSignal::new(String::new()),
             status: RwSignal::new(String::new()),
             query_error: RwSignal::new(String::new()),
@@ -131,7 +131,7 @@ impl AdvisorState {
             Ok(generated) => {
                 let input = WorkloadInput {
                     assumptions: generated.assumptions,
-                    guessed: true,
+                    queries_are_guessed: true,
                     ..WorkloadInput::default()
                 };
                 self.load_generated("synthetic.csv", &generated.csv, Some(input));
@@ -203,16 +203,19 @@ impl AdvisorState {
             let Some(sample) = sample.filter(|sample| sample.sampled_rows() > 0) else {
                 return self.fail(format!("File {name} has no data rows."));
             };
-            let WorkloadInput { queries, guessed, assumptions } = input
-                .unwrap_or_else(|| WorkloadInput { guessed: true, ..WorkloadInput::default() });
+            let WorkloadInput { queries, queries_are_guessed, assumptions } =
+                input.unwrap_or_else(|| WorkloadInput {
+                    queries_are_guessed: true,
+                    ..WorkloadInput::default()
+                });
             self.queries.set(match queries.is_empty() {
                 true => shard_key::guess_queries(&sample.column_names),
                 false => queries,
             });
-            self.guessed.set(guessed);
+            self.queries_are_guessed.set(queries_are_guessed);
             self.assumptions.set(assumptions);
             self.sample.set_value(Some(sample));
-            self.table.set((name, 1.0 / chunk_stride));
+            self.table_name_and_fraction_read.set((name, 1.0 / chunk_stride));
             self.evaluate_candidates();
         });
     }
@@ -239,14 +242,14 @@ impl AdvisorState {
                 nodes,
                 target_nodes: nodes_after,
                 queries,
-                queries_guessed: self.guessed.get_untracked(),
+                queries_guessed: self.queries_are_guessed.get_untracked(),
             },
             Err(text) => return self.reject_queries(text),
         };
         let assumptions = self.assumptions.get_untracked();
         LAST_WORKLOAD.set(Some(WorkloadInput {
             queries: input,
-            guessed: workload.queries_guessed,
+            queries_are_guessed: workload.queries_guessed,
             assumptions,
         }));
         let column_count = self
@@ -402,7 +405,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                     </label>
                     <div class="button-row"><Button label="Generate rows" class="small" data_role="advisor-generate" on_press=synthesize /></div>
                 </details>
-                <Show when=move || state.table.with(|(name, _)| !name.is_empty())>
+                <Show when=move || state.table_name_and_fraction_read.with(|(name, _)| !name.is_empty())>
                     <form class="advisor-form" on:submit=|event| event.prevent_default()>
                         <label class="advisor-queries">
                             "Query patterns: filter columns and their share of the workload"
@@ -410,7 +413,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                                 aria-invalid=move || state.query_error.with(|text| !text.is_empty()).to_string()
                                 prop:value=move || state.queries.get()
                                 on:input=move |event: Event| {
-                                    state.guessed.set(false);
+                                    state.queries_are_guessed.set(false);
                                     state.queries.set(event_target_value(&event));
                                     evaluate_debounced();
                                 } />
@@ -422,7 +425,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                     {move || Some(state.query_error.get()).filter(|text| !text.is_empty()).map(|text| view! {
                         <p class="state fault" role="alert">{text}" The recommendation below is for the last valid queries."</p>
                     })}
-                    <p hidden=move || !state.guessed.get()>"These queries were guessed from the \
+                    <p hidden=move || !state.queries_are_guessed.get()>"These queries were guessed from the \
                      column names. Enter your own, such as “user_id 70%, created range 30%”."</p>
                     <p hidden=move || state.assumptions.with(String::is_empty)>"The rows are synthetic. "{move || state.assumptions.get()}" A single very frequent value would change the recommendation."</p>
                 </Show>
@@ -445,7 +448,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
 fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
     let Analysis { candidates, advice, workload } = analysis;
     let names = state.column_names();
-    let (table, fraction_read) = state.table.get_untracked();
+    let (table, fraction_read) = state.table_name_and_fraction_read.get_untracked();
     let (rows_read, sampled) = state.sample.with_value(|sample| {
         sample.as_ref().map_or((0, 0), |sample| (sample.total_rows, sample.sampled_rows() as u64))
     });
@@ -586,9 +589,9 @@ fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
         <section class="advisor-result" data-role="advisor-result" aria-label="Recommendation">
             <h2>{advice.headline.clone()}</h2>
             {list(advice.reasons.clone())}
-            {(!advice.steps.is_empty()).then(|| view! {
+            {(!advice.adoption_steps.is_empty()).then(|| view! {
                 <h3>"Next steps"</h3>
-                {list(advice.steps.clone())}
+                {list(advice.adoption_steps.clone())}
             })}
             {(!advice.caveats.is_empty()).then(|| view! {
                 <h3>"Caveats"</h3>

@@ -197,7 +197,7 @@ fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
         <li class="path">
             <h2>{path.title}</h2>
             <p class="muted">{format!("You will learn {}.", path.learning_outcome)}</p>
-            <ol>{path.steps.iter().map(step).collect_view()}</ol>
+            <ol>{path.scenario_names.iter().map(step).collect_view()}</ol>
             {path.own_data_link.map(|(text, route)| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{text}</a></p> })}
         </li>
     }

@@ -53,10 +53,10 @@ pub fn Hero(
             snapshot.clusters.iter().map(field).sum::<u64>()
         };
         KeyTotals {
-            keys: sum(|cluster| cluster.keys),
-            moved: sum(|cluster| cluster.moved),
-            unavailable: sum(|cluster| cluster.unavailable),
-            lost: sum(|cluster| cluster.lost),
+            keys: sum(|cluster| cluster.live_keys),
+            moved: sum(|cluster| cluster.moved_keys),
+            unavailable: sum(|cluster| cluster.unavailable_keys),
+            lost: sum(|cluster| cluster.lost_keys),
         }
     });
     let node_counts = player.watch_snapshot(|snapshot| {

@@ -202,7 +202,7 @@ pub fn Lab(
     // Offer key lookup if a lab in use supports it. Also offer it by default if no lab in use has
     // time series, which means that none simulates time, as in an empty scenario.
     let has_key_lookup = player.watch_text(move |session| {
-        player.labs.used_by(session).all(|lab_ui| lab_ui.time_series.is_empty())
+        player.labs.used_by(session).all(|lab_ui| lab_ui.time_series_metrics.is_empty())
             || player.labs.used_by(session).any(|lab_ui| lab_ui.supports_key_lookup)
     });
     // Live metrics are read at the playback position rather than over the whole run.
@@ -212,7 +212,7 @@ pub fn Lab(
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
         let mut clusters = session.scenario().key_holding_clusters();
-        clusters.any(|spec| spec.lab_spec.lab().has_machines)
+        clusters.any(|spec| spec.lab_spec.lab().simulates_nodes)
     });
     let has_captions = player.watch_text(Session::has_captions);
     let panel_view = move |panel: &'static Panel| {

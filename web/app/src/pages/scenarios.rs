@@ -15,7 +15,7 @@ pub struct ScenarioHeader {
     pub summary: &'static str,
     tags: &'static str,
     /// Estimated time to watch and read.
-    seconds: u32,
+    estimated_seconds: u32,
     /// The scenario's source.
     text: &'static str,
 }
@@ -61,7 +61,7 @@ pub struct LearningPath {
     /// Completes the sentence "You will learn ...".
     pub learning_outcome: &'static str,
     /// A scenario is on at most one path, so its successor is unique.
-    pub steps: &'static [&'static str],
+    pub scenario_names: &'static [&'static str],
     /// Label and route of a page that accepts the user's own data.
     pub own_data_link: Option<(&'static str, &'static str)>,
 }
@@ -70,7 +70,7 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
     LearningPath {
         title: "Choose a shard key",
         learning_outcome: "which strategy to use, how many shards you need, and what a hot key costs",
-        steps: &[
+        scenario_names: &[
             "four-to-five",
             "paper-eight-to-nine",
             "paper-all",
@@ -87,7 +87,7 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
     LearningPath {
         title: "Understand consensus",
         learning_outcome: "how a leader is elected, when entries commit, and which reads are linearizable",
-        steps: &[
+        scenario_names: &[
             "raft-election",
             "raft-leader-falls",
             "raft-split-vote",
@@ -102,7 +102,7 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
     LearningPath {
         title: "Prepare for an interview",
         learning_outcome: "about replication, quorums, transactions and load, each demonstrated by a run",
-        steps: &[
+        scenario_names: &[
             "crash-three-copies",
             "quorum-strict",
             "quorum-hints",
@@ -121,8 +121,8 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
 pub fn next_on_path(title: &str) -> Option<&'static ScenarioHeader> {
     let current = HEADERS.iter().find(|header| header.title == title)?.name;
     let next_name = LEARNING_PATHS.iter().find_map(|path| {
-        let index = path.steps.iter().position(|step| *step == current)?;
-        path.steps.get(index + 1)
+        let index = path.scenario_names.iter().position(|step| *step == current)?;
+        path.scenario_names.get(index + 1)
     });
     next_name.and_then(|name| header(name))
 }
@@ -165,7 +165,7 @@ impl ScenarioHeader {
 
     #[must_use]
     pub fn minutes(&self) -> u32 {
-        self.seconds.div_ceil(60)
+        self.estimated_seconds.div_ceil(60)
     }
 
     fn theme_index(&self) -> usize {
@@ -246,7 +246,7 @@ impl GalleryFilter {
             .filter(|word| !STOP_WORDS.contains(&format!(" {word} ")));
         query.all(|word| word.is_empty() || matches_term(&haystack, word))
             && self.level.is_none_or(|level| level == header.level())
-            && self.max_seconds.is_none_or(|seconds| header.seconds <= seconds)
+            && self.max_seconds.is_none_or(|seconds| header.estimated_seconds <= seconds)
     }
 }
 
@@ -333,11 +333,11 @@ mod tests {
         let title = |name| header(name).expect("the scenario should exist").title;
         let mut seen: Vec<&str> = Vec::new();
         for path in &LEARNING_PATHS {
-            for pair in path.steps.windows(2) {
+            for pair in path.scenario_names.windows(2) {
                 assert_eq!(next_on_path(title(pair[0])).map(|header| header.name), Some(pair[1]));
             }
-            assert_eq!(path.steps.last().and_then(|last| next_on_path(title(last))), None);
-            seen.extend(path.steps);
+            assert_eq!(path.scenario_names.last().and_then(|last| next_on_path(title(last))), None);
+            seen.extend(path.scenario_names);
         }
         let count = seen.len();
         seen.sort_unstable();

@@ -40,7 +40,7 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
             <dl class="rows">
                 {lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view()}
                 {(is_cluster && !lookup.owner.is_empty()).then(|| view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> })}
-                {(!lookup.replicas.is_empty()).then(|| row("replicas".to_owned(), lookup.replicas.join(", ")))}
+                {(!lookup.other_replicas.is_empty()).then(|| row("replicas".to_owned(), lookup.other_replicas.join(", ")))}
             </dl>
         </section>
     }

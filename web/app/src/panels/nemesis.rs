@@ -15,7 +15,7 @@ const CUSTOM_MIX: &str = "own";
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 struct FaultTargets {
     /// The scenario simulates running nodes, instead of only computing where keys would be placed.
-    has_nodes: bool,
+    simulates_nodes: bool,
     /// Some nodes form a consensus group.
     has_consensus_group: bool,
 }
@@ -23,7 +23,7 @@ struct FaultTargets {
 fn targets(session: &Session) -> FaultTargets {
     let stores = || session.scenario().key_holding_clusters();
     FaultTargets {
-        has_nodes: stores().any(|spec| spec.lab_spec.lab().has_machines),
+        simulates_nodes: stores().any(|spec| spec.lab_spec.lab().simulates_nodes),
         has_consensus_group: stores().any(|spec| spec.lab_spec.lab().is_consensus_group),
     }
 }
@@ -58,7 +58,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
         player.apply_edit(&Edit::Nemesis(faults.as_deref()));
     };
     let description = move || {
-        if !targets.get().has_nodes {
+        if !targets.get().simulates_nodes {
             return "This scenario has no simulated nodes to inject faults into.".to_owned();
         }
         let current = selected_value.get();
@@ -77,7 +77,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                 <select
                     class="field"
                     data-role="nemesis"
-                    disabled=move || !targets.get().has_nodes
+                    disabled=move || !targets.get().simulates_nodes
                     aria-describedby="nemesis-description"
                     on:change=on_change
                     on:keydown=|event| event.stop_propagation()
@@ -118,7 +118,8 @@ mod tests {
             let is_valid = session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning);
             assert!(is_valid, "{}", session.text());
             assert!(
-                targets(&session) == FaultTargets { has_nodes: true, has_consensus_group: true }
+                targets(&session)
+                    == FaultTargets { simulates_nodes: true, has_consensus_group: true }
             );
         }
     }
@@ -126,6 +127,6 @@ mod tests {
     #[test]
     fn static_placement_has_no_fault_targets() {
         let session = Session::open(LABS, "place a: ring, 4 nodes, 10 vnodes\nend 1s\n");
-        assert!(!targets(&session).has_nodes);
+        assert!(!targets(&session).simulates_nodes);
     }
 }

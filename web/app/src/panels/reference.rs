@@ -16,8 +16,9 @@ pub fn add_line(player: Player, line: &str) {
 pub fn LanguageReference(player: Player) -> impl IntoView {
     let query = RwSignal::new(String::new());
     let status = RwSignal::new(String::new());
-    let search_results =
-        Memo::new(move |_| query.with(|query| search_reference(player.labs.engines, query)));
+    let search_results = Memo::new(move |_| {
+        query.with(|query| search_reference(player.labs.simulation_registry, query))
+    });
     let add = move |line: &str| {
         add_line(player, line);
         status.set(format!("Added: {line}"));

@@ -26,7 +26,7 @@ pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
             let in_doubt =
                 || transfers.iter().position(|it| it.lanes.iter().any(|lane| lane.was_in_doubt));
             let committed =
-                || transfers.iter().position(|it| it.state == TransferStatus::Committed);
+                || transfers.iter().position(|it| it.status == TransferStatus::Committed);
             by_name.or_else(in_doubt).or_else(committed).unwrap_or(0)
         })
     };
@@ -68,7 +68,7 @@ fn transfer_item(
     view! {
         <li>
             <button type="button" class="link" aria-pressed=is_selected.to_string() on:click=on_click>
-                <b>{transfer.name.clone()}</b><code>{transfer.description.clone()}</code><span class=state_class(transfer.state)>{transfer.summary.clone()}</span>
+                <b>{transfer.name.clone()}</b><code>{transfer.description.clone()}</code><span class=state_class(transfer.status)>{transfer.summary.clone()}</span>
             </button>
         </li>
     }
@@ -101,7 +101,7 @@ fn lane(shard: &ParticipantLane, transfer: &TransferView) -> impl IntoView + use
     view! {
         <li>
             <b>{short_name(&shard.name).to_owned()}</b>
-            <span class="track">{bar}{mark(transfer.decided_at, "decided")}{mark(shard.applied_at, "done")}</span>
+            <span class="track">{bar}{mark(transfer.decided_at, "decided")}{mark(shard.last_write_at, "done")}</span>
             <span>{shard.summary.clone()}</span>
         </li>
     }

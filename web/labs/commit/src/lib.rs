@@ -24,7 +24,7 @@ pub const UI: LabUi = LabUi {
     }),
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
-    time_series: &["latency", "throughput", "failed"],
+    time_series_metrics: &["latency", "throughput", "failed"],
     // Event names offered in the "Run until" field.
     run_until_suggestions: &[
         "in-doubt",
@@ -70,17 +70,20 @@ fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoVie
         name => format!("{name}: {}", bank.protocol),
     };
     // `clock` names the timestamp source, if there is one.
-    let title = bank.clock.iter().fold(title, |title, clock| format!("{title}, {clock}"));
+    let title =
+        bank.timestamp_source_label.iter().fold(title, |title, clock| format!("{title}, {clock}"));
     let accounts = || bank.shards.iter().flat_map(|shard| &shard.accounts);
     // The summary's color. An account is in doubt while its shard has prepared a transfer but
     // cannot learn the decision. `observed_total` is the sum seen by a reader that waits for locks,
-    // and should equal the initial `total`.
+    // and should equal the initial `initial_total`.
     let class = match () {
-        () if accounts().any(|account| account.in_doubt) || bank.observed_total != bank.total => {
+        () if accounts().any(|account| account.in_doubt)
+            || bank.observed_total != bank.initial_total =>
+        {
             "fault"
         }
         // Some protocols split one shared account across all shards; it must not be overdrawn.
-        () if bank.deadlock.is_some()
+        () if bank.deadlocked_transfers.is_some()
             || bank.shared_account.is_some_and(|(balance, _)| balance < 0) =>
         {
             "fault"
@@ -143,8 +146,8 @@ fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl 
         view! { <small>{text}</small> }
     });
     // Under Calvin, transfers queue for their locks.
-    let queued = (shard.queued > 0).then(|| {
-        let text = format!("{} queued", shard.queued);
+    let queued = (shard.queued_transfers > 0).then(|| {
+        let text = format!("{} queued", shard.queued_transfers);
         view! { <small>{text}</small> }
     });
     // An operator can force a heuristic decision on an in-doubt shard, which may break atomicity.

@@ -13,9 +13,9 @@ use shardlab_ui::views::chart::{Chart, Tables};
 
 fn imbalance_plot(banks: &[Imbalance]) -> Plot {
     let lines = banks.iter().enumerate().map(|(palette_index, bank)| {
-        // `peaks` holds the largest imbalance in each time bucket of `interval` microseconds.
+        // `peaks` holds the largest imbalance in each time bucket of `bucket_width` microseconds.
         let point = |(bucket, peak): (usize, &u64)| {
-            (bucket as f64 * bank.interval.0 as f64, Some(*peak as f64))
+            (bucket as f64 * bank.bucket_width.0 as f64, Some(*peak as f64))
         };
         PlotSeries {
             name: bank.name.clone(),
@@ -56,25 +56,26 @@ fn format_range((min, max): (u32, u32)) -> String {
 }
 
 fn cost_row(cost: &TransferCost) -> [String; 4] {
-    // `counts` and `formulas` both hold messages, then forced log writes. A formula predicts the
+    // `messages_and_writes` and `formulas` both hold messages, then forced log writes. A formula predicts the
     // count from the number of shards, n.
     let cell = |index: usize| {
-        let measured = cost.counts[index].format();
+        let measured = cost.messages_and_writes[index].format();
         match cost.formulas.map(|formulas| formulas[index]) {
             Some((formula, value)) => format!("{measured} ({formula} = {value})"),
             None => measured,
         }
     };
     let (messages, forced_writes) = (cell(0), cell(1));
-    [cost.name.clone(), format_range(cost.shards), messages, forced_writes]
+    [cost.name.clone(), format_range(cost.participant_count_range), messages, forced_writes]
 }
 
 fn latency_rows(costs: &[TransferCost]) -> Vec<[String; 4]> {
     let row = |name: &str, shards: (u32, u32), [mean, p99]: [u64; 2]| {
         [name.to_owned(), format_range(shards), unit::time(mean as f64), unit::time(p99 as f64)]
     };
-    let measured =
-        costs.iter().map(|cost| row(&cost.name, cost.shards, cost.latencies.map(|time| time.0)));
+    let measured = costs.iter().map(|cost| {
+        row(&cost.name, cost.participant_count_range, cost.mean_and_p99_latency.map(|time| time.0))
+    });
     let published = SPANNER_LATENCIES
         .iter()
         .map(|(shards, times)| row("Spanner (published)", (*shards, *shards), *times));

@@ -102,16 +102,16 @@ fn index_summary(ids: &GeneratorsView) -> String {
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),
-        // `leaves_touched` is the number per 1,000 inserts, scaled by one million.
-        unit::significant(ids.leaves_touched as f64 / 1e6)
+        // `leaves_per_window_millionths` is the number per 1,000 inserts, scaled by one million.
+        unit::significant(ids.leaves_per_window_millionths as f64 / 1e6)
     )
 }
 
 /// An SVG path in a 400 × 100 view box, with one bar per index leaf as high as its fill factor.
 fn leaf_bars(ids: &GeneratorsView) -> String {
-    let width = 400.0 / ids.leaf_fill.len().max(1) as f64;
+    let width = 400.0 / ids.leaf_fill_per_mille.len().max(1) as f64;
     let mut path = String::new();
-    for (index, fill_permille) in ids.leaf_fill.iter().enumerate() {
+    for (index, fill_permille) in ids.leaf_fill_per_mille.iter().enumerate() {
         let (x, height) = (index as f64 * width, f64::from(*fill_permille) / 10.0);
         let (x, height, bar_width) =
             (format_px(x), format_px(height), format_fixed(width * BAR_WIDTH_FRACTION, 2));
@@ -137,10 +137,10 @@ mod tests {
             deferred: 0,
             last_ids: Vec::new(),
             page_capacity: 100,
-            leaf_fill: vec![1_000, 500],
+            leaf_fill_per_mille: vec![1_000, 500],
             leaf_count: 2,
             splits: 1,
-            leaves_touched: 11_000_000,
+            leaves_per_window_millionths: 11_000_000,
         };
         assert_eq!(leaf_bars(&ids), "M0 100v-100h172v100zM200 100v-50h172v50z");
         assert_eq!(counter_summary(&ids), "1,500 IDs, 2 collisions");

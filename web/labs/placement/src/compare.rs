@@ -44,7 +44,7 @@ struct Comparison {
     /// Percentage of keys placed.
     percent_placed: RwSignal<u32>,
     /// The scenario text and the simulated time, in microseconds, that the rows describe.
-    measured_at: RwSignal<(String, u64)>,
+    measured_scenario_and_time: RwSignal<(String, u64)>,
     /// `None` keeps the scenario's order.
     sort: RwSignal<Option<SortOrder>>,
     worker: Worker,
@@ -57,7 +57,7 @@ impl Comparison {
             rows: RwSignal::new(Vec::new()),
             placement_count: RwSignal::new(0),
             percent_placed: RwSignal::new(0),
-            measured_at: RwSignal::new((String::new(), 0)),
+            measured_scenario_and_time: RwSignal::new((String::new(), 0)),
             sort: RwSignal::new(None),
             worker: Worker::default(),
         }
@@ -69,7 +69,7 @@ impl Comparison {
         self.percent_placed.set(0);
         let scenario = self.player.text.get_untracked();
         let at_micros = self.player.clock.get_untracked();
-        self.measured_at.set((scenario.clone(), at_micros));
+        self.measured_scenario_and_time.set((scenario.clone(), at_micros));
         let files = self.player.read(|session| Attachments::new(&session.files()));
         self.worker.start(
             CompareJob { scenario, files, at_micros },
@@ -141,7 +141,7 @@ pub fn Compare(player: Player) -> impl IntoView {
     let label =
         Memo::new(move |_| if table.worker.is_running() { "Stop" } else { "Measure" }.to_owned());
     let stale = Memo::new(move |_| {
-        let (text, at) = table.measured_at.get();
+        let (text, at) = table.measured_scenario_and_time.get();
         !table.rows.with(Vec::is_empty) && (player.text.get() != text || player.clock.get() != at)
     });
     view! {

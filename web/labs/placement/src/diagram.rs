@@ -5,7 +5,7 @@
 //!
 //! Each diagram shows an `AnalysisView`: where one strategy places the keys. The stage is the page
 //! area that holds the diagrams. Lengths are in pixels, and node shares in parts per million.
-//! A *token* (an element of `placement.points`) is a position on the hash ring that a node owns.
+//! A *token* (an element of `placement.ring_tokens`) is a position on the hash ring that a node owns.
 //! A *flow* is the set of keys that moved from one node to another.
 //! A *slot* is one of a fixed number of hash buckets, each assigned to a node. `cluster` is the
 //! placement's index among the scenario's clusters.
@@ -89,7 +89,7 @@ fn ring_diagram(
     let (center, radius) = geometry.ring;
     let band_width = ring_geometry.band_width;
     let tokens: Vec<(u64, usize)> = placement
-        .points
+        .ring_tokens
         .iter()
         .filter_map(|(position, node)| Some((*position, index_of(placement, *node)?)))
         .collect();
@@ -138,9 +138,10 @@ fn ring_diagram(
                 &format!("M{} {}h0", format_px(point.x), format_px(point.y));
         }
     }
-    let densities: Vec<f64> = placement.density.iter().map(|count| f64::from(*count)).collect();
+    let densities: Vec<f64> =
+        placement.hash_histogram.iter().map(|count| f64::from(*count)).collect();
     let max_density = densities.iter().copied().fold(0.0, f64::max);
-    let positions: Vec<u64> = placement.points.iter().map(|(position, _)| *position).collect();
+    let positions: Vec<u64> = placement.ring_tokens.iter().map(|(position, _)| *position).collect();
     let clip_id = format!("lens-{cluster}");
     let clip_url = format!("url(#{clip_id})");
     let frame = geometry.frame;
@@ -174,7 +175,7 @@ fn ring_diagram(
                 .enumerate()
                 .map(|(owner, path)| {
                     let node = placement.nodes.get(owner).filter(|_| !merge_by_hue);
-                    let title = node.map(|node| format!("{}: {} of the ring", node.name, unit::percent(f64::from(node.share) / 1e6)));
+                    let title = node.map(|node| format!("{}: {} of the ring", node.name, unit::percent(f64::from(node.key_space_ppm) / 1e6)));
                     node_path(
                         if has_dense_arcs { "arc dense" } else { "arc" },
                         node.map_or(NodeId(owner as u32), |node| node.node),
@@ -255,7 +256,7 @@ fn token_labels(
 ) -> impl IntoView + use<> {
     let (center, _) = geometry.ring;
     let visible: Vec<_> = placement
-        .points
+        .ring_tokens
         .iter()
         .map(|(position, node)| (center.polar(ring_angle(*position), radius), *node))
         .filter(|(point, _)| geometry.contains(*point))
@@ -448,7 +449,7 @@ pub(super) fn node_shape(
         let name = ring_geometry.name_font_size(&node_view.name).map(|size| view! {
             <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{node_view.name.clone()}</text>
         });
-        let share = unit::percent(f64::from(node_view.share) / 1e6);
+        let share = unit::percent(f64::from(node_view.key_space_ppm) / 1e6);
         let show_metrics = geometry.has_labels && ring_geometry.show_labels;
         return Either::Left(view! {
             <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius + 6.0)></circle>

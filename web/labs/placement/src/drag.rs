@@ -17,7 +17,7 @@ pub struct Drag {
     origin: (f64, f64),
     /// Pointer position in viewport coordinates.
     pub position: (f64, f64),
-    pub past_threshold: bool,
+    pub past_drag_threshold: bool,
     pub can_drop: bool,
 }
 
@@ -48,7 +48,7 @@ impl DragController {
             removes_node,
             origin: position,
             position,
-            past_threshold: false,
+            past_drag_threshold: false,
             can_drop: false,
         }));
     }
@@ -57,16 +57,16 @@ impl DragController {
         let position = (f64::from(event.client_x()), f64::from(event.client_y()));
         let Some(mut drag) = self.drag.get_untracked() else { return };
         let (x, y) = (position.0 - drag.origin.0, position.1 - drag.origin.1);
-        drag.past_threshold |= x * x + y * y > DRAG_THRESHOLD_PX * DRAG_THRESHOLD_PX;
+        drag.past_drag_threshold |= x * x + y * y > DRAG_THRESHOLD_PX * DRAG_THRESHOLD_PX;
         drag.position = position;
-        drag.can_drop = drag.past_threshold && is_over_diagram(position) != drag.removes_node;
+        drag.can_drop = drag.past_drag_threshold && is_over_diagram(position) != drag.removes_node;
         self.drag.set(Some(drag));
     }
 
     pub fn release(self, player: Player) {
         let Some(drag) = self.drag.get_untracked() else { return };
         self.drag.set(None);
-        self.just_dragged.set(drag.past_threshold);
+        self.just_dragged.set(drag.past_drag_threshold);
         if drag.can_drop {
             player.inject_statement(&drag.statement);
         }

@@ -1,6 +1,6 @@
 //! Screen layout of the panel that shows how one strategy distributes keys over nodes.
 //!
-//! `AnalysisView` is the computed placement. Its `points` are the ring tokens, as (position, node),
+//! `AnalysisView` is the computed placement. Its `ring_tokens` are the ring tokens, as (position, node),
 //! and are empty for strategies without a ring.
 
 use shardlab_lab_placement::view_model::AnalysisView;
@@ -81,12 +81,12 @@ impl Geometry {
             ring: (Point::default(), 0.0),
             zoom: 1.0,
         };
-        if !placement.points.is_empty() {
+        if !placement.ring_tokens.is_empty() {
             let drawn_nodes = if node_count > MAX_RING_NODES { 0 } else { node_count };
             // With one token per node, draw each node at its token. Otherwise space them evenly.
             let mut angles = ring::even_angles(drawn_nodes);
-            if placement.points.len() == drawn_nodes {
-                for (position, node) in &placement.points {
+            if placement.ring_tokens.len() == drawn_nodes {
+                for (position, node) in &placement.ring_tokens {
                     if let Some(index) = index_of(placement, *node) {
                         angles[index] = ring_angle(*position);
                     }

@@ -22,7 +22,7 @@ struct NodeDetails {
     /// Keys received in the last membership change.
     keys_gained: u64,
     /// Keys handed off in the last membership change.
-    keys_lost: u64,
+    keys_handed_off: u64,
 }
 
 fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
@@ -38,7 +38,7 @@ fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
                 placement_name: placement.name.clone(),
                 node: node.clone(),
                 keys_gained: incoming.map(|(.., keys)| u64::from(*keys)).sum(),
-                keys_lost: outgoing.map(|(.., keys)| u64::from(*keys)).sum(),
+                keys_handed_off: outgoing.map(|(.., keys)| u64::from(*keys)).sum(),
             })
         })
     })
@@ -64,22 +64,22 @@ pub fn PlacementNodePanel(
     let has_multiple_placements =
         Memo::new(move |_| placements(player).with(|placements| placements.len() > 1));
     let rows = Memo::new(move |_| {
-        let Some(NodeDetails { node, keys_gained, keys_lost, .. }) = details.get() else {
+        let Some(NodeDetails { node, keys_gained, keys_handed_off, .. }) = details.get() else {
             return Vec::new();
         };
         let mut rows = vec![
             ("Keys".to_owned(), unit::with_commas(u64::from(node.keys))),
-            ("Share of key space".to_owned(), unit::percent(f64::from(node.share) / 1e6)),
+            ("Share of key space".to_owned(), unit::percent(f64::from(node.key_space_ppm) / 1e6)),
             ("Weight".to_owned(), unit::significant(f64::from(node.weight) / 100.0)),
         ];
-        if keys_gained + keys_lost > 0 {
+        if keys_gained + keys_handed_off > 0 {
             rows.push((
                 "Gained in last change".to_owned(),
                 format!("{} keys", unit::with_commas(keys_gained)),
             ));
             rows.push((
                 "Lost in last change".to_owned(),
-                format!("{} keys", unit::with_commas(keys_lost)),
+                format!("{} keys", unit::with_commas(keys_handed_off)),
             ));
         }
         rows

@@ -82,14 +82,14 @@ pub(super) fn highlight(
     let center = geometry.frame.center().x;
     let caption = if location.owner.is_empty() {
         key
-    } else if location.replicas.is_empty() {
+    } else if location.other_replicas.is_empty() {
         format!("{key} → {}", location.owner)
     } else {
-        format!("{key} → {}, replicas: {}", location.owner, location.replicas.join(", "))
+        format!("{key} → {}, replicas: {}", location.owner, location.other_replicas.join(", "))
     };
     Some(view! {
         <g class="key-mark" data-role="key-mark" data-owner=location.owner.clone()>
-            {show_owners.then(|| location.replicas.iter().filter_map(|name| node_bounds(name)).map(|frame| outline("key-replica", frame)).collect_view())}
+            {show_owners.then(|| location.other_replicas.iter().filter_map(|name| node_bounds(name)).map(|frame| outline("key-replica", frame)).collect_view())}
             {owner.filter(|_| show_owners).map(|frame| outline("key-owner", frame))}
             {key_point.zip(owner).filter(|_| show_owners).map(|(from, frame)| {
                 let to = if is_ring { frame.center() } else { Point::new(frame.center().x, frame.y) };

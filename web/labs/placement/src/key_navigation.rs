@@ -79,10 +79,10 @@ pub fn KeyNavigator(
         } else {
             String::new()
         };
-        let replicas = if location.replicas.is_empty() {
+        let replicas = if location.other_replicas.is_empty() {
             String::new()
         } else {
-            format!(", replicas on {}", location.replicas.join(" and "))
+            format!(", replicas on {}", location.other_replicas.join(" and "))
         };
         format!("{key}{ring_position}, on {}{replicas}", location.owner)
     });

@@ -98,7 +98,7 @@ fn SortedLoad(player: Player) -> impl IntoView {
                     }
                     .to_owned(),
                     key_counts: placement.nodes.iter().map(|node| node.keys).collect(),
-                    node_capacity: placement.bound,
+                    node_capacity: placement.max_keys_per_node,
                 });
             load_distribution::plot(&loads.collect::<Vec<_>>())
         })
@@ -281,7 +281,7 @@ fn compact_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoVie
     view! {
         {svg_label("placement-label", x, geometry.frame.y + 14.0, name.to_owned())}
         <text class="placement-note strong" text-anchor="middle" x=format_px(x) y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
-            data-role="placement-moved" data-moved=placement.total_moved data-expected=placement.total_expected>{format!("moved {}", unit::percent(moved))}</text>
+            data-role="placement-moved" data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{format!("moved {}", unit::percent(moved))}</text>
     }
 }
 
@@ -302,7 +302,7 @@ fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<>
         }
     };
     // Depending on the strategy, there are ring tokens (virtual nodes), fixed slots or key ranges.
-    append_count(placement.points.len(), "tokens");
+    append_count(placement.ring_tokens.len(), "tokens");
     append_count(placement.slot_owners.len(), "slots");
     append_count(placement.ranges.len(), "ranges");
     view! {
@@ -317,22 +317,22 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
     let y = geometry.frame.y + geometry.frame.height;
     let total_keys = f64::from(placement.keys.max(1));
     let moved = placement.total_moved as f64 / total_keys;
-    // `total_expected` is the theoretical fraction of keys moved, in millionths.
-    let expected = placement.total_expected as f64 / 1e6;
+    // `expected_total_moved_ppm` is the theoretical fraction of keys moved, in millionths.
+    let expected = placement.expected_total_moved_ppm as f64 / 1e6;
     let (bar_width, full_scale) =
         ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
     let left = x - bar_width / 2.0;
     let mut caption = format!("moved {}", unit::percent(moved));
-    if placement.total_expected > 0 {
+    if placement.expected_total_moved_ppm > 0 {
         let with_expected = format!("{caption}, expected {}", unit::percent(expected));
         // This line's font is about 8 px per character, wider than `max_chars` assumes.
         if with_expected.chars().count() as f64 * 8.0 < geometry.frame.width {
             caption = with_expected;
         }
     }
-    let load = format!("max/mean {}×", placement.balance.format());
+    let load = format!("max/mean {}×", placement.max_to_mean_load.format());
     // `fan_out` is the number of nodes per range query, in thousandths.
-    let fan_out = unit::significant(f64::from(placement.fan_out) / 1e3);
+    let fan_out = unit::significant(f64::from(placement.fan_out_thousandths) / 1e3);
     let bytes = unit::bytes(placement.routing_bytes as f64);
     let cost_line_variants = [
         format!("{load} · {fan_out} nodes per range query · {bytes}"),
@@ -340,10 +340,10 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         format!("{load} · {fan_out} nodes/scan"),
         load,
     ];
-    let last_change = &placement.change;
-    // `spread` is the coefficient of variation of the node loads.
+    let last_change = &placement.change_description;
+    // `load_cv` is the coefficient of variation of the node loads.
     let change_line_variants = [
-        format!("variation {} · {last_change}", placement.spread.format()),
+        format!("variation {} · {last_change}", placement.load_cv.format()),
         last_change.to_owned(),
     ];
     view! {
@@ -351,7 +351,7 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         <rect class="placement-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / full_scale) height="5"></rect>
         <path class="placement-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
         <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="placement-moved"
-            data-moved=placement.total_moved data-expected=placement.total_expected>{caption}</text>
+            data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{caption}</text>
         {svg_label("ring-subtitle", x, y - 25.0, truncate_to_width(longest_fitting(&cost_line_variants, geometry.frame.width), geometry.frame.width))}
         {svg_label("ring-subtitle", x, y - 9.0, truncate_to_width(longest_fitting(&change_line_variants, geometry.frame.width), geometry.frame.width))}
     }

@@ -11,7 +11,7 @@ use shardlab_ui::views::matrix::{self, matrices};
 fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, TransferMatrix)>> {
     let to_matrix = |moves: &view_model::KeyMovement| {
         let node_order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
-        matrix::titled_matrix(&moves.label, &moves.pairs, &node_order)
+        matrix::titled_matrix(&moves.label, &moves.moves, &node_order)
     };
     Memo::new(move |_| moves.read().iter().filter_map(to_matrix).collect())
 }

@@ -60,7 +60,7 @@ impl NodeAppearance {
         let (node, bounds) = (placement.nodes.get(index)?, geometry.node_bounds.get(index)?);
         let keys = unit::with_commas(u64::from(node.keys));
         // `node.share` is in millionths.
-        let share = unit::percent(f64::from(node.share) / 1e6);
+        let share = unit::percent(f64::from(node.key_space_ppm) / 1e6);
         Some(Self {
             name: node.name.clone(),
             full_name: qualified_node_name(placement, &node.name),

@@ -21,10 +21,11 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let drag_controller = stage_state.drag_controller;
     // `None` asks for a name that is unused in all clusters.
     let new_node_name = player.watch_text(|session| session.next_node_name(None));
-    // `points` are ring tokens.
+    // `ring_tokens` are ring tokens.
     let has_rings = Memo::new(move |_| {
-        placements(player)
-            .with(|placements| placements.iter().any(|(_, placement)| !placement.points.is_empty()))
+        placements(player).with(|placements| {
+            placements.iter().any(|(_, placement)| !placement.ring_tokens.is_empty())
+        })
     });
     let vnodes = player.watch_text(|session| session.option_value("place", "vnodes"));
     let join_statement = move || format!("join {}", new_node_name.get_untracked());
@@ -59,7 +60,7 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
                         } />
                 </span>
             </Show>
-            {move || stage_state.drag_controller.drag.get().filter(|drag| drag.past_threshold).map(|drag| view! {
+            {move || stage_state.drag_controller.drag.get().filter(|drag| drag.past_drag_threshold).map(|drag| view! {
                 <span class=if drag.can_drop { "drag-ghost ready" } else { "drag-ghost" } data-role="drag-ghost"
                     style:left=format!("{}px", drag.position.0 as i64) style:top=format!("{}px", drag.position.1 as i64)>
                     {if drag.can_drop { format!("Drop: {}", drag.statement) } else if drag.removes_node { "Drag off the diagram to remove".to_owned() } else { "Drop on a diagram to add".to_owned() }}

@@ -25,7 +25,7 @@ pub const UI: LabUi = LabUi {
     },
     stage_label: Some("Ring"),
     legend: &LEGEND,
-    time_series: &cluster::TIME_SERIES_METRICS,
+    time_series_metrics: &cluster::TIME_SERIES_METRICS,
     // Trace events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &[
         "coordinated",

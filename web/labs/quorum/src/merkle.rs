@@ -43,10 +43,10 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
 fn pair_row(diff: MerkleDiffView) -> impl IntoView {
     let (width, height) = LEAF_SIZE;
     let mut path = String::new();
-    for leaf in &diff.leaves {
+    for leaf in &diff.differing_leaves {
         let _ = write!(path, "M{} 0h{width}v{height}h-{width}z", leaf * width);
     }
-    let (node, peer, count) = (diff.node, diff.peer, diff.leaves.len());
+    let (node, peer, count) = (diff.node, diff.peer, diff.differing_leaves.len());
     let label = format!("{node} and {peer} differ in {count} of {MERKLE_LEAVES} leaves");
     view! {
         <div class="tree-pair" data-role="tree-pair">

@@ -88,7 +88,7 @@ pub struct ReplicaAppearance {
     /// Node ID of the candidate voted for in this term, unless the replica voted for itself.
     pub voted_for_peer: Option<u32>,
     pub status: String,
-    pub faults: String,
+    pub fault_labels: String,
     /// Start and deadline, in microseconds.
     pub election_timer: Option<(u64, u64)>,
     /// Start and expiry, in microseconds.
@@ -121,16 +121,16 @@ pub fn appearance(
         state,
         term: replica.term,
         voted_for_peer: replica
-            .vote
+            .voted_for
             .filter(|candidate| *candidate != replica.id)
             .map(|candidate| candidate.0),
         status: status_text(state, replica)
             + if removed && state != ReplicaState::NonMember { ", removed" } else { "" },
-        faults: node.fault_labels.join(", "),
+        fault_labels: node.fault_labels.join(", "),
         removed,
         election_timer: election_timer.map(to_micros),
         lease: replica.lease.filter(|_| state == ReplicaState::Leader).map(to_micros),
-        clock_offset: node.clock_error,
+        clock_offset: node.clock_error_micros,
     }
 }
 
@@ -140,7 +140,8 @@ fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
     }
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            let granted = replica.votes.iter().filter(|(_, is_granted)| *is_granted).count();
+            let granted =
+                replica.vote_responses.iter().filter(|(_, is_granted)| *is_granted).count();
             format!("{granted} of {} votes", replica.voters.len())
         }
         ReplicaState::NonMember => "not a member".to_owned(),
@@ -203,8 +204,8 @@ pub fn accessible_label(
         }
         _ => appearance.status.clone(),
     };
-    if !appearance.faults.is_empty() {
-        status += &format!(", {}", appearance.faults);
+    if !appearance.fault_labels.is_empty() {
+        status += &format!(", {}", appearance.fault_labels);
     }
     format!(
         "{}, {status}, term {}{vote}, last index {}, commit index {}",

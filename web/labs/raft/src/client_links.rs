@@ -30,7 +30,7 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
                         to_radius + REPLICA_GAP,
                         NO_SIDEWAYS_SHIFT,
                     );
-                    Some((chord.path(), client.pending_ops > 0))
+                    Some((chord.path(), client.pending_requests > 0))
                 });
                 links.collect()
             });

@@ -39,7 +39,7 @@ pub const UI: LabUi = LabUi {
     stage,
     legend: &LEGEND,
     // The names of the metrics that can be plotted over time.
-    time_series: &["latency", "throughput", "failed", "committed", "log", "elections"],
+    time_series_metrics: &["latency", "throughput", "failed", "committed", "log", "elections"],
     inspector_panels: &[Panel {
         // A panel's `name` is its key in the browser's local storage and is not displayed.
         name: "ask",

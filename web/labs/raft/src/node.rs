@@ -157,7 +157,8 @@ pub fn ReplicaMark(
         display.with(|display| display.as_ref().map(|display| display.appearance.status.clone()))
     };
     let faults = move || {
-        display.with(|display| display.as_ref().map(|display| display.appearance.faults.clone()))
+        display
+            .with(|display| display.as_ref().map(|display| display.appearance.fault_labels.clone()))
     };
     let clock_offset_label = move || {
         let offset_micros = display
@@ -194,7 +195,7 @@ pub fn ReplicaMark(
             </text>
             {(!is_thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
             <Badge radius=radius symbol=Memo::new(move |_| match state.get().badge() {
-                "" if display.with(|display| display.as_ref().is_some_and(|display| !display.appearance.faults.is_empty())) => "!",
+                "" if display.with(|display| display.as_ref().is_some_and(|display| !display.appearance.fault_labels.is_empty())) => "!",
                 sign => sign,
             }) />
             <Show when=move || has_labels.get()>

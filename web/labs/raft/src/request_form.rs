@@ -73,7 +73,8 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             .map_or_else(Vec::new, |client| session.client_log(client.id, MAX_LISTED_EVENTS))
     });
     let paused_with_pending_request = move || {
-        !player.playing.get() && client_state.get().is_some_and(|client| client.pending_ops > 0)
+        !player.playing.get()
+            && client_state.get().is_some_and(|client| client.pending_requests > 0)
     };
     let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
     view! {

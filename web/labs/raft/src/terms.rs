@@ -52,14 +52,14 @@ fn term_bar(
     if right - left < 0.5 && !scale.contains(term.from.0) {
         return None;
     }
-    let name = short_name(&term.name).to_owned();
+    let name = short_name(&term.leader_name).to_owned();
     let text = format!("{name}, term {}", term.term);
     let label_fits = right - left > text.chars().count() as f64 * CHAR_WIDTH_PX + LABEL_PADDING_PX;
     let duration = unit::time(until.saturating_sub(term.from.0) as f64);
     let title = format!(
         "{}: {} is leader of term {} for {duration}",
         unit::time(term.from.0 as f64),
-        term.name,
+        term.leader_name,
         term.term
     );
     let (at, event_seq) = (term.from.0, term.seq);

@@ -15,7 +15,7 @@ pub const UI: LabUi = LabUi {
     stage_label: Some("Ring"),
     legend: &LEGEND,
     charts: |player| view! { <Transfers player=player /> }.into_any(),
-    time_series: &TIME_SERIES_METRICS,
+    time_series_metrics: &TIME_SERIES_METRICS,
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["joined", "crash", "lost", "left", "suspected", "replaced"],
     supports_key_lookup: true,
@@ -30,7 +30,7 @@ fn Transfers(player: Player) -> impl IntoView {
     let transfers = player.watch_whole_run(view_model::final_transfers);
     let to_matrix = |transfers: &view_model::Transfers| {
         let node_order: Vec<&str> = transfers.nodes.iter().map(String::as_str).collect();
-        matrix::titled_matrix(&transfers.cluster, &transfers.pairs, &node_order)
+        matrix::titled_matrix(&transfers.cluster, &transfers.key_counts, &node_order)
     };
     matrix::matrices(Memo::new(move |_| transfers.read().iter().filter_map(to_matrix).collect()))
 }

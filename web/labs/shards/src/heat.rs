@@ -1,7 +1,7 @@
 //! Heat maps of load per shard or key range over time, with migrations and region boundaries.
 //!
 //! A region is a shard that holds a key range. Rows are shards or key ranges; columns are intervals
-//! of time, `bucket_width` microseconds each. A row's `counts` are its cells, one per column.
+//! of time, `bucket_width` microseconds each. A row's `cells` are its cells, one per column.
 //!
 //! `Player::watch` memoizes a query of the running simulation, and `watch_text` one that depends
 //! only on the scenario text. The type `HeatMap` is the data; `<HeatMap>` is the generic chart
@@ -58,9 +58,11 @@ impl HeatMetric {
             Self::Writes => u64::from(cell.writes),
             Self::Bytes => cell.bytes,
             Self::Cpu => cell.service_time.0,
-            Self::Queue => cell.wait_time.0,
+            Self::Queue => cell.outstanding_time.0,
             Self::Failed => u64::from(cell.failed),
-            Self::Latency => cell.latency.0.checked_div(u64::from(cell.completed)).unwrap_or(0),
+            Self::Latency => {
+                cell.total_latency.0.checked_div(u64::from(cell.completed)).unwrap_or(0)
+            }
         }
     }
 
@@ -122,7 +124,7 @@ fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
         (metric.unit(), 1)
     };
     let row = |row: &HeatRow| {
-        row.counts.iter().map(|cell| metric.value(*cell).div_ceil(divisor)).collect()
+        row.cells.iter().map(|cell| metric.value(*cell).div_ceil(divisor)).collect()
     };
     let interval = map.bucket_width.0 as f64;
     HeatMapData {
@@ -130,7 +132,7 @@ fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
         row_names: map.rows.iter().map(|row| row.name.clone()).collect(),
         rows: map.rows.iter().map(row).collect(),
         bucket_micros: interval,
-        end_micros: interval * map.rows.first().map_or(0, |row| row.counts.len()) as f64,
+        end_micros: interval * map.rows.first().map_or(0, |row| row.cells.len()) as f64,
         scale: HeatScale { unit, per_second: false, log: true },
     }
 }
@@ -175,7 +177,7 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
 }
 
 fn heat_svg(map: &HeatMap, metric: HeatMetric) -> impl IntoView + use<> {
-    let max = map.rows.iter().flat_map(|row| &row.counts).map(|cell| metric.value(*cell)).max();
+    let max = map.rows.iter().flat_map(|row| &row.cells).map(|cell| metric.value(*cell)).max();
     let max = max.unwrap_or(0);
     let (width, height) = (map.column_count() * CELL_WIDTH, map.rows.len() * CELL_HEIGHT);
     let shades = (1..SHADES).map(|shade| {
@@ -207,7 +209,7 @@ fn shade(value: u64, max: u64) -> u32 {
 fn cells_path(map: &HeatMap, metric: HeatMetric, max: u64, target_shade: u32) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
-        for (x, cell) in row.counts.iter().enumerate() {
+        for (x, cell) in row.cells.iter().enumerate() {
             if shade(metric.value(*cell), max) == target_shade {
                 let (left, top) = (x * CELL_WIDTH, y * CELL_HEIGHT);
                 path +=
@@ -222,7 +224,7 @@ fn cells_path(map: &HeatMap, metric: HeatMetric, max: u64, target_shade: u32) ->
 fn migrations_path(map: &HeatMap) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
-        for at in &row.moves {
+        for at in &row.move_times {
             let x = time_to_x(map, *at);
             path += &format!("M{x:.1} {}v{}", y * CELL_HEIGHT, CELL_HEIGHT - 1);
         }
@@ -244,16 +246,16 @@ fn boundaries_path(map: &HeatMap, width: usize) -> String {
 
 fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let row_value = |row: &HeatRow| {
-        metric.value(row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine))
+        metric.value(row.cells.iter().copied().fold(HeatCell::default(), HeatCell::combine))
     };
     let total: u64 = map.rows.iter().map(row_value).sum();
-    let max = map.rows.iter().flat_map(|row| &row.counts).map(|cell| metric.value(*cell)).max();
+    let max = map.rows.iter().flat_map(|row| &row.cells).map(|cell| metric.value(*cell)).max();
     let (max, column_duration) = (max.unwrap_or(0) as f64, unit::time(map.bucket_width.0 as f64));
     let Some(busiest) = map.rows.iter().max_by_key(|row| row_value(row)) else {
         return String::new();
     };
-    // `overhead` is the CPU time that belongs to no key, and so to no cell.
-    if max == 0.0 && metric == HeatMetric::Cpu && map.overhead.0 == 0 {
+    // `cpu_overhead` is the CPU time that belongs to no key, and so to no cell.
+    if max == 0.0 && metric == HeatMetric::Cpu && map.cpu_overhead.0 == 0 {
         return "This scenario has no CPU costs. Add a line such as \"node message 100us\" to set \
          one."
             .to_owned();
@@ -277,7 +279,7 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let amount = match metric {
         HeatMetric::Queue => format!(
             "the longest queue: {} on average",
-            format_queue(busiest_value as f64 / busiest.counts.len() as f64)
+            format_queue(busiest_value as f64 / busiest.cells.len() as f64)
         ),
         HeatMetric::Latency => {
             format!("{} on average", unit::format_value(busiest_value as f64, metric.unit()))
@@ -299,7 +301,7 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let overhead_note = match metric {
         HeatMetric::Cpu => format!(
             " Work not tied to a key, such as heartbeats and acknowledgements, has taken {}.",
-            unit::time(map.overhead.0 as f64)
+            unit::time(map.cpu_overhead.0 as f64)
         ),
         _ => String::new(),
     };

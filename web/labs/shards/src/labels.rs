@@ -53,7 +53,7 @@ pub fn status(store: &ShardedStoreView) -> (&'static str, String) {
         }
         None => prefix,
     };
-    match store.unavailable.as_slice() {
+    match store.unavailable_shards.as_slice() {
         [] => ("good", format!("{prefix}. Every {} is available.", shard_noun(store))),
         [shard] => ("waiting", format!("{prefix}. Unavailable: {shard}.")),
         shards => ("waiting", format!("{prefix}. Unavailable: {}.", shards.join(" "))),
@@ -97,20 +97,24 @@ pub fn locks(tile: &ShardTile) -> Option<String> {
 #[must_use]
 pub fn region(region: &RegionView) -> (String, String) {
     // The range is the first key and the next region's first key; empty means unbounded.
-    let keys = match (region.keys.0.as_str(), region.keys.1.as_str()) {
+    let keys = match (region.key_range.0.as_str(), region.key_range.1.as_str()) {
         ("", "") => "all keys".to_owned(),
         ("", next) => format!("keys < {next}"),
         (first, "") => format!("keys ≥ {first}"),
         (first, next) => format!("{first} – {next}"),
     };
-    let old_versions = match region.versions {
+    let old_versions = match region.old_version_count {
         0 => String::new(),
         count => format!(" with {}", unit::format_value(count as f64, "old versions")),
     };
-    let requests = if region.load == 1 { "request" } else { "requests" };
+    let requests = if region.ops_per_second == 1 { "request" } else { "requests" };
     (
         keys,
-        format!("{}{old_versions}, {} {requests}/s", unit::bytes(region.bytes as f64), region.load),
+        format!(
+            "{}{old_versions}, {} {requests}/s",
+            unit::bytes(region.bytes as f64),
+            region.ops_per_second
+        ),
     )
 }
 
@@ -134,7 +138,7 @@ pub fn migration_hint(tile: &ShardTile) -> Option<String> {
     let other = tile.peer_group.as_ref().map(|other| format!("{arrow} {other}"));
     let all: Vec<String> = other
         .into_iter()
-        .chain(tile.phase.map(|(current, percent)| phase(current, percent)))
+        .chain(tile.migration_progress.map(|(current, percent)| phase(current, percent)))
         .collect();
     (!all.is_empty()).then(|| all.join(", "))
 }
@@ -153,13 +157,13 @@ pub fn machine(machine: &ShardMachineView) -> String {
 
 #[must_use]
 pub fn migration_summary(migration: &MigrationView) -> String {
-    let (keys, bytes_copied) = migration.size;
+    let (keys, bytes_copied) = migration.keys_and_copied_bytes;
     let size = format!(
         "{}, {}",
         unit::format_value(keys as f64, "keys"),
         unit::bytes(bytes_copied as f64)
     );
-    let (checksum_matched, mismatches) = migration.verified;
+    let (checksum_matched, mismatches) = migration.checksum_results;
     let size = match (checksum_matched, mismatches) {
         (false, 0) => size,
         (true, 0) => format!("{size}, verified"),
@@ -183,7 +187,8 @@ pub fn progress(migration: &MigrationView) -> Option<String> {
         MigrationStatus::Finished | MigrationStatus::Cancelled => None,
         MigrationStatus::Paused => Some(format!("{phase_label}, paused")),
         MigrationStatus::Running => {
-            let rate = format!("{phase_label}, {}/s", unit::bytes(migration.rate as f64));
+            let rate =
+                format!("{phase_label}, {}/s", unit::bytes(migration.bytes_per_second as f64));
             Some(match migration.time_remaining {
                 Some(remaining) if migration.percent_copied < 100 => {
                     format!("{rate}, {} left", unit::time(remaining.0 as f64))
@@ -233,7 +238,7 @@ pub fn migration_commands(migration: &MigrationView) -> &'static [(&'static str,
 /// How many keys clients had to wait for, and how long.
 #[must_use]
 pub fn key_waits_summary(migration: &MigrationView) -> String {
-    match migration.waits {
+    match migration.key_waits {
         (0, _) => "none".to_owned(),
         (count, longest) => format!("{count}, up to {}", unit::time(longest.0 as f64)),
     }
@@ -245,7 +250,7 @@ fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
     let moves =
         store.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.target_started_serving);
     let unavailability = moves.map(|migration| {
-        let (_, longest_key_wait) = migration.waits;
+        let (_, longest_key_wait) = migration.key_waits;
         migration.downtime.max(longest_key_wait).0
     });
     unavailability.max()
@@ -380,8 +385,9 @@ mod tests {
         assert_eq!(title(&store), "1 region on 2 groups, stop-copy migration");
         assert!(status(&store).1.ends_with("Every region is available."));
         let label = |first: &str, next: &str| {
-            let keys = (first.to_owned(), next.to_owned());
-            region(&RegionView { keys, bytes: 2_000, load: 7, versions: 0 }).0
+            let key_range = (first.to_owned(), next.to_owned());
+            region(&RegionView { key_range, bytes: 2_000, ops_per_second: 7, old_version_count: 0 })
+                .0
         };
         assert_eq!([label("", ""), label("", "m")], ["all keys", "keys < m"]);
         assert_eq!([label("m", ""), label("c", "m")], ["keys ≥ m", "c – m"]);

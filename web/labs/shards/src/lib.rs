@@ -29,7 +29,7 @@ pub const UI: LabUi = LabUi {
     }),
     legend: &LEGEND,
     charts: |player| view! { <heat::Charts player /> }.into_any(),
-    time_series: &["latency", "throughput", "failed"],
+    time_series_metrics: &["latency", "throughput", "failed"],
     inspector_panels: &[
         Panel {
             name: "configurations",
@@ -138,9 +138,9 @@ fn overview(
         <h3>{labels::title(store)}</h3>
         <p class=format!("state {class}") data-role="shards-state">{status}</p>
         {(!is_thumbnail).then(|| toolbar(player, cluster, store))}
-        {(!is_thumbnail && !store.reasons.is_empty()).then(|| view! {
+        {(!is_thumbnail && !store.balancer_idle_reasons.is_empty()).then(|| view! {
             <ul class="reasons" aria-label="Reasons for not rebalancing" data-role="shards-reasons">
-                {store.reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
+                {store.balancer_idle_reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
             </ul>
         })}
         {(!is_thumbnail).then(|| view! { <h4>{format!("Replica groups and their {}s", labels::shard_noun(store))}</h4> })}

@@ -48,7 +48,10 @@ fn dry_run_exceeds_budget(player: Player, submission: &SqlSubmission) -> Result<
 /// A sample query on the first non-empty table.
 fn example(cluster_view: &SqlClusterView) -> Option<String> {
     // `rows` holds the table's row count on each node.
-    let table = cluster_view.tables.iter().find(|table| table.rows.iter().any(|rows| *rows > 0))?;
+    let table = cluster_view
+        .tables
+        .iter()
+        .find(|table| table.rows_per_node.iter().any(|rows| *rows > 0))?;
     Some(format!("select * from {} limit 5", table.name))
 }
 

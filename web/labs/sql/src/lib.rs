@@ -24,7 +24,7 @@ pub const UI: LabUi = LabUi {
         view! { <ClusterPanel player cluster is_thumbnail /> }.into_any()
     }),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
-    time_series: &["query-time", "bytes-moved"],
+    time_series_metrics: &["query-time", "bytes-moved"],
     // Events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &["statement-completed", "statement-timed-out"],
     stage_label: Some("SQL"),

@@ -117,14 +117,14 @@ fn plan_rows(
     let line = |line: &PlanLine| {
         let is_new = other.is_some_and(|other| other.plan.iter().all(|it| it.text != line.text));
         let text = line.text.clone();
-        let text = if is_new && line.rejected.is_none() {
+        let text = if is_new && line.rejected_join_strategy.is_none() {
             Either::Left(view! { <mark>{text}</mark> })
         } else {
             Either::Right(text)
         };
-        // A line for a join strategy that the planner rejected (`line.rejected`) offers to rerun
+        // A line for a join strategy that the planner rejected (`line.rejected_join_strategy`) offers to rerun
         // the query with it.
-        let force_button = line.rejected.filter(|_| statement.is_rerunnable).map(|strategy| {
+        let force_button = line.rejected_join_strategy.filter(|_| statement.is_rerunnable).map(|strategy| {
             let text = format!("set join_strategy = {strategy};\n{}", statement.text);
             let force = move |event: MouseEvent| {
                 // Focus the enclosing panel first, because the new plan replaces this button.
@@ -161,7 +161,7 @@ fn plan_rows(
             line.depth.min(MAX_INDENT_DEPTH).to_string(),
             format!("{percent_of_largest_transfer}%"),
         );
-        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--transfer-share", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
+        view! { <tr class=line.rejected_join_strategy.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--transfer-share", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
     };
     statement.plan.iter().map(line).collect_view()
 }

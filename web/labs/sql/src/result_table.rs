@@ -17,7 +17,7 @@ const MAX_HEIGHT_PX: usize = 8_000_000;
 pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     // A statement is identified by the sequence number of its completion event.
     let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
-    let row_count = move || statement.read().as_ref().map_or(0, |it| it.rows);
+    let row_count = move || statement.read().as_ref().map_or(0, |it| it.row_count);
     let columns =
         move || statement.read().as_ref().map(|it| it.columns.clone()).unwrap_or_default();
     let viewport = NodeRef::<html::Div>::new();

@@ -168,7 +168,7 @@ fn actions(
             {textarea.map(|textarea| view! {
                 <button type="button" class="button small" data-role="sql-edit" on:click=move |_| editor::set_text(textarea, &text)>"Edit statement"</button>
             })}
-            {(statement.rows > 0).then(|| view! { <button type="button" class="button small" on:click=export_csv>"Export CSV"</button> })}
+            {(statement.row_count > 0).then(|| view! { <button type="button" class="button small" on:click=export_csv>"Export CSV"</button> })}
         </div>
     }
 }
@@ -210,8 +210,8 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
             (false, true) => ("slowest", format!("{time}, the slowest; {}", work_summary(&stats))),
             (false, false) => ("done", format!("{time}; {}", work_summary(&stats))),
         };
-        // `hedged` is set if a backup request was sent, and says whether it answered first.
-        let label = match shard.hedged {
+        // `hedge_won` is set if a backup request was sent, and says whether it answered first.
+        let label = match shard.hedge_won {
             None => label,
             Some(false) => format!("{label}; hedged, the original request won"),
             Some(true) => format!("{label}; hedged, the backup request won"),

@@ -54,7 +54,7 @@ pub fn node_status_list(player: Player, cluster_view: &SqlClusterView) -> impl I
         <ul class="sql-nodes" aria-label="Nodes" data-role="sql-nodes">
             {node_button(gateway, *is_up, gateway_activity)}{shards.collect_view()}
         </ul>
-        {(!cluster_view.open_transactions.is_empty()).then(|| view! { <p data-role="sql-open-transactions">{format!("{}.", cluster_view.open_transactions.join(", "))}</p> })}
+        {(!cluster_view.open_transaction_descriptions.is_empty()).then(|| view! { <p data-role="sql-open-transactions">{format!("{}.", cluster_view.open_transaction_descriptions.join(", "))}</p> })}
     }
 }
 
@@ -110,40 +110,43 @@ fn shard_key_buttons(
     }
 }
 
-/// A bar chart of `table.rows`, the row count on each node. `table.columns` is caption text: the
+/// A bar chart of `table.rows`, the row count on each node. `table.caption` is caption text: the
 /// column names, or a description of a global index.
 fn table_chart(table: &TableView, shards: &[SqlShardView]) -> impl IntoView + use<> {
     let is_down = |index: usize| shards.get(index).is_some_and(|shard| !shard.is_up);
-    let max = table.rows.iter().copied().max().unwrap_or(0).max(1);
+    let max = table.rows_per_node.iter().copied().max().unwrap_or(0).max(1);
     let bytes = |count: u64| unit::bytes(count as f64);
-    let show_labels = table.rows.len() <= MAX_LABELED_BARS;
+    let show_labels = table.rows_per_node.len() <= MAX_LABELED_BARS;
     let pitch = if show_labels { BAR_PITCH } else { UNLABELED_BAR_PITCH };
-    let bars = table.rows.iter().enumerate().map(|(index, rows)| {
+    let bars = table.rows_per_node.iter().enumerate().map(|(index, rows)| {
         let (x, bar_height) = (index * pitch, (rows * MAX_BAR_HEIGHT).div_ceil(max));
         let (middle, top) = (x + pitch / 2, TOP_MARGIN + MAX_BAR_HEIGHT - bar_height);
         view! {
-            <rect class=is_down(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(table.bytes[index]))}</rect>
+            <rect class=is_down(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(table.bytes_per_node[index]))}</rect>
             {show_labels.then(|| view! {
                 <text x=middle y=top - 3>{unit::count(*rows as f64)}</text>
                 <text x=middle y=TOP_MARGIN + MAX_BAR_HEIGHT + NODE_LABEL_OFFSET>{format!("n{}", index + 1)}</text>
             })}
         }
     });
-    let (width, height) = (table.rows.len() * pitch, TOP_MARGIN + MAX_BAR_HEIGHT + BOTTOM_MARGIN);
-    let per_node = table.rows.iter().enumerate();
+    let (width, height) =
+        (table.rows_per_node.len() * pitch, TOP_MARGIN + MAX_BAR_HEIGHT + BOTTOM_MARGIN);
+    let per_node = table.rows_per_node.iter().enumerate();
     let per_node: Vec<String> = per_node
-        .map(|(index, rows)| format!("n{}: {rows} ({})", index + 1, bytes(table.bytes[index])))
+        .map(|(index, rows)| {
+            format!("n{}: {rows} ({})", index + 1, bytes(table.bytes_per_node[index]))
+        })
         .collect();
     let label = format!("Rows of {} on each node: {}", table.name, per_node.join(", "));
     // Unlike `table.total_rows`, this sum counts every copy of a replicated row.
-    let total: u64 = table.rows.iter().sum();
+    let total: u64 = table.rows_per_node.iter().sum();
     let skew = (total > 0).then(|| {
-        format!("; max/mean {:.2}", (max * table.rows.len() as u64) as f64 / total as f64)
+        format!("; max/mean {:.2}", (max * table.rows_per_node.len() as u64) as f64 / total as f64)
     });
     view! {
-        <figcaption><b>{table.name.clone()}</b>{format!(" ({})", table.columns)}</figcaption>
+        <figcaption><b>{table.name.clone()}</b>{format!(" ({})", table.caption)}</figcaption>
         <p>{format!("{}, {}", unit::rows(table.total_rows), table.sharding)}{skew}</p>
-        <p data-role="sql-bytes">{format!("{} total, {} on the largest node", bytes(table.bytes.iter().sum()), bytes(table.bytes.iter().copied().max().unwrap_or(0)))}</p>
+        <p data-role="sql-bytes">{format!("{} total, {} on the largest node", bytes(table.bytes_per_node.iter().sum()), bytes(table.bytes_per_node.iter().copied().max().unwrap_or(0)))}</p>
         <svg viewBox=format!("0 0 {width} {height}") width=width role="img" aria-label=label>{bars.collect_view()}</svg>
     }
 }

@@ -36,9 +36,9 @@ pub fn status(engine: &EngineView) -> (&'static str, String) {
 pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
     let format_factor =
         |millionths: i64| format!("{} ×", unit::significant(millionths as f64 / 1e6));
-    let measured =
-        engine.measured[index].map_or_else(|| "–".to_owned(), |it| format_factor(it.millionths));
-    let expected = engine.expected.map(|it| [it.write, it.read, it.space][index]);
+    let measured = engine.measured_amplification[index]
+        .map_or_else(|| "–".to_owned(), |it| format_factor(it.millionths));
+    let expected = engine.expected_amplification.map(|it| [it.write, it.read, it.space][index]);
     let expected = expected.map_or_else(
         || "–".to_owned(),
         |(low, high)| match low {

@@ -19,7 +19,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <EnginePanel player cluster is_thumbnail /> }.into_any()
     }),
-    time_series: &["write-amplification", "space-amplification", "read-amplification"],
+    time_series_metrics: &["write-amplification", "space-amplification", "read-amplification"],
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
     // Metrics are shown as of the playback position rather than for the whole run.

@@ -124,13 +124,13 @@ fn version_extent(
     end_x: impl Fn(Option<u32>) -> u32,
 ) -> (u32, u32, &'static str) {
     // An initial version has no writer. Others are resolved when their writer commits or aborts.
-    match (version.writer, version.resolved_at) {
-        (None, _) => (LABEL_WIDTH, end_x(version.superseded_at), "kept"),
+    match (version.writer, version.resolved_at_step) {
+        (None, _) => (LABEL_WIDTH, end_x(version.superseded_at_step), "kept"),
         (Some(_), Some(resolved_at)) if version.status == TransactionStatus::Committed => {
-            (step_x(resolved_at), end_x(version.superseded_at), "kept")
+            (step_x(resolved_at), end_x(version.superseded_at_step), "kept")
         }
         (Some(_), resolved_at) => {
-            (step_x(version.written_at), end_x(resolved_at), status_class(version.status))
+            (step_x(version.written_at_step), end_x(resolved_at), status_class(version.status))
         }
     }
 }

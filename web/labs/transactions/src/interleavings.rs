@@ -20,7 +20,7 @@ struct Exploration {
     text: String,
     completed: u64,
     /// Number of interleavings to run. If less than `total`, they are a random sample.
-    limit: u64,
+    planned_runs: u64,
     total: u64,
     /// The title and outcome counts of each database that the scenario declares.
     databases: Vec<(String, OutcomeTally)>,
@@ -30,7 +30,7 @@ struct Exploration {
 
 impl Exploration {
     fn run_next(&mut self, labs: Registry, interleavings: &Interleavings) {
-        let is_sampled = self.limit < self.total;
+        let is_sampled = self.planned_runs < self.total;
         let (text, mut classes) = (interleavings.text(self.completed, is_sampled), Vec::new());
         let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
         // `seek` only sets the target time; `compute` simulates, and returns true when finished.
@@ -39,7 +39,7 @@ impl Exploration {
         // A session halts if one event takes longer than the wall-clock limit `EXECUTION_BUDGET`.
         // Stop exploring; the page's main view reports the halt.
         if session.halted_at().is_some() {
-            self.limit = self.completed;
+            self.planned_runs = self.completed;
             return;
         }
         for (index, db) in view_model::databases(&session).iter().enumerate() {
@@ -70,7 +70,7 @@ fn explore(
 ) {
     let deadline = now_ms() + FRAME_BUDGET_MS;
     let is_pending = |exploration: &Exploration| {
-        exploration.completed < exploration.limit && exploration.text == text
+        exploration.completed < exploration.planned_runs && exploration.text == text
     };
     let has_more = results.try_update(|exploration| {
         while is_pending(exploration) && now_ms() < deadline {
@@ -85,7 +85,7 @@ fn explore(
 
 #[component]
 pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
-    let labs = player.labs.engines;
+    let labs = player.labs.simulation_registry;
     let results = RwSignal::new(Exploration::default());
     let text = player.watch_text(|session| session.text().to_owned());
     let start = move |_| {
@@ -94,7 +94,7 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
         let total = interleavings.total();
         results.set(Exploration {
             text: text.clone(),
-            limit: total.min(MAX_INTERLEAVINGS),
+            planned_runs: total.min(MAX_INTERLEAVINGS),
             total,
             ..Exploration::default()
         });
@@ -111,7 +111,7 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     };
     let has_results = move || {
         results.with(|exploration| {
-            exploration.limit > 0 && text.with(|text| *text == exploration.text)
+            exploration.planned_runs > 0 && text.with(|text| *text == exploration.text)
         })
     };
     view! {
@@ -122,7 +122,7 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
             <Show when=has_results>
                 <progress
                     aria-label="Interleavings run"
-                    max=move || results.with(|exploration| exploration.limit.to_string())
+                    max=move || results.with(|exploration| exploration.planned_runs.to_string())
                     value=move || results.with(|exploration| exploration.completed.to_string())
                 ></progress>
                 <Tables title="Interleavings">
@@ -138,7 +138,7 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
 /// One row per outcome, linked to the first interleaving that produced it.
 fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + use<> {
     let interleavings = Interleavings::from_source(labs, &exploration.text);
-    let is_sampled = exploration.limit < exploration.total;
+    let is_sampled = exploration.planned_runs < exploration.total;
     let sections = exploration.databases.iter().enumerate().map(|(index, (name, tally))| {
         let outcome_row = |(outcome, count, first_interleaving): &(InterleavingOutcome, u64, u64)| {
             let text = interleavings.as_ref().map(|interleavings| interleavings.text(*first_interleaving, is_sampled));
@@ -151,7 +151,7 @@ fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + us
         view! {
             <tr><th scope="rowgroup" colspan="2">{name}</th></tr>
             {tally.entries.iter().map(outcome_row).collect_view()}
-            {(exploration.completed == exploration.limit).then(|| outcome_grid(exploration, index))}
+            {(exploration.completed == exploration.planned_runs).then(|| outcome_grid(exploration, index))}
         }
     });
     sections.collect_view()

@@ -23,7 +23,7 @@ pub fn title(db: &DatabaseView) -> String {
 pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
     let anomalies: Vec<String> = db.findings.iter().map(AnomalyFinding::text).collect();
     match (anomalies.is_empty(), db.is_serializable) {
-        (true, _) => match db.clients {
+        (true, _) => match db.client_and_commit_counts {
             // The database also runs a generated workload.
             Some((clients, committed)) => (
                 "good",
@@ -53,7 +53,7 @@ pub fn contention_summary(db: &DatabaseView) -> String {
     let has_failed = |step: &SessionStepView| match &step.result {
         // These only mean that the statement does not fit the session's transaction state.
         StepResult::Failed(
-            StepError::Aborted | StepError::NoTransaction | StepError::AlreadyInTransaction,
+            StepError::AlreadyAborted | StepError::NoTransaction | StepError::AlreadyInTransaction,
         ) => false,
         StepResult::Failed(_) => true,
         _ => false,
@@ -111,7 +111,7 @@ fn format_error(error: &StepError) -> String {
         StepError::DuplicateKey => "error: duplicate key".to_owned(),
         StepError::Locked(other_session) => format!("error: row locked by {other_session}"),
         StepError::NoSavepoint => "no such savepoint".to_owned(),
-        StepError::Aborted => "transaction already aborted".to_owned(),
+        StepError::AlreadyAborted => "transaction already aborted".to_owned(),
         StepError::NoTransaction => "no transaction in progress".to_owned(),
         StepError::AlreadyInTransaction => "transaction already in progress".to_owned(),
         StepError::TooManyRows => "too many rows".to_owned(),
@@ -216,14 +216,14 @@ mod tests {
             findings: Vec::new(),
             is_serializable: true,
             weakest_violated_levels: Vec::new(),
-            conflict: None,
-            clients: None,
+            latest_conflict_description: None,
+            client_and_commit_counts: None,
             replicas: Vec::new(),
             locks: Vec::new(),
             watermark: None,
         };
         assert_eq!(contention_summary(&db), "t1 waited, t1 failed");
-        db.steps = vec![failed(StepError::Aborted)];
+        db.steps = vec![failed(StepError::AlreadyAborted)];
         assert_eq!(
             contention_summary(&db),
             "",

@@ -38,7 +38,8 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
     let database = player.watch(move |session| view_model::database(session, cluster));
     let clusters = player.watch_text(Session::clusters_of::<Process>);
     let has_workload = player.watch_text(view_model::has_workload);
-    let is_scripted = move || database.read().as_ref().is_some_and(|it| it.clients.is_none());
+    let is_scripted =
+        move || database.read().as_ref().is_some_and(|it| it.client_and_commit_counts.is_none());
     view! {
         <Show when=move || !is_thumbnail && clusters.read().first() == Some(&cluster)>
             <Show when=move || !has_workload.get() fallback=move || view! { <contention::Sliders player /> }>
@@ -57,7 +58,7 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
             {(!is_thumbnail).then(|| view! { <cycle::Analysis database /> })}
         </section>
         <Show when=move || !is_thumbnail && !has_workload.get() && clusters.read().last() == Some(&cluster)>
-            <levels::IsolationMatrix labs=player.labs.engines />
+            <levels::IsolationMatrix labs=player.labs.simulation_registry />
         </Show>
     }
 }
@@ -68,7 +69,7 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
         <h3>{labels::title(db)}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
         {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels.", db.weakest_violated_levels.join(", "))}</small></p> })}
-        {db.conflict.as_ref().filter(|_| !is_thumbnail).map(|it| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {it}")}</small></p> })}
+        {db.latest_conflict_description.as_ref().filter(|_| !is_thumbnail).map(|it| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {it}")}</small></p> })}
         {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
     }
 }

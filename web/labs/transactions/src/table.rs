@@ -68,7 +68,7 @@ fn row(
     aligned_step: &AlignedStepView,
 ) -> impl IntoView + use<> {
     // Each cell holds the step's index in one database, or `None` if it did not run there.
-    let cells = aligned_step.cells.iter().zip(databases).map(|(index, db)| {
+    let cells = aligned_step.step_indexes.iter().zip(databases).map(|(index, db)| {
         let Some(index) = *index else { return Either::Left(view! { <td></td> }) };
         let step = &db.steps[index];
         let ((class, label), time_micros, event_seq) = (labels::step_result(step), step.at.0, step.seq);

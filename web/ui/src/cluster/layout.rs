@@ -2,7 +2,7 @@
 //!
 //! A *token* is a node's position on a hash ring. A *partition* is a fixed part of the key space,
 //! used by strategies without tokens. A *slice* is an arc of the drawn ring with one owner.
-//! The simulation's snapshot calls tokens `points`, and runs of partitions `slot_runs`.
+//! The simulation's snapshot calls tokens `ring_points`, and runs of partitions `slot_runs`.
 
 use std::collections::BTreeMap;
 
@@ -42,13 +42,13 @@ pub struct ClusterLayout {
 struct Topology {
     storage_ids: Vec<u32>,
     /// Fraction of the key space that each storage node owns, in parts per million.
-    shares: Vec<u32>,
+    ownership_ppm: Vec<u32>,
     /// ID and role of each controller and client.
     inner_roles: Vec<(u32, Role)>,
     /// Ring position and owner (an index into `storage_ids`) of each token.
     tokens: Vec<(u64, usize)>,
     /// Owner and length of each run of consecutive partitions.
-    partitions: Vec<(usize, u32)>,
+    partition_runs: Vec<(usize, u32)>,
     /// Each node has exactly one token.
     single_token: bool,
     is_replica_group: bool,
@@ -87,31 +87,31 @@ impl ClusterLayout {
             let index_of = |node: u32| indices.get(&node).copied();
             let tokens: Vec<(u64, usize)> = state.map_or_else(Vec::new, |state| {
                 state
-                    .points
+                    .ring_points
                     .iter()
                     .filter_map(|point| Some((point.position, index_of(point.node.0)?)))
                     .collect()
             });
-            let partitions: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
+            let partition_runs: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
                 let runs = state
                     .slot_runs
                     .iter()
                     .filter_map(|(owner, length)| Some((index_of(owner.0)?, *length)));
                 runs.collect()
             });
-            let shares = with_role(Role::Storage).map(|node| node.share).collect();
+            let ownership_ppm = with_role(Role::Storage).map(|node| node.key_space_ppm).collect();
             let single_token =
-                state.is_some_and(|state| state.vnodes == 1 && !state.points.is_empty());
+                state.is_some_and(|state| state.vnodes == 1 && !state.ring_points.is_empty());
             let inner_roles = with_role(Role::Controller)
                 .chain(with_role(Role::Client))
                 .map(|node| (node.id.0, node.role))
                 .collect();
             Topology {
                 storage_ids,
-                shares,
+                ownership_ppm,
                 inner_roles,
                 tokens,
-                partitions,
+                partition_runs,
                 single_token,
                 is_replica_group,
             }
@@ -122,14 +122,15 @@ impl ClusterLayout {
     }
 
     fn compute(topology: &Topology, frame: Rect, thumbnail: bool) -> Self {
-        let slices = match (topology.tokens.is_empty(), topology.partitions.is_empty()) {
-            (true, true) => ring::weighted_slices(&topology.shares),
-            (true, false) => ring::partition_slices(&topology.partitions),
+        let slices = match (topology.tokens.is_empty(), topology.partition_runs.is_empty()) {
+            (true, true) => ring::weighted_slices(&topology.ownership_ppm),
+            (true, false) => ring::partition_slices(&topology.partition_runs),
             _ => ring::token_slices(&topology.tokens),
         };
         // On a token ring, the tokens already mark the boundaries.
         let to_position = |angle: f64| (angle / std::f64::consts::TAU * u64::MAX as f64) as u64;
-        let partition_starts = if topology.partitions.is_empty() || !topology.tokens.is_empty() {
+        let partition_starts = if topology.partition_runs.is_empty() || !topology.tokens.is_empty()
+        {
             Vec::new()
         } else {
             slices.iter().map(|slice| to_position(slice.start)).collect()

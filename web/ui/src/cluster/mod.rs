@@ -93,10 +93,9 @@ pub fn RingView(
         })
     });
     let key_counts = player.watch_snapshot(move |snapshot| {
-        snapshot
-            .clusters
-            .get(cluster)
-            .map(|state| (state.keys, state.moved, state.unavailable, state.lost))
+        snapshot.clusters.get(cluster).map(|state| {
+            (state.live_keys, state.moved_keys, state.unavailable_keys, state.lost_keys)
+        })
     });
     let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
     let is_narrow = Memo::new(move |_| frame.get().width < 300.0);

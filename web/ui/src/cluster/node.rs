@@ -1,6 +1,6 @@
 //! Draws a selectable storage node with its status and load. An arc shows its key count relative
 //! to the fullest node, and a `Gauge` its utilization and queue depth. The label shows the node's
-//! `share` of the key space, which the snapshot gives in millionths.
+//! `key_space_ppm` of the key space, which the snapshot gives in millionths.
 //!
 //! The *snapshot* is the simulation's state at the playback position. A `thumbnail` is a small,
 //! non-interactive preview. A node's `badges` are short texts for its label, such as `2 hints` for
@@ -169,7 +169,7 @@ pub fn NodeMark(
                             if serving && !annotation_text.is_empty() {
                                 annotation_text
                             } else if serving {
-                                state.with(|state| state.as_ref().map(|node| format!("owns {}", unit::percent(f64::from(node.share) / 1e6))).unwrap_or_default())
+                                state.with(|state| state.as_ref().map(|node| format!("owns {}", unit::percent(f64::from(node.key_space_ppm) / 1e6))).unwrap_or_default())
                             } else {
                                 status.to_owned()
                             }

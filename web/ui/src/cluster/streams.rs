@@ -56,7 +56,8 @@ fn StreamMark(
     thumbnail: bool,
 ) -> impl IntoView {
     let stream_and_max_rate = player.watch_snapshot(move |snapshot| {
-        let max_rate = snapshot.streams.iter().map(|stream| stream.rate).max().unwrap_or(0);
+        let max_rate =
+            snapshot.streams.iter().map(|stream| stream.bytes_per_second).max().unwrap_or(0);
         snapshot
             .streams
             .iter()
@@ -86,9 +87,9 @@ fn StreamMark(
         })
     };
     let width = move || {
-        stream_and_max_rate
-            .get()
-            .map_or(1.5, |(stream, max_rate)| stream_width(stream.rate as f64, max_rate as f64))
+        stream_and_max_rate.get().map_or(1.5, |(stream, max_rate)| {
+            stream_width(stream.bytes_per_second as f64, max_rate as f64)
+        })
     };
     let description = move || {
         stream_and_max_rate
@@ -98,8 +99,8 @@ fn StreamMark(
                 format!(
                     "{from} streams keys to {to}: {} transferred, {} remaining, {}/s",
                     unit::count(stream.keys as f64),
-                    unit::count(stream.remaining as f64),
-                    unit::bytes(stream.rate as f64)
+                    unit::count(stream.unsent_keys as f64),
+                    unit::bytes(stream.bytes_per_second as f64)
                 )
             })
             .unwrap_or_default()

@@ -96,7 +96,10 @@ impl Player {
     /// Opens a scenario. Even an invalid scenario yields a session.
     #[must_use]
     pub fn open(labs: &'static Labs, text: &str) -> Self {
-        Self::from_session(labs, Session::open_with_budget(labs.engines, text, &EXECUTION_BUDGET))
+        Self::from_session(
+            labs,
+            Session::open_with_budget(labs.simulation_registry, text, &EXECUTION_BUDGET),
+        )
     }
 
     /// Opens another scenario that can load the data files attached to this session.

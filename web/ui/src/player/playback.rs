@@ -74,7 +74,7 @@ pub struct FrameState {
     /// No refresh has happened since playback started.
     just_started: bool,
     /// When `poll_coarse_refresh` last allowed an update of labels and tables.
-    text_refreshed_at: f64,
+    coarse_refreshed_at: f64,
     /// Another player drives the clock.
     is_follower: bool,
     /// Subtracted from the look-ahead budget after late frames.
@@ -136,10 +136,10 @@ impl Player {
         let (now, Some(state)) = (wall_clock_ms(), self.frame_state.try_get_value()) else {
             return false;
         };
-        let is_due = now - state.text_refreshed_at > 2.5 * REFRESH_MS
+        let is_due = now - state.coarse_refreshed_at > 2.5 * REFRESH_MS
             && now - state.refreshed_at > REFRESH_MS / 3.0;
         if is_due {
-            self.frame_state.update_value(|state| state.text_refreshed_at = now);
+            self.frame_state.update_value(|state| state.coarse_refreshed_at = now);
         }
         is_due
     }

@@ -54,7 +54,7 @@ pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
 pub fn isolate_and_slow_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
     let name = &node.name;
     // `slow n1 none` cancels an earlier slowdown.
-    let (label, factor) = match node.slowed {
+    let (label, factor) = match node.has_slow_links {
         true => ("Restore speed", "none"),
         false => ("Slow down", "10x"),
     };

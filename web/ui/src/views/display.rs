@@ -67,7 +67,7 @@ pub fn fault_suffix(node: &NodeSnapshot) -> String {
 pub fn describe_node(node: &NodeSnapshot) -> String {
     let summary = match node.role {
         // A node that hosts replica groups has no keys or ownership of its own.
-        Role::Storage if node.keys == 0 && node.share == 0 => {
+        Role::Storage if node.keys == 0 && node.key_space_ppm == 0 => {
             format!("{}, {}", node.name, status_label(node))
         }
         Role::Storage => format!(
@@ -75,7 +75,7 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
             node.name,
             status_label(node),
             unit::count(node.keys as f64),
-            unit::percent(f64::from(node.share) / PPM_SCALE)
+            unit::percent(f64::from(node.key_space_ppm) / PPM_SCALE)
         ),
         Role::Controller => format!("{}, {}", node.name, status_label(node)),
         Role::IdGenerator => format!("{}, ID generator, {}", node.name, status_label(node)),
@@ -84,7 +84,7 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
         Role::Analyzer => format!("{}, placement analysis", node.name),
         Role::Replica => format!("{}, replica, {}", node.name, status_label(node)),
     };
-    let load = node.queue.map(|queue| {
+    let load = node.cpu_queue_len.map(|queue| {
         format!(
             ", utilization {}, {queue} messages queued",
             unit::percent(f64::from(node.utilization) / PPM_SCALE)

@@ -23,7 +23,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     let load = player.watch_snapshot(move |snapshot| {
         let node = snapshot.nodes.get(id as usize)?;
         let queue_lines =
-            node.queue?.checked_ilog2().map_or(0, |log| (log + 1).min(MAX_QUEUE_LINES));
+            node.cpu_queue_len?.checked_ilog2().map_or(0, |log| (log + 1).min(MAX_QUEUE_LINES));
         Some(Load { utilization_percent: node.utilization / PPM_PER_PERCENT, queue_lines })
     });
     let bar_path = move |percent: u32| {

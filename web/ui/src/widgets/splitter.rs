@@ -14,7 +14,7 @@ pub struct PanelWidth {
     pub pixels: Memo<f64>,
     /// Minimum and maximum width, in pixels.
     limits: (f64, f64),
-    store: WriteSignal<String>,
+    set_saved_width: WriteSignal<String>,
 }
 
 impl PanelWidth {
@@ -22,7 +22,7 @@ impl PanelWidth {
     /// 1440 pixels and shrinks in proportion in a narrower one.
     #[must_use]
     pub fn stored(name: &str, default: f64, limits @ (min, max): (f64, f64)) -> Self {
-        let (stored, store) = use_preference(name);
+        let (stored, set_saved_width) = use_preference(name);
         let resized = Trigger::new();
         let _ = use_event_listener(window(), ev::resize, move |_| resized.notify());
         let pixels = Memo::new(move |_| {
@@ -33,7 +33,7 @@ impl PanelWidth {
             let window = window().inner_width().ok().and_then(|width| width.as_f64());
             (default * window.unwrap_or(1440.0) / 1440.0).clamp(min, default)
         });
-        Self { pixels, limits, store }
+        Self { pixels, limits, set_saved_width }
     }
 }
 
@@ -46,13 +46,13 @@ pub fn Splitter(
     #[prop(optional)]
     right: bool,
 ) -> impl IntoView {
-    let PanelWidth { pixels: width, limits: (min_width, max_width), store } = width;
+    let PanelWidth { pixels: width, limits: (min_width, max_width), set_saved_width } = width;
     // The pointer's x position and the panel's width when the drag began.
     let drag_start = RwSignal::new(None::<(f64, f64)>);
     let node = NodeRef::<html::Div>::new();
     let sign = if right { -1.0 } else { 1.0 };
     let resize = move |next: f64| {
-        store.set((next.clamp(min_width, max_width) as i32).to_string());
+        set_saved_width.set((next.clamp(min_width, max_width) as i32).to_string());
     };
     let on_pointer_down = move |event: PointerEvent| {
         if let Some(element) = node.get_untracked() {

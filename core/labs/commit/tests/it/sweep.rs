@@ -221,13 +221,13 @@ fn has_recovered(session: &mut Session) -> bool {
         .expect("the scenario declares a bank");
     let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
     let sums: Vec<i64> = sums.collect();
-    let is_idle = bank.shards.iter().all(|it| it.queued == 0);
+    let is_idle = bank.shards.iter().all(|it| it.queued_transfers == 0);
     let account_numbers =
         crate::migration::final_accounts(session).into_iter().map(|(number, ..)| number);
     let has_all_accounts = bank.shared_account.is_some() || account_numbers.eq(1..=12);
     is_idle
         && has_all_accounts
-        && sums.iter().sum::<i64>() == bank.total
+        && sums.iter().sum::<i64>() == bank.initial_total
         && bank.audit_subtotals == sums
 }
 

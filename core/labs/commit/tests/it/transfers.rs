@@ -126,7 +126,11 @@ fn cost_formulas_and_imbalance_match_measurements() {
             .map(|(_, count)| i64::from(count) * 1_000_000);
         let actual =
             ["transfer-messages", "transfer-writes"].map(|name| metric_millionths(&session, name));
-        assert_eq!((cost.shards, actual), ((shards, shards), expected), "{options}");
+        assert_eq!(
+            (cost.participant_count_range, actual),
+            ((shards, shards), expected),
+            "{options}"
+        );
     }
     // Calvin's messages depend on how many shards are debited. The second case has no formula.
     for (from, to, predicted_messages, sent_messages) in
@@ -149,7 +153,7 @@ fn cost_formulas_and_imbalance_match_measurements() {
         .final_lab_views::<Process>()
         .find_map(TransferCost::from_view)
         .expect("two transfers committed");
-    assert_eq!((cost.shards, cost.formulas), ((2, 3), None));
+    assert_eq!((cost.participant_count_range, cost.formulas), ((2, 3), None));
     // A saga exposes the debit of 60 before the credit; two-phase commit never does.
     for (options, peak) in [("two-phase", 0), ("saga", 60)] {
         let session = run(LABS, &single_transfer(options, 2, "end 1s\n"));

@@ -24,9 +24,9 @@ const MIN_DIVERGENCE: Duration = Duration::millis(100);
 impl QuorumChecker {
     pub(super) fn on_stored(&mut self, node: NodeId, record: &Record, at: Time, seq: u32) {
         let state = self.key_state(&record.key);
-        match state.holders.iter_mut().find(|(holder, _)| *holder == node) {
+        match state.records_by_node.iter_mut().find(|(holder, _)| *holder == node) {
             Some((_, cells)) => *cells = record.cells.clone(),
-            None => state.holders.push((node, record.cells.clone())),
+            None => state.records_by_node.push((node, record.cells.clone())),
         }
         // If `node` had lost any of these writes, that copy no longer counts as lost.
         state.mark_restored(node, &record.cells);
@@ -36,13 +36,13 @@ impl QuorumChecker {
 
     pub(super) fn on_tombstone_purged(&mut self, node: NodeId, record: &Record, at: Time) {
         let state = self.key_state(&record.key);
-        state.holders.retain(|(holder, _)| *holder != node);
-        state.purged.join(record.cells.context());
+        state.records_by_node.retain(|(holder, _)| *holder != node);
+        state.purged_dots.join(record.cells.context());
         let purged_version = newest(&record.cells).map_or(Version(0), |cell| cell.version);
         state.max_purged_version = state.max_purged_version.max(purged_version);
         // The delete and the writes that it superseded may now vanish from disk legitimately.
         let superseded_dots = &state.superseded_dots;
-        state.acked.retain(|acked| !has_acked_write(&record.cells, acked, superseded_dots));
+        state.acked_writes.retain(|acked| !has_acked_write(&record.cells, acked, superseded_dots));
         self.update_divergence(&record.key, at);
     }
 
@@ -63,32 +63,32 @@ impl QuorumChecker {
                         has_acked_write(cells, acked, &state.superseded_dots)
                     })
                 };
-                state.acked.iter().map(disks_with_write).collect()
+                state.acked_writes.iter().map(disks_with_write).collect()
             };
             let before = disks_per_write(state);
             // Counts the copies of the key's last write, followed by those of each delete.
-            let disk_counts =
-                |state: &KeyState| -> Vec<DiskCounts> {
-                    let last = state
-                        .last_write
-                        .iter()
-                        .map(|last| last.quorum.count_on_disks(&state.holders, last.dot));
-                    let deleted = state.deleted.iter();
-                    last.chain(deleted.map(|delete| {
-                        delete.quorum.count_on_disks(&state.holders, delete.deleted_by)
-                    }))
-                    .collect()
-                };
+            let disk_counts = |state: &KeyState| -> Vec<DiskCounts> {
+                let last = state
+                    .last_write
+                    .iter()
+                    .map(|last| last.quorum.count_on_disks(&state.records_by_node, last.dot));
+                let deleted = state.deleted_versions.iter();
+                last.chain(deleted.map(|delete| {
+                    delete.quorum.count_on_disks(&state.records_by_node, delete.deleted_by)
+                }))
+                .collect()
+            };
             let counts_before = disk_counts(state);
             change(state);
             let counts_after = disk_counts(state);
             let last = state.last_write.iter_mut().map(|last| &mut last.quorum);
-            let quorums = last.chain(state.deleted.iter_mut().map(|deleted| &mut deleted.quorum));
+            let quorums =
+                last.chain(state.deleted_versions.iter_mut().map(|deleted| &mut deleted.quorum));
             for ((quorum, before), after) in quorums.zip(counts_before).zip(counts_after) {
                 quorum.record_loss(before, after, loss_detected);
             }
             let after = disks_per_write(state);
-            for ((acked, before), after) in state.acked.iter_mut().zip(before).zip(after) {
+            for ((acked, before), after) in state.acked_writes.iter_mut().zip(before).zip(after) {
                 let newly_lost = record_losses(&mut acked.lost_on, &before, &after);
                 lost_copies += newly_lost;
                 if newly_lost > 0 && after.is_empty() {
@@ -126,7 +126,7 @@ impl QuorumChecker {
         for (record, replicas) in records.iter().zip(replicas) {
             let state = self.key_state(&record.key);
             state.replicas = replicas.clone();
-            if state.writes_started == 0 && state.holders.is_empty() {
+            if state.writes_started == 0 && state.records_by_node.is_empty() {
                 state.register_preloaded(replicas, &record.cells);
             }
         }
@@ -147,9 +147,9 @@ impl QuorumChecker {
             .map(|record| ((record.key.position(), record.key.text()), &record.cells))
             .collect();
         self.apply_loss(seq, loss_detected, |state| {
-            state.holders.retain(|(holder, _)| *holder != node);
+            state.records_by_node.retain(|(holder, _)| *holder != node);
             if let Some(cells) = recovered.get(&(state.key.position(), state.key.text())) {
-                state.holders.push((node, (*cells).clone()));
+                state.records_by_node.push((node, (*cells).clone()));
             }
             let survives = |hint_id: u64| hints.iter().any(|(stored_id, _)| *stored_id == hint_id);
             state
@@ -168,11 +168,11 @@ impl QuorumChecker {
         let state = self.key_state(key);
         let is_lost = |acked: &AckedWrite| !is_on_any_disk(state, acked);
         let lost: Vec<AckedWrite> =
-            state.acked.iter().filter(|acked| is_lost(acked)).cloned().collect();
+            state.acked_writes.iter().filter(|acked| is_lost(acked)).cloned().collect();
         if lost.is_empty() {
             return;
         }
-        state.acked.retain(|acked| !lost.iter().any(|lost| lost.dot == acked.dot));
+        state.acked_writes.retain(|acked| !lost.iter().any(|lost| lost.dot == acked.dot));
         let (unexcused, excused): (Vec<_>, Vec<_>) =
             lost.iter().partition(|acked| (acked.lost_on.len() as u32) < acked.copies);
         self.coverage.excused_lost_writes += excused.len() as u64;

@@ -8,7 +8,7 @@
 //! its latest acknowledged write, provided that no other write overlapped or followed it. A read
 //! whose quorum intersects that write's quorum must return it.
 //!
-//! In a key's state, `holders` has each node's durable record, `acked` the acknowledged writes that
+//! In a key's state, `records_by_node` has each node's durable record, `acked` the acknowledged writes that
 //! must still be on some disk, and `deleted` the versions that reads must no longer return.
 //! `purged` covers the writes whose tombstones have been garbage-collected. `self.coverage` counts
 //! the cases that were checked.
@@ -44,8 +44,8 @@ impl QuorumChecker {
             state.last_write = None;
         }
         let (uncontended, writes_at_start) = (state.pending_writes <= 1, state.writes_started);
-        let (last_write, deleted) = match write_version {
-            None => (state.last_write.clone(), state.deleted.clone()),
+        let (last_write, deleted_versions) = match write_version {
+            None => (state.last_write.clone(), state.deleted_versions.clone()),
             Some(_) => (None, Vec::new()),
         };
         let (key, attempts, local_replicas, lost_on) = (key.clone(), Vec::new(), None, Vec::new());
@@ -57,7 +57,7 @@ impl QuorumChecker {
             uncontended,
             writes_at_start,
             last_write,
-            deleted,
+            deleted_versions,
             attempts,
             local_replicas,
             lost_on,
@@ -67,8 +67,16 @@ impl QuorumChecker {
 
     /// Records that a coordinator applied a write, which may happen again for each retry.
     pub(super) fn on_coordinated(&mut self, write: &CoordinatedWrite, at: Time, seq: u32) {
-        let CoordinatedWrite { client, op, key, version, dot, replaces, is_delete, replicas } =
-            write;
+        let CoordinatedWrite {
+            client,
+            op,
+            key,
+            version,
+            dot,
+            superseded_writes,
+            is_delete,
+            replicas,
+        } = write;
         let pending = self.pending.get_mut(&(*client, *op));
         let pending = pending.filter(|pending| pending.write_version == Some(*version));
         // A *late* write takes effect after its client has stopped waiting. Reads may return it
@@ -78,7 +86,7 @@ impl QuorumChecker {
         if let Some(pending) = pending {
             pending.attempts.push(WriteAttempt {
                 dot: *dot,
-                replaces: replaces.clone(),
+                replaces: superseded_writes.clone(),
                 is_delete: *is_delete,
             });
         }
@@ -87,7 +95,7 @@ impl QuorumChecker {
         // A retry must not supersede more than the first attempt did, or it would erase concurrent
         // writes.
         let mut context_grew = false;
-        match replaces {
+        match superseded_writes {
             Some(context) => {
                 let first =
                     state.first_attempt_contexts.iter().find(|(known_dot, _)| known_dot == dot);
@@ -107,7 +115,7 @@ impl QuorumChecker {
             // that, so mark them too.
             None => {
                 state.lww = true;
-                state.acked.iter_mut().for_each(|acked| acked.lww = true);
+                state.acked_writes.iter_mut().for_each(|acked| acked.lww = true);
             }
         }
         is_late_write &= state.nodes_holding(|cells| cells.context().covers(*dot)).is_empty();
@@ -170,7 +178,7 @@ impl QuorumChecker {
         let contains_write =
             |cells: &Cells| has_write(cells, (dot, version, lww), &state.superseded_dots);
         let replica_copies =
-            state.holders.iter().filter(|(_, cells)| contains_write(cells)).count();
+            state.records_by_node.iter().filter(|(_, cells)| contains_write(cells)).count();
         let had_write = |node: &&NodeId| {
             lost_on.contains(node)
                 || state.cells_on(**node).is_some_and(|cells| contains_write(cells))
@@ -183,7 +191,7 @@ impl QuorumChecker {
         disks.sort();
         disks.dedup();
         let (replica_copies, disks) = (replica_copies + lost_on.len(), disks.len());
-        let purged = state.purged.covers(dot) || lww && state.max_purged_version >= version;
+        let purged = state.purged_dots.covers(dot) || lww && state.max_purged_version >= version;
         // Coordinators skip a write that a later write of the same client has superseded. It then
         // has no attempt, but counts as applied because `has_write` accepts the superseding write.
         let was_applied = !pending.attempts.is_empty() || disks > 0 || purged;
@@ -236,24 +244,30 @@ impl QuorumChecker {
                 Some(LastWrite { version, dot, quorum: write_quorum.clone(), is_delete });
             if is_delete {
                 let superseded =
-                    state.acked.iter().filter(|acked| replaced_by_every_attempt(acked));
+                    state.acked_writes.iter().filter(|acked| replaced_by_every_attempt(acked));
                 let superseded: Vec<Version> = superseded.map(|acked| acked.version).collect();
                 let deleted = |version| DeletedVersion {
                     version,
                     deleted_by: dot,
                     quorum: write_quorum.clone(),
                 };
-                state.deleted.extend(superseded.into_iter().map(deleted));
-                let excess = state.deleted.len().saturating_sub(MAX_TRACKED_WRITES);
-                state.deleted.drain(..excess);
+                state.deleted_versions.extend(superseded.into_iter().map(deleted));
+                let excess = state.deleted_versions.len().saturating_sub(MAX_TRACKED_WRITES);
+                state.deleted_versions.drain(..excess);
             }
         }
-        state.acked.retain(|acked| !replaced_by_any_attempt(acked));
+        state.acked_writes.retain(|acked| !replaced_by_any_attempt(acked));
         if !is_delete {
-            if state.acked.len() == MAX_TRACKED_WRITES {
-                state.acked.remove(0);
+            if state.acked_writes.len() == MAX_TRACKED_WRITES {
+                state.acked_writes.remove(0);
             }
-            state.acked.push(AckedWrite { version, dot, lww, copies: claimed_disks, lost_on });
+            state.acked_writes.push(AckedWrite {
+                version,
+                dot,
+                lww,
+                copies: claimed_disks,
+                lost_on,
+            });
         }
         self.check_durability(&pending.key.clone(), seq);
     }
@@ -279,7 +293,7 @@ impl QuorumChecker {
         };
         // Take the quorums from the key's current state, not from `pending`: they shrink when
         // copies are lost during the read.
-        let current_deletes: Vec<DeletedVersion> = state.deleted.clone();
+        let current_deletes: Vec<DeletedVersion> = state.deleted_versions.clone();
         let no_new_writes = state.writes_started == pending.writes_at_start;
         let was_last_at_invocation = |last: &LastWrite| {
             pending.last_write.as_ref().is_some_and(|earlier| earlier.version == last.version)
@@ -306,7 +320,7 @@ impl QuorumChecker {
             }
         }
         let was_deleted_at_invocation = |deleted: &&DeletedVersion| {
-            pending.deleted.iter().any(|other| other.version == deleted.version)
+            pending.deleted_versions.iter().any(|other| other.version == deleted.version)
         };
         let must_be_absent = current_deletes
             .iter()

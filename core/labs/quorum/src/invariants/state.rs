@@ -59,14 +59,14 @@ pub(super) struct KeyState {
     pub(super) key: Key,
     pub(super) replicas: Rc<[NodeId]>,
     /// Durable values by node.
-    pub(super) holders: Vec<(NodeId, Rc<Cells>)>,
+    pub(super) records_by_node: Vec<(NodeId, Rc<Cells>)>,
     /// Durable hints as (holder, hint ID, values).
     pub(super) hints: Vec<(NodeId, u64, Rc<Cells>)>,
-    pub(super) acked: Vec<AckedWrite>,
+    pub(super) acked_writes: Vec<AckedWrite>,
     pub(super) pending_writes: u32,
     pub(super) writes_started: u32,
     pub(super) last_write: Option<LastWrite>,
-    pub(super) deleted: Vec<DeletedVersion>,
+    pub(super) deleted_versions: Vec<DeletedVersion>,
     /// Whether conflicts on this key are resolved by last write wins instead of kept as siblings.
     pub(super) lww: bool,
     /// Union of the writers' causal contexts: every dot that was legitimately superseded.
@@ -76,7 +76,7 @@ pub(super) struct KeyState {
     /// Distinguishes duplicates of acknowledged writes from new writes.
     pub(super) acked_dots: VersionVector,
     /// Union of the causal contexts of purged (garbage-collected) tombstones.
-    pub(super) purged: VersionVector,
+    pub(super) purged_dots: VersionVector,
     pub(super) max_purged_version: Version,
     /// When the replicas began to disagree; `None` while they agree.
     pub(super) divergent_since: Option<Time>,
@@ -104,7 +104,7 @@ pub(super) struct PendingOp {
     /// For a read, the key's last write at invocation.
     pub(super) last_write: Option<LastWrite>,
     /// For a read, the versions already deleted at invocation.
-    pub(super) deleted: Vec<DeletedVersion>,
+    pub(super) deleted_versions: Vec<DeletedVersion>,
     pub(super) attempts: Vec<WriteAttempt>,
     /// For `LOCAL_QUORUM`, the replicas whose responses counted.
     pub(super) local_replicas: Option<Rc<[NodeId]>>,
@@ -132,31 +132,34 @@ impl KeyState {
         Self {
             key: key.clone(),
             replicas: Rc::from([]),
-            holders: Vec::new(),
+            records_by_node: Vec::new(),
             hints: Vec::new(),
-            acked: Vec::new(),
+            acked_writes: Vec::new(),
             pending_writes: 0,
             writes_started: 0,
             last_write: None,
-            deleted: Vec::new(),
+            deleted_versions: Vec::new(),
             lww: false,
             superseded_dots: VersionVector::default(),
             first_attempt_contexts: Vec::new(),
             acked_dots: VersionVector::default(),
-            purged: VersionVector::default(),
+            purged_dots: VersionVector::default(),
             max_purged_version: Version(0),
             divergent_since: None,
         }
     }
 
     pub(super) fn cells_on(&self, node: NodeId) -> Option<&Rc<Cells>> {
-        self.holders.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
+        self.records_by_node.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
     }
 
     /// Distinct nodes with a record or hint that satisfies `predicate`.
     pub(super) fn nodes_holding(&self, predicate: impl Fn(&Cells) -> bool) -> Vec<NodeId> {
-        let stored =
-            self.holders.iter().filter(|(_, cells)| predicate(cells)).map(|(node, _)| *node);
+        let stored = self
+            .records_by_node
+            .iter()
+            .filter(|(_, cells)| predicate(cells))
+            .map(|(node, _)| *node);
         let hinted =
             self.hints.iter().filter(|(_, _, cells)| predicate(cells)).map(|(node, ..)| *node);
         let mut nodes: Vec<NodeId> = stored.chain(hinted).collect();
@@ -168,7 +171,8 @@ impl KeyState {
     /// Removes `node`, which now stores `cells`, from `lost_on` of every write found in `cells`.
     pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
         let superseded = &self.superseded_dots;
-        for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, superseded))
+        for acked in
+            self.acked_writes.iter_mut().filter(|acked| has_acked_write(cells, acked, superseded))
         {
             acked.lost_on.retain(|lost| *lost != node);
         }
@@ -181,7 +185,13 @@ impl KeyState {
             return;
         }
         let (version, dot, copies) = (cell.version, *dot, replicas.len() as u32);
-        self.acked.push(AckedWrite { version, dot, lww: false, copies, lost_on: Vec::new() });
+        self.acked_writes.push(AckedWrite {
+            version,
+            dot,
+            lww: false,
+            copies,
+            lost_on: Vec::new(),
+        });
     }
 
     pub(super) fn is_converged(&self) -> bool {
@@ -229,6 +239,6 @@ pub(super) fn record_losses(lost: &mut Vec<NodeId>, before: &[NodeId], after: &[
 
 pub(super) fn is_on_any_disk(state: &KeyState, acked: &AckedWrite) -> bool {
     let contains_write = |cells: &Cells| has_acked_write(cells, acked, &state.superseded_dots);
-    let stored = state.holders.iter().any(|(_, cells)| contains_write(cells));
+    let stored = state.records_by_node.iter().any(|(_, cells)| contains_write(cells));
     stored || state.hints.iter().any(|(_, _, cells)| contains_write(cells))
 }

@@ -96,18 +96,15 @@ impl Node {
     ) {
         let local = self.merkle_tree(from, ctx);
         let Some(diff) = local.difference(tree) else { return };
-        let (differing_leaves, hashes_compared) = (diff.leaves.len() as u32, diff.hashes_compared);
-        ctx.trace(QuorumEvent::TreesCompared {
-            peer: from,
-            differing_leaves,
-            hashes: hashes_compared,
-        });
+        let (differing_leaves, hashes_compared) =
+            (diff.differing_leaves.len() as u32, diff.hashes_compared);
+        ctx.trace(QuorumEvent::TreesCompared { peer: from, differing_leaves, hashes_compared });
         if differing_leaves > 0 {
             // Resume after the ring position at which the previous page for this peer ended.
             let after = self.diff_cursors.remove(&from).unwrap_or(0);
             let bounds = (after, u64::MAX);
             let records: Rc<[Record]> = self
-                .records_in_leaves(from, &diff.leaves, bounds, ctx)
+                .records_in_leaves(from, &diff.differing_leaves, bounds, ctx)
                 .take(PAGE_RECORDS)
                 .cloned()
                 .collect();
@@ -118,7 +115,7 @@ impl Node {
             if until != u64::MAX {
                 self.diff_cursors.insert(from, until);
             }
-            let leaves = diff.leaves.into();
+            let leaves = diff.differing_leaves.into();
             ctx.send(
                 from,
                 Message::TreeDiff(Box::new(MerkleDiff { leaves, after, until, records })),

@@ -47,7 +47,7 @@ pub(super) struct PendingGet {
     quorum: QuorumTracker<Cell>,
     started_at: Time,
     needed: u32,
-    responses: u32,
+    response_count: u32,
     /// Needed only by `Bug::RepairIgnoresVersions`.
     first_response: Option<Rc<Cells>>,
     replied: bool,
@@ -59,7 +59,7 @@ pub(super) struct PendingPut {
     op: u32,
     record: Record,
     started_at: Time,
-    waiting: Vec<NodeId>,
+    unacked_replicas: Vec<NodeId>,
     /// Pairs of hint holder (possibly the coordinator) and intended replica. Entries outlive their
     /// acknowledgement so that no peer is asked twice: two hints on one disk are one copy.
     hint_placements: Vec<(NodeId, NodeId)>,
@@ -124,7 +124,7 @@ impl Node {
         }
         let token = self.next_token();
         let quorum = QuorumTracker::new(targets.iter().copied(), needed as usize);
-        let (started_at, responses, first_response) = (ctx.now, 0, None);
+        let (started_at, response_count, first_response) = (ctx.now, 0, None);
         let pending = PendingGet {
             client,
             op,
@@ -132,7 +132,7 @@ impl Node {
             quorum,
             started_at,
             needed,
-            responses,
+            response_count,
             first_response,
             replied: false,
         };
@@ -178,7 +178,7 @@ impl Node {
         if !pending.quorum.pending().contains(&from) {
             return;
         }
-        pending.responses += 1;
+        pending.response_count += 1;
         pending.first_response.get_or_insert_with(|| cells.clone());
         let status = pending.quorum.record_response(from, (**cells).clone());
         let all_responded = pending.quorum.pending().is_empty();
@@ -186,7 +186,7 @@ impl Node {
         pending.replied |= should_reply;
         let (client, op, key) = (pending.client, pending.op, pending.key.clone());
         let (response_count, merged) =
-            (pending.responses, should_reply.then(|| pending.quorum.merged()));
+            (pending.response_count, should_reply.then(|| pending.quorum.merged()));
         if all_responded {
             // `finish_get` may write a repair to the local disk, so it must precede the fence
             // below. If the fence delayed that write, a later step's write could overtake it.
@@ -216,7 +216,7 @@ impl Node {
             self.suspect(node);
         }
         if !pending.replied {
-            let (received, needed) = (pending.responses, pending.needed);
+            let (received, needed) = (pending.response_count, pending.needed);
             ctx.trace(QuorumEvent::QuorumFailed { key: pending.key.clone(), received, needed });
             ctx.send(pending.client, Message::Failed { op: pending.op, received, needed });
         }
@@ -256,7 +256,7 @@ impl Node {
         }
         ctx.trace(QuorumEvent::ReadRepair {
             key: pending.key,
-            stale: Rc::new(outdated_replicas.clone()),
+            stale_replicas: Rc::new(outdated_replicas.clone()),
         });
         let (token, local_id) = (self.next_token(), ctx.id);
         for &node in outdated_replicas.iter().filter(|node| **node != local_id) {
@@ -299,13 +299,13 @@ impl Node {
             let (version, is_delete) = (cell.version, cell.value == Value::Tombstone);
             let (written, context) = self.apply_put(&cells, cell, dot, context);
             cells = Rc::new(written);
-            ctx.trace(QuorumEvent::Coordinated(Box::new(CoordinatedWrite {
+            ctx.trace(QuorumEvent::WriteCoordinated(Box::new(CoordinatedWrite {
                 client,
                 op,
                 key: key.clone(),
                 version,
                 dot,
-                replaces: (!self.config.spec.lww).then_some(context),
+                superseded_writes: (!self.config.spec.lww).then_some(context),
                 is_delete,
                 replicas: preference.replicas.clone().into(),
             })));
@@ -323,7 +323,7 @@ impl Node {
                 op,
                 record: record.clone(),
                 started_at: ctx.now,
-                waiting: preference.replicas.clone(),
+                unacked_replicas: preference.replicas.clone(),
                 hint_placements: Vec::new(),
                 fallback_acks: Vec::new(),
                 eligible,
@@ -393,7 +393,7 @@ impl Node {
         let local_id = ctx.id;
         if let Some(put) = self.puts.get_mut(&token)
             && !put.local_disk_counted
-            && let waiting = &put.waiting
+            && let waiting = &put.unacked_replicas
             && let Some((_, replica)) = put
                 .hint_placements
                 .iter()
@@ -414,8 +414,8 @@ impl Node {
     ) {
         let has_hints_as_replicas_bug = self.has_bug(Bug::HintsCountAsReplicas);
         let Some(put) = self.puts.get_mut(&token) else { return };
-        if let Some(index) = put.waiting.iter().position(|replica| *replica == from) {
-            put.waiting.remove(index);
+        if let Some(index) = put.unacked_replicas.iter().position(|replica| *replica == from) {
+            put.unacked_replicas.remove(index);
             // Each replica counts once, either directly or through a hint.
             put.hinted_replicas.retain(|replica| *replica != from);
             put.replica_acks += 1;
@@ -431,7 +431,9 @@ impl Node {
                     (put.replica_acks, put.eligible_acks) =
                         (put.replica_acks + 1, put.eligible_acks + 1);
                 }
-                false if put.waiting.contains(&replica) => put.hinted_replicas.push(replica),
+                false if put.unacked_replicas.contains(&replica) => {
+                    put.hinted_replicas.push(replica)
+                }
                 false => {}
             }
         } else {
@@ -448,7 +450,7 @@ impl Node {
             let (op, copies, hints) = (put.op, put.replica_acks, put.hinted_replicas.len() as u32);
             ctx.send(put.client, Message::PutReply { op, copies, hints });
         }
-        if put.waiting.is_empty() {
+        if put.unacked_replicas.is_empty() {
             self.puts.remove(&token);
             ctx.cancel_timer(Timer::QuorumTimeout { token });
         }
@@ -466,7 +468,8 @@ impl Node {
             // deliver it long after it was overwritten or deleted.
             let is_stale_operation =
                 ctx.now.since(put.started_at).0 > STALE_AFTER_TIMEOUTS * timeout.0;
-            let unresponsive = if is_stale_operation { Vec::new() } else { put.waiting.clone() };
+            let unresponsive =
+                if is_stale_operation { Vec::new() } else { put.unacked_replicas.clone() };
             ctx.set_timer(Timer::QuorumTimeout { token }, timeout);
             for replica in unresponsive {
                 self.suspect(replica);

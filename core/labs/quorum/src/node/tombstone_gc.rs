@@ -32,7 +32,7 @@ const MIN_GC_INTERVAL: Duration = Duration::millis(250);
 #[derive(Clone, Debug)]
 pub(super) struct PendingPurge {
     record: Record,
-    waiting: Vec<NodeId>,
+    unconfirmed_nodes: Vec<NodeId>,
 }
 
 impl Node {
@@ -73,21 +73,21 @@ impl Node {
             if !self.supersede_hints(&record, ctx) {
                 continue;
             }
-            let mut waiting: Vec<NodeId> = match self.config.spec.hinted_handoff {
+            let mut unconfirmed_nodes: Vec<NodeId> = match self.config.spec.hinted_handoff {
                 true => self.config.layout.nodes().collect(),
                 false => self.config.layout.preference_list(&record.key).replicas,
             };
-            waiting.retain(|peer| *peer != ctx.id);
+            unconfirmed_nodes.retain(|peer| *peer != ctx.id);
             // The token is a request ID, which the confirmations echo.
             let token = self.next_token();
-            for &peer in &waiting {
+            for &peer in &unconfirmed_nodes {
                 let (record, reason, hint_target) =
                     (record.clone(), ReplicationReason::ConfirmTombstone, NO_HINT_TARGET);
                 let record = Box::new(record);
                 ctx.send(peer, Message::Replicate { token, record, reason, hint_target });
             }
-            let has_no_peers = waiting.is_empty();
-            self.pending_purges.insert(token, PendingPurge { record, waiting });
+            let has_no_peers = unconfirmed_nodes.is_empty();
+            self.pending_purges.insert(token, PendingPurge { record, unconfirmed_nodes });
             if has_no_peers {
                 // Stop after one purge. A step (the handling of one input) may write only one
                 // record: a second write is deferred until the first is durable, so it could reach
@@ -144,8 +144,8 @@ impl Node {
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(pending) = self.pending_purges.get_mut(&token) else { return };
-        pending.waiting.retain(|peer| *peer != from);
-        if pending.waiting.is_empty() {
+        pending.unconfirmed_nodes.retain(|peer| *peer != from);
+        if pending.unconfirmed_nodes.is_empty() {
             self.purge(token, ctx);
         }
     }

@@ -96,17 +96,17 @@ impl CheckerFixture {
         self.coordinate_write(0, Some(VersionVector::default()));
     }
 
-    fn coordinate_write(&mut self, node: u32, replaces: Option<VersionVector>) {
+    fn coordinate_write(&mut self, node: u32, superseded_writes: Option<VersionVector>) {
         let (dot, key, version) = (self.dot, Key::new("x"), Version::min_at(7));
         self.emit(
             node,
-            &QuorumEvent::Coordinated(Box::new(CoordinatedWrite {
+            &QuorumEvent::WriteCoordinated(Box::new(CoordinatedWrite {
                 client: NodeId(WRITER),
                 op: 1,
                 key,
                 version,
                 dot,
-                replaces,
+                superseded_writes,
                 is_delete: false,
                 replicas: self.replicas.clone(),
             })),
@@ -136,10 +136,15 @@ impl CheckerFixture {
     }
 
     fn wipe(&mut self, node: u32) {
-        let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
+        let (records, hints, replicas_by_record) = (Rc::from([]), Rc::from([]), Rc::from([]));
         self.emit(
             node,
-            &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped: true })),
+            &QuorumEvent::Booted(Box::new(BootState {
+                records,
+                hints,
+                replicas_by_record,
+                wiped: true,
+            })),
         );
     }
 
@@ -245,13 +250,13 @@ fn preloaded_records_are_checked() {
         let records: Vec<Record> = has_record.then(|| record.clone()).into_iter().collect();
         let replicas: Vec<Rc<[NodeId]>> =
             has_record.then(|| replicas.clone()).into_iter().collect();
-        let (records, replicas, hints) = (records.into(), replicas.into(), Rc::from([]));
+        let (records, replicas_by_record, hints) = (records.into(), replicas.into(), Rc::from([]));
         let wiped = !has_record;
         checker.observe(
             NodeId(node),
             Time(at_micros),
             /* seq */ 1,
-            &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped })),
+            &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas_by_record, wiped })),
         );
     };
     let mut checker = QuorumChecker::default();
@@ -291,18 +296,20 @@ fn operations_are_checked_against_the_quorum_the_client_requested() {
     }
     // With N = 3 and W = 2, a read that requested R = 2 must see the write, even if the coordinator
     // waited for only one replica. At R = 1 the quorums need not overlap.
-    for required in [1, 2] {
+    for read_quorum in [1, 2] {
         let mut fixture = CheckerFixture::with_quorum(strict(2));
         fixture.store_record(0);
         fixture.store_record(1);
         fixture.acknowledge(2, 0);
-        fixture
-            .emit(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key: Key::new("x"), required });
+        fixture.emit(
+            OTHER_CLIENT,
+            &QuorumEvent::ReadInvoked { op: 1, key: Key::new("x"), read_quorum },
+        );
         fixture.emit(
             OTHER_CLIENT,
             &QuorumEvent::ReadCompleted { op: 1, versions: Rc::from([]), live_count: 0, copies: 1 },
         );
-        assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), required == 1);
+        assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), read_quorum == 1);
     }
 }
 
@@ -329,7 +336,7 @@ fn client_crash_clears_pending_writes() {
         fixture.begin_write(strict(1));
         (0..2).for_each(|node| fixture.store_record(node));
         fixture.acknowledge(2, 0);
-        fixture.emit(THIRD_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key, required: 2 });
+        fixture.emit(THIRD_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key, read_quorum: 2 });
         let versions = Rc::from([Version::min_at(7)]);
         fixture.emit(
             THIRD_CLIENT,
@@ -367,8 +374,10 @@ fn acknowledged_write() -> CheckerFixture {
 }
 
 fn read_empty(fixture: &mut CheckerFixture) {
-    fixture
-        .emit(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    fixture.emit(
+        OTHER_CLIENT,
+        &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), read_quorum: 2 },
+    );
     fixture.emit(
         OTHER_CLIENT,
         &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), live_count: 0, copies: 2 },
@@ -416,7 +425,7 @@ fn local_quorums_intersect_within_region() {
         assert!(fixture.is_durable(), "{}", fixture.checker.summary(QuorumInvariant::Durability));
         fixture.emit(
             OTHER_CLIENT,
-            &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 },
+            &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), read_quorum: 2 },
         );
         if let Some(region) = region {
             let replicas = region.map(NodeId).collect();
@@ -434,13 +443,20 @@ fn local_quorums_intersect_within_region() {
     // Node 3 restarts empty, which leaves one copy among three local replicas. A read of two need
     // not include that copy, so it is not checked.
     let mut fixture = local_quorum_write(3..5);
-    let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
+    let (records, hints, replicas_by_record) = (Rc::from([]), Rc::from([]), Rc::from([]));
     fixture.emit(
         3,
-        &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped: false })),
+        &QuorumEvent::Booted(Box::new(BootState {
+            records,
+            hints,
+            replicas_by_record,
+            wiped: false,
+        })),
     );
-    fixture
-        .emit(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    fixture.emit(
+        OTHER_CLIENT,
+        &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), read_quorum: 2 },
+    );
     let replicas = (3..6).map(NodeId).collect();
     fixture.emit(OTHER_CLIENT, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
     fixture.emit(

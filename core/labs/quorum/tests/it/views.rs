@@ -94,7 +94,7 @@ fn key_view_shows_stale_replica_and_hint_holder() {
     let location = location.expect("the cluster should locate the key");
     let names: Vec<&str> = replicas.iter().map(|copy| copy.name.as_str()).collect();
     assert_eq!(names[0], location.owner);
-    assert_eq!(&names[1..], location.replicas);
+    assert_eq!(&names[1..], location.other_replicas);
     assert_eq!(location.position, key_view.position);
 }
 
@@ -130,7 +130,10 @@ fn merkle_diffs_identify_stale_node() {
     assert!(!diffs.is_empty());
     for pair in &diffs {
         assert!(pair.node == "n2" || pair.peer == "n2", "{pair:?}");
-        assert!(pair.leaves.is_sorted() && pair.leaves.iter().all(|leaf| *leaf < MERKLE_LEAVES));
+        assert!(
+            pair.differing_leaves.is_sorted()
+                && pair.differing_leaves.iter().all(|leaf| *leaf < MERKLE_LEAVES)
+        );
     }
     assert_eq!(
         merkle_diffs(session_at("quorum-anti-entropy.lab", 8_500_000).cluster_nodes(0)),

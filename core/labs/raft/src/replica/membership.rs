@@ -79,7 +79,7 @@ impl super::Replica {
                 let without_node = |list: &[NodeId]| -> Rc<[NodeId]> {
                     list.iter().copied().filter(|other| *other != node).collect()
                 };
-                let command = LeaderCommand::Members {
+                let command = LeaderCommand::ChangeMembers {
                     voters: without_node(&members.voters),
                     learners: without_node(&members.learners),
                 };
@@ -100,7 +100,7 @@ impl super::Replica {
         let Some((command, received_at)) = &self.pending_command else { return };
         let is_complete = match command {
             LeaderCommand::Transfer(to) => self.raft().leader() == Some(*to),
-            LeaderCommand::Members { voters, learners } => {
+            LeaderCommand::ChangeMembers { voters, learners } => {
                 let same_nodes = |current: &[NodeId], target: &[NodeId]| {
                     current.len() == target.len()
                         && target.iter().all(|node| current.contains(node))
@@ -130,8 +130,8 @@ impl super::Replica {
         };
         if let Some((command, received_at)) = self.pending_command.clone() {
             let result = match &command {
-                _ if is_expired(received_at, ctx.now) => Err(RaftError::Busy),
-                LeaderCommand::Members { voters, learners } => ctx
+                _ if is_expired(received_at, ctx.now) => Err(RaftError::NotReadyToReconfigure),
+                LeaderCommand::ChangeMembers { voters, learners } => ctx
                     .run_embedded(|raft_ctx| {
                         self.raft_mut().reconfigure(voters, learners, raft_ctx)
                     })
@@ -141,7 +141,8 @@ impl super::Replica {
                 }
             };
             // Only transient errors are retried, until the timeout.
-            let is_retryable = matches!(result, Err(RaftError::Busy | RaftError::Transferring));
+            let is_retryable =
+                matches!(result, Err(RaftError::NotReadyToReconfigure | RaftError::Transferring));
             if !is_retryable || is_expired(received_at, ctx.now) {
                 self.pending_command = None;
                 let rejection =

@@ -310,7 +310,7 @@ impl<A: TestApp> FaultRun<A> {
             16 => {
                 // Transfer the group's leadership to `host`.
                 for leader in self.leaders(group) {
-                    self.send_request(leader, group, RaftRequest::Transfer(host));
+                    self.send_request(leader, group, RaftRequest::TransferLeadership(host));
                 }
             }
             17 => {
@@ -324,7 +324,10 @@ impl<A: TestApp> FaultRun<A> {
                     self.send_request(
                         leader,
                         group,
-                        RaftRequest::Members { voters: voters.clone(), learners: Vec::new() },
+                        RaftRequest::ChangeMembership {
+                            voters: voters.clone(),
+                            learners: Vec::new(),
+                        },
                     );
                 }
             }
@@ -378,7 +381,7 @@ impl<A: TestApp> FaultRun<A> {
                 self.send_request(
                     leader,
                     group,
-                    RaftRequest::Members { voters: voters.clone(), learners: Vec::new() },
+                    RaftRequest::ChangeMembership { voters: voters.clone(), learners: Vec::new() },
                 );
             }
         }

@@ -104,13 +104,13 @@ fn leader_terms_are_ordered_and_end_when_leader_crashes() {
     for pair in terms.windows(2) {
         assert!(pair[0].term < pair[1].term && pair[0].from < pair[1].from, "{terms:?}");
     }
-    let leader = terms[0].name.clone();
+    let leader = terms[0].leader_name.clone();
     session.seek(Time(1_500_000));
     session.insert_statement(&format!("crash {leader}"));
     while !session.compute(/* max_events */ 1_000) {}
     let after = session.lanes().terms;
     assert_eq!(after[0].until, Some(Time(1_500_000)));
-    assert!(after.len() > 1 && after[1].name != leader, "{after:?}");
+    assert!(after.len() > 1 && after[1].leader_name != leader, "{after:?}");
     session.undo();
     while !session.compute(/* max_events */ 1_000) {}
     assert_eq!(session.lanes().terms, terms);

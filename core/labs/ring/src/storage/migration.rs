@@ -143,7 +143,7 @@ impl Storage {
         }
         for (to, items) in by_target {
             let bytes = items.iter().map(Item::bytes).sum();
-            ctx.trace(RingEvent::Streaming { to, keys: items.len() as u32, bytes });
+            ctx.trace(RingEvent::StreamStarted { to, keys: items.len() as u32, bytes });
             self.streams.insert(to, Stream::new(items, ctx.now));
         }
     }
@@ -193,7 +193,7 @@ impl Storage {
             MigrationPhase::Streaming if complete && self.is_incarnation_in_map(me) => {
                 Message::Streamed { epoch }
             }
-            MigrationPhase::Draining => Message::Drained { epoch },
+            MigrationPhase::Draining => Message::MapAdopted { epoch },
             _ => return,
         };
         self.reported_epoch = epoch;
@@ -223,6 +223,6 @@ impl Storage {
         }
         let dropped = Rc::new(dropped);
         self.persist(Write::DeleteKeys(dropped.clone()), ctx);
-        ctx.trace(RingEvent::Dropped(dropped));
+        ctx.trace(RingEvent::KeysDropped(dropped));
     }
 }

@@ -17,19 +17,19 @@ const READ_WINDOW_BYTES: u64 = 16;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HandoffState {
     /// The state of the clients that earlier chunks did not cover.
-    pub clients: ClientStates,
+    pub client_states: ClientStates,
     /// Version of the shard's latest write.
     version: u64,
     /// The garbage collection horizon and the highest read timestamp, which keep snapshot reads
     /// repeatable.
-    pub window: ReadWindow,
+    pub read_window: ReadWindow,
 }
 
 impl HandoffState {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.clients.bytes()
-            + if self.window == ReadWindow::default() { 0 } else { READ_WINDOW_BYTES }
+        self.client_states.bytes()
+            + if self.read_window == ReadWindow::default() { 0 } else { READ_WINDOW_BYTES }
     }
 }
 
@@ -78,9 +78,9 @@ impl ClientStates {
 impl ShardData {
     #[must_use]
     pub fn handoff_state(&self) -> HandoffState {
-        let clients =
+        let client_states =
             ClientStates { dedup_table: self.dedup_table.to_map(), locks: self.locks.clone() };
-        HandoffState { clients, version: self.version, window: self.window }
+        HandoffState { client_states, version: self.version, read_window: self.read_window }
     }
 
     /// The clients must not be present yet.
@@ -93,8 +93,8 @@ impl ShardData {
     }
 
     pub fn apply_handoff(&mut self, handoff: &HandoffState) {
-        self.advance_read_window(handoff.window);
+        self.advance_read_window(handoff.read_window);
         self.version = handoff.version;
-        self.import_clients(&handoff.clients);
+        self.import_clients(&handoff.client_states);
     }
 }

@@ -144,7 +144,9 @@ impl ShardData {
     /// Records a commit timestamp. Only a read between that timestamp and the version's own needs
     /// it, so nothing is recorded if that interval is empty or lies below the GC horizon.
     pub(super) fn record_commit_timestamp(&mut self, new: &BackdatedVersion) {
-        if MvccTimestamp::from_version(new.version) <= new.commit_ts.max(self.window.gc_horizon) {
+        if MvccTimestamp::from_version(new.version)
+            <= new.commit_ts.max(self.read_window.gc_horizon)
+        {
             return;
         }
         let history = Rc::make_mut(self.mvcc.get_or_insert_default());
@@ -174,7 +176,7 @@ impl ShardData {
 
     #[must_use]
     pub fn window(&self) -> ReadWindow {
-        self.window
+        self.read_window
     }
 
     /// A copy that has lost its old versions, to simulate a bug that the checkers must detect.
@@ -187,14 +189,18 @@ impl ShardData {
     #[must_use]
     pub fn without_read_ts(&self) -> Self {
         Self {
-            window: ReadWindow { max_read_ts: self.window.gc_horizon, ..self.window },
+            read_window: ReadWindow {
+                max_read_ts: self.read_window.gc_horizon,
+                ..self.read_window
+            },
             ..self.clone()
         }
     }
 
     /// The version for a write at `now`: above the last write (`self.version`) and every read.
     pub(super) fn next_version(&self, now: MvccTimestamp) -> u64 {
-        let (next, timestamp_ms) = (self.version + 1, now.0.max(self.window.max_read_ts.0 + 1));
+        let (next, timestamp_ms) =
+            (self.version + 1, now.0.max(self.read_window.max_read_ts.0 + 1));
         next.max(timestamp_ms * LOGICAL_RANGE + next % LOGICAL_RANGE)
     }
 
@@ -209,7 +215,8 @@ impl ShardData {
 
     pub(super) fn gc_key(&mut self, key: &Key) {
         let Some(newest) = self.item(key) else { return };
-        let is_expired = |version| MvccTimestamp::from_version(version) <= self.window.gc_horizon;
+        let is_expired =
+            |version| MvccTimestamp::from_version(version) <= self.read_window.gc_horizon;
         // The newest version at or below the horizon stays, because a read at the horizon sees it.
         let obsolete =
             self.versions(newest).take_while(|it| is_expired(it.version)).count().saturating_sub(1);
@@ -231,12 +238,12 @@ impl ShardData {
     /// Raises the window to at least `other` and collects garbage. Returns the number of versions
     /// dropped.
     pub fn advance_read_window(&mut self, other: ReadWindow) -> u64 {
-        let horizon = self.window.gc_horizon.max(other.gc_horizon);
+        let horizon = self.read_window.gc_horizon.max(other.gc_horizon);
         let window = ReadWindow {
             gc_horizon: horizon,
-            max_read_ts: self.window.max_read_ts.max(other.max_read_ts).max(horizon),
+            max_read_ts: self.read_window.max_read_ts.max(other.max_read_ts).max(horizon),
         };
-        if core::mem::replace(&mut self.window, window) != window {
+        if core::mem::replace(&mut self.read_window, window) != window {
             // `digest` is a running hash of the applied changes, by which replicas are compared.
             self.digest = StableHasher::of(&(self.digest, horizon));
         }
@@ -254,8 +261,8 @@ impl ShardData {
 
     /// Raises `max_read_ts` to `at`, or returns `None` if `at` is below the GC horizon.
     fn record_read(&mut self, at: MvccTimestamp) -> Option<()> {
-        (at >= self.window.gc_horizon)
-            .then(|| self.window.max_read_ts = self.window.max_read_ts.max(at))
+        (at >= self.read_window.gc_horizon)
+            .then(|| self.read_window.max_read_ts = self.read_window.max_read_ts.max(at))
     }
 
     /// Reads `key` as of `at` and raises `max_read_ts`. `None` if `at` is below the GC horizon.

@@ -3,7 +3,7 @@
 //! Both halves inherit the deduplication table, because its entries do not record their keys, and
 //! the version counter, so that each key's versions keep increasing.
 //!
-//! They also inherit the read `window`: the GC horizon and the maximum read timestamp. `digest` is
+//! They also inherit the read `read_window`: the GC horizon and the maximum read timestamp. `digest` is
 //! a running hash of the applied changes, by which replicas are compared.
 
 use super::ShardData;
@@ -17,7 +17,8 @@ impl ShardData {
     #[must_use]
     pub fn split_at(&self, key: &str) -> (Self, Self) {
         let half = |is_right: bool| {
-            let mut data = Self { version: self.version, window: self.window, ..Self::default() };
+            let mut data =
+                Self { version: self.version, read_window: self.read_window, ..Self::default() };
             data.copy_keys(self, |item| (item.key.text() >= key) == is_right);
             data.import_locks(self.locks.as_deref(), &|locked_key| {
                 (locked_key.text() >= key) == is_right
@@ -49,7 +50,7 @@ impl ShardData {
         // Both filters accept every key.
         self.copy_keys(other, |_| true);
         self.import_locks(other.locks.as_deref(), &|_| true);
-        self.advance_read_window(other.window);
+        self.advance_read_window(other.read_window);
         for (client, (op, outcome)) in other.dedup_table.to_map().iter() {
             if self.dedup_table.get(client).is_none_or(|(known_op, _)| known_op < op) {
                 self.dedup_table.insert(*client, (*op, outcome.clone()));

@@ -65,7 +65,7 @@ pub struct HeatArea {
 impl HeatMap {
     #[must_use]
     pub fn column_count(&self) -> usize {
-        self.rows.first().map_or(0, |row| row.counts.len())
+        self.rows.first().map_or(0, |row| row.cells.len())
     }
 
     /// The area between two corners, each given as column and row.

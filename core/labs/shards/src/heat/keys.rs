@@ -109,7 +109,7 @@ impl HeatMap {
                 .iter_mut()
                 .take(end_index.div_ceil(keys_per_row))
                 .skip(start_index / keys_per_row);
-            rows.filter(|_| start_index < end_index).for_each(|row| row.moves.push(at));
+            rows.filter(|_| start_index < end_index).for_each(|row| row.move_times.push(at));
         }
         let to_boundary = |(key, from, until): (Rc<str>, Time, Option<Time>)| {
             in_range(&key).then(|| RegionBoundary {

@@ -29,7 +29,7 @@ impl AtomicityChecker {
     pub(super) fn on_applied(&mut self, result: &ApplyResult, seq: u32) {
         match result {
             ApplyResult::TxnStep(step) => self.on_step(step, seq),
-            ApplyResult::Read(read) => {
+            ApplyResult::SnapshotRead(read) => {
                 self.check_missed_write(
                     &|key, commit_ts| commit_ts <= read.read_ts && read.covers(key),
                     "a snapshot read missed",

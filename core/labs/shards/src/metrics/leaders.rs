@@ -69,7 +69,7 @@ impl ShardMetrics {
         for group in &partitioned {
             self.begin_outage(*group, cluster.now());
         }
-        for group in core::mem::replace(&mut self.partitioned, partitioned) {
+        for group in core::mem::replace(&mut self.groups_with_unreachable_leader, partitioned) {
             if self.has_reachable_leader(group) {
                 self.outages.end(group, cluster.now());
             }
@@ -80,7 +80,7 @@ impl ShardMetrics {
     pub(super) fn has_reachable_leader(&self, group: GroupId) -> bool {
         let is_running =
             self.leaders.get(&group).is_some_and(|(_, node)| !self.paused_nodes.contains(node));
-        is_running && !self.partitioned.contains(&group)
+        is_running && !self.groups_with_unreachable_leader.contains(&group)
     }
 
     pub fn on_fault(&mut self, node: NodeId, fault: Fault, at: Time) {

@@ -58,7 +58,7 @@ impl LockMetrics {
                 }
             }
             // A request was blocked by an existing lock.
-            ApplyResult::Locked(_) => *conflicts += 1,
+            ApplyResult::BlockedByLock(_) => *conflicts += 1,
             // A group adopted a new shard configuration. A split hands locks to the new shard.
             // Only the group that `started` serving that shard counts them.
             ApplyResult::Adopted(transition) => {

@@ -77,8 +77,7 @@ impl ShardMetrics {
             config.map(|(_, it)| it.shard(key))
         };
         let source_still_stores_key = |migration: &MigrationRecord| {
-            let is_outgoing =
-                migration.source_stopped_at.is_some() && migration.source_deleted_at.is_none();
+            let is_outgoing = migration.source_stopped_at.is_some() && migration.ended_at.is_none();
             is_outgoing
                 && migration.from == outgoing.from
                 && shard_at(migration.epoch) == Some(migration.shard)

@@ -28,7 +28,7 @@ use shardlab_raft::host::GroupId;
 pub enum MoveCause {
     Load(LoadStats),
     NodeDown,
-    Drained,
+    NodeDraining,
     /// The replica needlessly shares a geographic area or rack with a peer.
     SharedDomain,
 }
@@ -40,7 +40,7 @@ impl Hash for MoveCause {
         match self {
             Self::Load(stats) => stats.hash(state),
             Self::NodeDown => LoadStats::default().hash(state),
-            Self::Drained => state.write_u8(0),
+            Self::NodeDraining => state.write_u8(0),
             Self::SharedDomain => state.write_u8(1),
         }
     }
@@ -168,13 +168,13 @@ fn drain(
         && let Some(to) = group.machines.iter().copied().find(can_lead)
     {
         let step = BalanceStep { region: group.id, from, to, moves_data: false };
-        return Some(PlacementAction::TransferLeader(step, MoveCause::Drained));
+        return Some(PlacementAction::TransferLeader(step, MoveCause::NodeDraining));
     }
     Some(match replacement_node(config, group, from, health) {
         Some(to) => PlacementAction::Command(ControllerCommand::MoveReplica(
             group.id,
             [from, to],
-            MoveCause::Drained,
+            MoveCause::NodeDraining,
         )),
         None => PlacementAction::Hold(HoldReason::DrainBlocked(group.id)),
     })

@@ -158,14 +158,14 @@ impl ShardRouter {
         };
         pending.request = match result.status {
             TxnStatus::Locked(timestamp) if *key == primary.key => {
-                pending.primary_lock_ts = timestamp;
+                pending.min_commit_ts = timestamp;
                 step_request(secondary.clone(), self.prewrite(primary))
             }
             // Both keys are locked. Each lock gives a minimum commit timestamp; use the larger.
             TxnStatus::Locked(timestamp) => {
                 let status_request =
                     step_request(Op { value: None, ..secondary.clone() }, TxnStep::CheckStatus);
-                let request = commit(primary, timestamp.max(pending.primary_lock_ts));
+                let request = commit(primary, timestamp.max(pending.min_commit_ts));
                 self.unresolved.insert(
                     current_request.op,
                     UnresolvedTxn { status_request, checked_at: ctx.now },

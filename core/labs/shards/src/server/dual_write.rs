@@ -116,9 +116,9 @@ impl Server {
             items,
             // If a transaction wrote the item, the target also needs its commit timestamp.
             txn_commit_timestamps: data.backdated_versions_of_items(core::slice::from_ref(item)),
-            // A dual write carries no deduplication table (`clients`) or other non-key state
+            // A dual write carries no deduplication table (`client_states`) or other non-key state
             // (`handoff`), and does not answer an on-demand fetch (`requested_key`).
-            clients: None,
+            client_states: None,
             handoff: None,
             is_final: false,
             requested_key: None,
@@ -182,7 +182,7 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         self.complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
-        self.pauses.retain(|(paused_group, _), _| *paused_group != group);
+        self.writes_paused_since.retain(|(paused_group, _), _| *paused_group != group);
         self.resume_writes(|it| it.group == group);
     }
 
@@ -245,9 +245,9 @@ impl Server {
     // --- Paused writes ---------------------------------------------------------------------------
 
     /// Starts a pause, unless one began within `PAUSE_INTERVAL`. To enforce that, a pause's start
-    /// time stays in `pauses` after its writes have resumed.
+    /// time stays in `writes_paused_since` after its writes have resumed.
     pub(super) fn pause_writes(&mut self, group: GroupId, shard: ShardId, now: Time) {
-        self.pauses.entry((group, shard)).or_insert(now);
+        self.writes_paused_since.entry((group, shard)).or_insert(now);
     }
 
     /// Returns true if the request was deferred.
@@ -258,7 +258,7 @@ impl Server {
         request: &Rc<ClientRequest>,
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
-        let since = self.pauses.get(&(group, shard));
+        let since = self.writes_paused_since.get(&(group, shard));
         let is_paused = since.is_some_and(|since| ctx.now.since(*since) < MAX_WRITE_PAUSE);
         if !is_paused || request.operation.kind.is_read() {
             return false;
@@ -271,9 +271,9 @@ impl Server {
     }
 
     pub(super) fn expire_pauses(&mut self, now: Time) {
-        self.pauses.retain(|_, since| now.since(*since) < PAUSE_INTERVAL);
+        self.writes_paused_since.retain(|_, since| now.since(*since) < PAUSE_INTERVAL);
         let expired: Vec<(GroupId, ShardId)> = self
-            .pauses
+            .writes_paused_since
             .iter()
             .filter(|(_, since)| now.since(**since) >= MAX_WRITE_PAUSE)
             .map(|(group_and_shard, _)| *group_and_shard)

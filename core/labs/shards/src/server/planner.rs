@@ -190,7 +190,7 @@ impl Planner {
             // Draining waits only for the previous transfer, not for load measurements.
             Some(PlacementAction::TransferLeader(step, cause))
                 if is_load_remeasured
-                    || cause == MoveCause::Drained
+                    || cause == MoveCause::NodeDraining
                         && self
                             .pending_transfer
                             .is_none_or(|(group, to)| leader(group) == Some(to)) =>

@@ -75,7 +75,7 @@ impl Server {
                 if let Some(voters) = desired.map(<[NodeId]>::to_vec) {
                     self.queue_raft_request(
                         group,
-                        RaftRequest::Members { voters, learners: Vec::new() },
+                        RaftRequest::ChangeMembership { voters, learners: Vec::new() },
                     );
                 }
             } else if self.has_group_left_node(group, ctx.id) {

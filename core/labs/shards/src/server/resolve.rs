@@ -81,7 +81,7 @@ impl Server {
                     ctx.send(client, Message::TxnResponse(step.clone()));
                 }
             }
-            (ApplyResult::Locked(lock), Some((client, op))) => {
+            (ApplyResult::BlockedByLock(lock), Some((client, op))) => {
                 ctx.send(client, Message::Locked { op, key: lock.key.clone() });
                 let on_conflict = true;
                 self.resolve(group, lock, on_conflict, ctx);

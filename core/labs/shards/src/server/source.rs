@@ -483,7 +483,7 @@ fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -
         end,
         items,
         txn_commit_timestamps,
-        clients: None,
+        client_states: None,
         handoff,
         is_final,
         requested_key,

@@ -31,7 +31,7 @@ pub(super) struct IncomingShard {
 impl IncomingShard {
     /// Whether `chunk`, whose `start` is the source's cursor, continues the copy without a gap.
     pub(super) fn accepts(&self, chunk: &MigrationChunk) -> bool {
-        if chunk.clients.is_some() {
+        if chunk.client_states.is_some() {
             // This chunk carries only per-client deduplication and lock state, which is sent in
             // client ID order. Ignore the cursor's versions, which dual writes may have advanced.
             return (self.cursor.round, self.cursor.next_client)

@@ -83,7 +83,7 @@ impl GroupStore {
                 status,
                 lock,
             })),
-            Err(lock) => ApplyResult::Locked(lock),
+            Err(lock) => ApplyResult::BlockedByLock(lock),
         }
     }
 
@@ -92,7 +92,7 @@ impl GroupStore {
     #[must_use]
     pub fn check_read_locks(&self, request: &ClientRequest, result: ApplyResult) -> ApplyResult {
         let conflict = match &result {
-            ApplyResult::Read(read) => {
+            ApplyResult::SnapshotRead(read) => {
                 self.locks().find(|it| it.min_commit_ts <= read.read_ts && read.covers(&it.key))
             }
             ApplyResult::Executed { outcome: rows @ Outcome::Rows(_), .. } => {
@@ -100,6 +100,6 @@ impl GroupStore {
             }
             _ => None,
         };
-        conflict.cloned().map_or(result, ApplyResult::Locked)
+        conflict.cloned().map_or(result, ApplyResult::BlockedByLock)
     }
 }

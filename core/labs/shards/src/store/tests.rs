@@ -3,7 +3,7 @@
 //! The source sends a shard in chunks. Besides keys, they carry *client state*: deduplication
 //! entries, locks and rollback records. That state travels in a chunk's `handoff`, the metadata
 //! that the target needs before it can serve. If it is too large for one chunk, parts of it are
-//! sent in the chunks' `clients` field.
+//! sent in the chunks' `client_states` field.
 
 use super::*;
 use crate::configuration::ConfigChange;
@@ -77,7 +77,7 @@ fn next_chunk(
         end: batch.end,
         items: batch.items.into(),
         txn_commit_timestamps: Vec::new(),
-        clients: None,
+        client_states: None,
         handoff: batch.handoff,
         is_final: batch.is_final,
         requested_key: None,
@@ -119,7 +119,7 @@ fn client_state_is_chunked_idempotently() {
             }));
             store.install(&Rc::new(MigrationChunk {
                 handoff: None,
-                clients: None,
+                client_states: None,
                 ..next_chunk(&store, &data, *strategy, u64::MAX)
             }));
         }

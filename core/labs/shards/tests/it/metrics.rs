@@ -385,7 +385,7 @@ fn heat_map_accounts_for_all_cpu_time() {
         let rows = map
             .rows
             .iter()
-            .map(|row| row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine));
+            .map(|row| row.cells.iter().copied().fold(HeatCell::default(), HeatCell::combine));
         let rows: Vec<HeatCell> = rows.collect();
         let argmax = |value_of: fn(&HeatCell) -> u64| {
             (0..rows.len()).max_by_key(|row| value_of(&rows[*row]))
@@ -395,13 +395,13 @@ fn heat_map_accounts_for_all_cpu_time() {
             argmax(|it| u64::from(it.reads + it.writes)),
             "{sharding}"
         );
-        // `overhead` is the CPU time that belongs to no key, such as that of heartbeats.
-        let total = rows.iter().fold(map.overhead, |total, it| total + it.service_time);
+        // `cpu_overhead` is the CPU time that belongs to no key, such as that of heartbeats.
+        let total = rows.iter().fold(map.cpu_overhead, |total, it| total + it.service_time);
         let is_storage_delivery =
             |it: &EventView| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.node_name);
         let messages = events(&session).into_iter().filter(is_storage_delivery).count() as u64;
         assert_eq!(total, Duration::micros(30 * messages), "{sharding}");
-        assert!(Duration::ZERO < map.overhead && map.overhead < total, "{sharding}");
+        assert!(Duration::ZERO < map.cpu_overhead && map.cpu_overhead < total, "{sharding}");
     }
 }
 
@@ -486,7 +486,10 @@ fn blocked_drain_reports_reason_until_node_joins() {
     };
     let stuck = store(&run_checked(&format!("{text}end 8s\nexpect not settled\n")));
     assert!(
-        stuck.reasons.iter().any(|it| it.contains("no replacement node is available")),
+        stuck
+            .balancer_idle_reasons
+            .iter()
+            .any(|it| it.contains("no replacement node is available")),
         "{stuck:?}"
     );
     let recovered = store(&run_checked(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));

@@ -216,7 +216,7 @@ fn heat_map_counts_match_listed_operations() {
         let sum = |map: &HeatMap| {
             map.rows
                 .iter()
-                .flat_map(|row| &row.counts)
+                .flat_map(|row| &row.cells)
                 .fold(HeatCell::default(), |total, it| total.combine(*it))
         };
         let full_map = HeatMap::build(view, (max_columns, max_rows), /* area */ None)

@@ -147,7 +147,7 @@ fn view_reports_results_costs_and_completions() {
         panic!("expected three statements, found {views:?}")
     };
 
-    assert_eq!((scatter_query.status, scatter_query.rows), (CompletionStatus::Succeeded, 60));
+    assert_eq!((scatter_query.status, scatter_query.row_count), (CompletionStatus::Succeeded, 60));
     assert_eq!(history[2].cells(/* row */ 0), ["101", "NULL"]);
     // `seq` identifies the statement. The row range is clipped to the 60 rows that exist.
     let last_rows = view_model::result_rows(&session, history[2].seq, 58..67);
@@ -624,7 +624,7 @@ fn view_shows_blocked_autocommit_statement() {
         ),
     );
     assert_eq!(
-        cluster_view(&session).open_transactions,
+        cluster_view(&session).open_transaction_descriptions,
         ["ann is in a transaction", "bob waits for ann"]
     );
 }

@@ -99,9 +99,10 @@ fn amplification_is_near_textbook_estimates() {
     ] {
         let scenario = format!("end 3s\ndisk bandwidth 100MB/s\nengine {kind}, 8 workers, {reads}");
         let engine_view = engine_view(&scenario);
-        let expected = engine_view.expected.expect("a running engine should have estimates");
+        let expected =
+            engine_view.expected_amplification.expect("a running engine should have estimates");
         let measured = engine_view
-            .measured
+            .measured_amplification
             .map(|number| number.expect("amplification should be measured").millionths);
         // `measured` holds the same three amplification factors. All values are in millionths.
         let ranges = [expected.write, expected.read, expected.space];

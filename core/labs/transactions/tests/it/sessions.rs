@@ -137,8 +137,8 @@ fn steps_align_across_databases() {
     let lines = align_steps(&views);
     assert_eq!(lines.len(), 6);
     let result = |database_index: usize, line: usize| {
-        let index =
-            lines[line].cells[database_index].expect("the step should run in both databases");
+        let index = lines[line].step_indexes[database_index]
+            .expect("the step should run in both databases");
         &views[database_index].steps[index].result
     };
     assert_eq!(result(0, 5), &StepResult::Ended { committed: true });
@@ -496,7 +496,7 @@ fn aborts_name_the_conflicting_statements() {
                 event.text
             );
         }
-        assert!(views(&session)[0].conflict.is_some());
+        assert!(views(&session)[0].latest_conflict_description.is_some());
     }
 }
 

@@ -46,7 +46,7 @@ pub(crate) struct Outcome {
     pub(crate) recovery_crash_faults: u32,
     /// Nodes crashed by `check_minority_outage`.
     pub(crate) minority_outage_nodes: u32,
-    pub(crate) events: u32,
+    pub(crate) event_count: u32,
     pub(crate) trace_hash: u64,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct SwarmRun {
     unlimited_disk_loss: bool,
     full_disks: Vec<NodeId>,
     max_request_gap_ms: u64,
-    storm_reported: bool,
+    message_storm_reported: bool,
     outcome: Outcome,
 }
 
@@ -147,7 +147,7 @@ impl SwarmRun {
             unlimited_disk_loss,
             full_disks: Vec::new(),
             max_request_gap_ms,
-            storm_reported: false,
+            message_storm_reported: false,
             outcome: Outcome::default(),
         }
     }
@@ -276,7 +276,7 @@ impl SwarmRun {
     }
 
     fn report_storm(&mut self) {
-        if !std::mem::replace(&mut self.storm_reported, true) {
+        if !std::mem::replace(&mut self.message_storm_reported, true) {
             let in_flight: Vec<String> =
                 self.world.in_flight().take(5).map(|message| format!("{message:?}")).collect();
             self.outcome.violations.push(format!("message storm: {in_flight:#?}"));
@@ -350,7 +350,7 @@ impl SwarmRun {
                 .push(format!("{}: {violation:?}", violation.invariant.description()));
         }
         self.outcome.coverage = self.checker.coverage();
-        self.outcome.events = self.world.next_event_seq();
+        self.outcome.event_count = self.world.next_event_seq();
         self.outcome.trace_hash = self.world.trace_hash();
         self.outcome
     }

@@ -117,10 +117,10 @@ impl Machine for Replica {
                         self.node.request_read_index(read_id, client_token, lease, ctx);
                         Ok(Reply::Accepted)
                     }
-                    Request::Members { voters, learners } => {
+                    Request::ChangeMembership { voters, learners } => {
                         self.node.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
                     }
-                    Request::Transfer(to) => {
+                    Request::TransferLeadership(to) => {
                         self.node.transfer_leadership(to, ctx).map(|()| Reply::Accepted)
                     }
                 };

@@ -26,7 +26,7 @@ impl ReplicaLedger {
     /// Number of live keys: acknowledged and not deleted.
     #[must_use]
     pub fn live_key_count(&self) -> u64 {
-        self.keys
+        self.live_keys
     }
 
     /// Live keys with no up-to-date replica left.
@@ -55,13 +55,13 @@ impl ReplicaLedger {
     /// Keys moved by rebalancing.
     #[must_use]
     pub fn moved(&self) -> u64 {
-        self.moved
+        self.moved_keys
     }
 
     /// Total data streamed, including repairs.
     #[must_use]
     pub fn total_transferred(&self) -> TransferStats {
-        self.copied
+        self.total_transferred
     }
 
     /// Data streamed per `(source, destination)`.
@@ -87,7 +87,7 @@ impl ReplicaLedger {
                 .checked_sub(1)
                 .map_or(Some(u64::MAX), |index| last_indexes.get(index).copied());
             return replicated_index
-                .map_or(self.keys, |replicated_index| logs.keys_after(replicated_index));
+                .map_or(self.live_keys, |replicated_index| logs.keys_after(replicated_index));
         }
         let is_under_replicated = |entry: &&LedgerEntry| {
             let up_to_date = entry

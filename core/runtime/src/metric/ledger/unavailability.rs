@@ -12,7 +12,7 @@ pub(super) struct UnavailabilityTracker {
     /// Number of ongoing outages per start time.
     start_counts: BTreeMap<Time, u32>,
     /// Longest finished outage, in microseconds.
-    longest: u64,
+    longest_outage_micros: u64,
 }
 
 impl UnavailabilityTracker {
@@ -26,7 +26,7 @@ impl UnavailabilityTracker {
         let Some(since) = Rc::make_mut(&mut self.unavailable_since).remove(&position) else {
             return;
         };
-        self.longest = self.longest.max(now.since(since).0);
+        self.longest_outage_micros = self.longest_outage_micros.max(now.since(since).0);
         if let Some(count) = self.start_counts.get_mut(&since) {
             *count -= 1;
             if *count == 0 {
@@ -56,6 +56,6 @@ impl UnavailabilityTracker {
     /// Longest outage of any key, finished or ongoing, in microseconds.
     pub(super) fn longest(&self, now: Time) -> u64 {
         let ongoing = self.start_counts.keys().next().map_or(0, |since| now.since(*since).0);
-        self.longest.max(ongoing)
+        self.longest_outage_micros.max(ongoing)
     }
 }

@@ -121,7 +121,7 @@ pub(super) fn generate_schedule(
     while at < spec.until && count < MAX_FAULTS && !nodes.is_empty() && !faults.is_empty() {
         count += 1;
         let fault = faults[rng.below(faults.len() as u64) as usize];
-        let end = at + random_duration(&mut rng, spec.duration);
+        let end = at + random_duration(&mut rng, spec.duration_range);
         let end = end.min(spec.until);
         let node_index = rng.below(nodes.len() as u64) as usize;
         // With `targets_leader`, aim half of the faults at the leader. The others, and those that
@@ -132,7 +132,7 @@ pub(super) fn generate_schedule(
         {
             add_fault(fault, (at, end), node_index, targets, &mut schedule, &mut rng);
         }
-        at += random_duration(&mut rng, spec.interval).max(MIN_FAULT_INTERVAL);
+        at += random_duration(&mut rng, spec.interval_range).max(MIN_FAULT_INTERVAL);
     }
     // Restore the original membership at the end.
     if faults.contains(&"members") {

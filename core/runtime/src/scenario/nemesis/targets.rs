@@ -27,7 +27,7 @@ pub(super) struct NemesisTargets {
     pub(super) acks_without_down_replicas: bool,
     /// Some cluster depends on wall clocks, so clock faults can affect it.
     pub(super) uses_wall_clock: bool,
-    pub(super) may_crash: bool,
+    pub(super) any_node_may_crash: bool,
     /// Initial capacity of each node's disk, in bytes; `None` if unlimited.
     pub(super) disk_sizes: Vec<Option<u64>>,
 }
@@ -55,7 +55,7 @@ impl NemesisTargets {
             uses_wall_clock: scenario.active_clusters().any(|it| {
                 it.lab_spec.capabilities().uses_wall_clock(&it.common, activity(scenario))
             }),
-            may_crash: may_crash(scenario),
+            any_node_may_crash: may_crash(scenario),
             disk_sizes: alloc::vec![None; node_count as usize],
         };
         for statement in &scenario.statements {
@@ -67,7 +67,7 @@ impl NemesisTargets {
                 // A statement without names applies to all nodes. `change.size` is `None` to keep
                 // the capacity, and `Some(None)` to make it unlimited.
                 if names.is_empty() || names.contains(node) {
-                    *size = change.size.unwrap_or(*size);
+                    *size = change.capacity.unwrap_or(*size);
                 }
             }
         }
@@ -104,11 +104,11 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
             }
             Command::Traffic(traffic) => {
                 // The operation shares are in parts per million, and the remainder is deletes.
-                activity.deletes |= traffic.gets
-                    + traffic.puts
-                    + traffic.appends
-                    + traffic.compare_and_swaps
-                    + traffic.scans
+                activity.deletes |= traffic.get_ppm
+                    + traffic.put_ppm
+                    + traffic.append_ppm
+                    + traffic.compare_and_swap_ppm
+                    + traffic.scan_ppm
                     < 1_000_000;
             }
             Command::Join { .. }
@@ -142,7 +142,7 @@ fn may_crash(scenario: &Scenario) -> bool {
         Command::Crash(_) | Command::Restart(_) | Command::Wipe(_) => true,
         Command::Disk(_, change) => {
             // A write error or a full disk halts the node.
-            change.failure_rate.is_some_and(|rate| rate > 0) || change.size.flatten().is_some()
+            change.failure_ppm.is_some_and(|rate| rate > 0) || change.capacity.flatten().is_some()
         }
         _ => false,
     };

@@ -60,7 +60,7 @@ impl NemesisTargets {
             "wipe" | "corrupt" | "lie" if self.tolerated_disk_losses == 0 => {
                 Some("the cluster tolerates no disk loss, so the fault is never injected")
             }
-            "lie" if !self.may_crash => {
+            "lie" if !self.any_node_may_crash => {
                 Some("unsynced writes are only lost in a crash, and no node crashes")
             }
             "partition" | "one-way" | "replay" if is_single_node => {

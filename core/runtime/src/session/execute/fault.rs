@@ -10,7 +10,7 @@ use alloc::string::String;
 use shardlab_base::NodeId;
 
 /// Applies `command` to the named nodes. Without names, `Command::Disk` (disk settings) targets all
-/// nodes, and `Command::Node` (processing costs) all nodes that store data.
+/// nodes, and `Command::SetNodeCosts` (processing costs) all nodes that store data.
 pub(super) fn inject(
     run: &mut Run,
     resolver: &NameResolver<'_>,
@@ -20,7 +20,7 @@ pub(super) fn inject(
 ) {
     let nodes = match command {
         Command::Disk(..) if names.is_empty() => (0..run.world.len() as u32).map(NodeId).collect(),
-        Command::Node(..) if names.is_empty() => run.nodes.data_nodes().collect(),
+        Command::SetNodeCosts(..) if names.is_empty() => run.nodes.data_nodes().collect(),
         _ => resolver.nodes(run, names),
     };
     for_each_node(run, &nodes, |run, node| match command {
@@ -28,7 +28,7 @@ pub(super) fn inject(
         Command::Resume(_) => run.world.resume(node, out),
         Command::Wipe(_) => run.world.wipe(node, out),
         Command::Corrupt(_) => run.world.corrupt(node, out),
-        Command::Tear(_) => run.world.enable_torn_writes(node, out),
+        Command::EnableTornWrites(_) => run.world.enable_torn_writes(node, out),
         Command::Skew { offset_micros: offset, .. } => run.world.skew_clock(node, *offset, out),
         Command::Drift { drift_ppm: drift, .. } => run.world.set_clock_drift(node, *drift, out),
         Command::Disk(_, change) => {
@@ -36,7 +36,7 @@ pub(super) fn inject(
             apply_disk_change(&mut profile, change);
             run.world.set_disk(node, profile, out);
         }
-        Command::Node(_, change) => run.world.set_costs(node, *change, out),
+        Command::SetNodeCosts(_, change) => run.world.set_costs(node, *change, out),
         _ => {}
     });
     // Remember the skew and drift for nodes that join later and match one of these names.

@@ -47,19 +47,19 @@ pub(super) fn apply(
                 run.world.name_last_rule_sides(side_names(to, from), side_names(from, to));
             }
         }
-        // `number` is the one-based position of an in-flight message on the link, by arrival time.
-        Command::Intercept { from, to, number, action } => {
+        // `arrival_rank` is the one-based position of an in-flight message on the link, by arrival time.
+        Command::Intercept { from, to, arrival_rank, action } => {
             for from in resolver.nodes_named(run, from) {
                 for to in resolver.nodes_named(run, to) {
-                    let index = number.saturating_sub(1) as usize;
+                    let index = arrival_rank.saturating_sub(1) as usize;
                     run.world.inject_message_fault(from, to, index, *action, out);
                 }
             }
         }
-        Command::Mutate { from, to, number, mutation } => {
+        Command::Mutate { from, to, arrival_rank, mutation } => {
             for from in resolver.nodes_named(run, from) {
                 for to in resolver.nodes_named(run, to) {
-                    let index = number.saturating_sub(1) as usize;
+                    let index = arrival_rank.saturating_sub(1) as usize;
                     run.world.mutate_message(
                         from,
                         to,

@@ -44,7 +44,7 @@ fn summarize(report: &IsolationReport) -> (String, Option<bool>, String) {
         true if report.hit_work_limit => {
             ("unknown", None, "The cycle search exhausted its budget.")
         }
-        true if report.committed == 0 => ("unknown", None, "No transaction was committed."),
+        true if report.committed_count == 0 => ("unknown", None, "No transaction was committed."),
         true => ("strict-serializable", Some(true), "No isolation anomaly was found."),
         false => {
             let descriptions =
@@ -180,11 +180,14 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         );
         assert!(full_view.reason.starts_with("Line 8: get 1 of client 2"), "{}", full_view.reason);
         let linearization_indexes: alloc::vec::Vec<_> =
-            full_view.bars.iter().map(|bar| bar.linearization_index).collect();
+            full_view.bars.iter().map(|bar| bar.linearization_position).collect();
         // Bars are in invocation order: both writes, the stale read, which cannot be linearized,
-        // and the correct read. A bar's `state` is the register's value after it.
+        // and the correct read. A bar's `state_after` is the register's value after it.
         assert_eq!(linearization_indexes, [Some(1), Some(2), None, Some(3)]);
-        assert_eq!((full_view.bars[1].state.as_str(), full_view.bars[2].culprit), ("2", true));
+        assert_eq!(
+            (full_view.bars[1].state_after.as_str(), full_view.bars[2].is_culprit),
+            ("2", true)
+        );
         let counterexample =
             check.to_view(/* key */ None, /* counterexample_only */ true);
         assert!(
@@ -223,8 +226,12 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         assert!(check.advance(/* work */ 1));
         let view = check.to_view(/* key */ None, /* counterexample_only */ true);
         assert_eq!((view.verdict.as_str(), view.bars.len()), ("strict-serializable", 2));
-        // Every transaction has returned (`to`), and none is given a linearization order.
-        assert!(view.bars.iter().all(|bar| bar.linearization_index.is_none() && bar.to.is_some()));
+        // Every transaction has returned (`returned_at`), and none is given a linearization order.
+        assert!(
+            view.bars
+                .iter()
+                .all(|bar| bar.linearization_position.is_none() && bar.returned_at.is_some())
+        );
         assert!(view.bars[1].label.contains("[1]"), "{:?}", view.bars[1]);
         // Aborting the writer turns the same read into an aborted read (Adya's G1a).
         let text = text.replacen("\"ok\"", "\"fail\"", 1);

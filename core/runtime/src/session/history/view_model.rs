@@ -24,18 +24,18 @@ pub struct OperationHistoryView {
     /// Explanation of the verdict, for display.
     pub reason: String,
     /// Operation count across all keys.
-    pub operations: u32,
+    pub operation_count: u32,
     /// Number of keys in the whole history.
-    pub keys: u32,
+    pub key_count: u32,
     /// Label and operation count of up to `MAX_LISTED_KEYS` keys or key groups: the one with the
     /// violation, if any, then the others by descending count.
     pub busiest_keys: Vec<(String, u32)>,
     /// The selected key, or group of keys connected by batches.
-    pub key: String,
+    pub selection_label: String,
     /// Number of keys in the selection.
-    pub group_key_count: u32,
+    pub selection_key_count: u32,
     /// Operation count of the selection. May exceed `bars.len()`.
-    pub key_operations: u32,
+    pub selection_operation_count: u32,
     /// Operations in the minimal counterexample; zero without a violation.
     pub counterexample_len: u32,
     /// Up to `MAX_HISTORY_BARS` operations in invocation order.
@@ -50,19 +50,19 @@ pub struct HistoryBarView {
     /// The response alone.
     pub response: String,
     /// Invocation time, as returned by the `time` argument of `history_view`.
-    pub from: u64,
+    pub invoked_at: u64,
     /// Return time; `None` if the operation never returned.
-    pub to: Option<u64>,
+    pub returned_at: Option<u64>,
     /// The invocation's trace event number or, for an imported history, its line number.
     pub call_ref: u32,
     /// Like `call_ref`, for the return.
     pub return_ref: u32,
     /// One-based position in the linearization.
-    pub linearization_index: Option<u32>,
+    pub linearization_position: Option<u32>,
     /// State after this operation in the linearization; `x = 1, y = 0` for key groups.
-    pub state: String,
+    pub state_after: String,
     /// Whether this is the operation that cannot be linearized.
-    pub culprit: bool,
+    pub is_culprit: bool,
     pub in_counterexample: bool,
     pub is_read_only: bool,
 }
@@ -105,8 +105,8 @@ pub fn history_view(
         verdict: checker.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
         holds: is_linearizable(checker.verdict()),
         reason,
-        operations: history.operations.len() as u32,
-        keys: checker.partitions().iter().map(|partition| partition.keys.len() as u32).sum(),
+        operation_count: history.operations.len() as u32,
+        key_count: checker.partitions().iter().map(|partition| partition.keys.len() as u32).sum(),
         busiest_keys: partitions
             .iter()
             .take(MAX_LISTED_KEYS)
@@ -118,9 +118,9 @@ pub fn history_view(
     let chosen = key.and_then(|key| partitions.iter().find(|index| key_label(**index) == key));
     let Some(chosen) = chosen.or(partitions.first()).copied() else { return view };
     let partition = &checker.partitions()[chosen];
-    view.key = key_label(chosen);
-    view.group_key_count = partition.keys.len() as u32;
-    view.key_operations = operation_count(chosen) as u32;
+    view.selection_label = key_label(chosen);
+    view.selection_key_count = partition.keys.len() as u32;
+    view.selection_operation_count = operation_count(chosen) as u32;
     let violation = violation.filter(|_| is_violated(chosen));
     // With a violation, only the history before the culprit's return has a linearization.
     let linearization = violation
@@ -143,14 +143,15 @@ pub fn history_view(
                 history.format_operation(*index)
             }),
             response: history.format_return(*index),
-            from: time(operation.call_ref, operation.call_time),
-            to: (!operation.is_open()).then(|| time(operation.return_ref, operation.return_time)),
+            invoked_at: time(operation.call_ref, operation.call_time),
+            returned_at: (!operation.is_open())
+                .then(|| time(operation.return_ref, operation.return_time)),
             call_ref: operation.call_ref,
             return_ref: operation.return_ref,
-            linearization_index: position.map(|position| position as u32 + 1),
-            state: position
+            linearization_position: position.map(|position| position as u32 + 1),
+            state_after: position
                 .map_or_else(String::new, |position| isolate_rtl(states[position].clone())),
-            culprit: violation.is_some_and(|it| it.culprit == *index),
+            is_culprit: violation.is_some_and(|it| it.culprit == *index),
             is_read_only: history.accesses_of(operation).all(|access| access.input == Input::Get),
             in_counterexample: violation.is_some_and(|it| it.counterexample.contains(index)),
         });

@@ -117,9 +117,9 @@ impl FailureSignature {
                     expectations::requires_operations(session.labs(), assertion)
                 }),
             is_zero,
-            holds_at_end: frontier.checker.holds_now(&metric_source, expectation_index),
+            holds_at_end: frontier.expectation_checker.holds_now(&metric_source, expectation_index),
             violated_conjuncts: frontier
-                .checker
+                .expectation_checker
                 .violated_conjuncts(&metric_source, expectation_index),
             outage,
             statuses: verdicts.iter().map(ExpectationStatus::from_verdict).collect(),

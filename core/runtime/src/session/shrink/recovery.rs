@@ -18,7 +18,7 @@ use shardlab_sim::{DiskProfile, LinkProfile, NodeCostChange};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultKind {
     /// A crash, or a disk fault that requires a restart.
-    Power,
+    NodeDown,
     Pause,
     Partition,
     /// A link setting such as latency, by its index in the link `settings` array in `effects`.
@@ -158,12 +158,12 @@ fn effects(
     };
     match command {
         Command::Crash(names) | Command::Wipe(names) | Command::Corrupt(names) => {
-            node_effects(FaultKind::Power, names, BREAKS)
+            node_effects(FaultKind::NodeDown, names, BREAKS)
         }
         Command::Pause(names) => node_effects(FaultKind::Pause, names, BREAKS),
         Command::Resume(names) => node_effects(FaultKind::Pause, names, RECOVERS),
         Command::Restart(names) => {
-            let mut all = node_effects(FaultKind::Power, names, RECOVERS);
+            let mut all = node_effects(FaultKind::NodeDown, names, RECOVERS);
             all.extend(node_effects(FaultKind::Pause, names, RECOVERS));
             all
         }
@@ -225,8 +225,8 @@ fn effects(
                 change.group_commit.map(|it| it == base.group_commit || it == default.group_commit),
                 change.bandwidth.map(|it| it == base.bandwidth || it == 0),
                 change.durability_lag.map(|it| it == base.durability_lag || it.is_none()),
-                change.size.map(|it| it == base.capacity || it.is_none()),
-                change.failure_rate.map(|it| it == base.failure_ppm || it == 0),
+                change.capacity.map(|it| it == base.capacity || it.is_none()),
+                change.failure_ppm.map(|it| it == base.failure_ppm || it == 0),
             ];
             let mut all =
                 setting_effects(FaultKind::Disk, &targets_or_all(nodes(names)), &settings);
@@ -235,11 +235,11 @@ fn effects(
             let [.., restores_capacity, restores_failure_rate] = settings;
             if restores_capacity == Some(false) || restores_failure_rate == Some(false) {
                 let stopped = targets_or_all(nodes(names)).into_iter();
-                all.extend(stopped.map(|name| ((FaultKind::Power, name), BREAKS)));
+                all.extend(stopped.map(|name| ((FaultKind::NodeDown, name), BREAKS)));
             }
             all
         }
-        Command::Node(names, change) => {
+        Command::SetNodeCosts(names, change) => {
             // The defaults: processing is free, the NIC is unlimited, and the speed is normal.
             let mut base = NodeCostChange {
                 per_message: Some(Duration::ZERO),
@@ -248,7 +248,7 @@ fn effects(
                 slowdown_percent: Some(100),
             };
             for command in initial_commands(scenario) {
-                if let Command::Node(others, specified) = command
+                if let Command::SetNodeCosts(others, specified) = command
                     && (others.is_empty() || others == names)
                 {
                     base.per_message = specified.per_message.or(base.per_message);
@@ -310,7 +310,7 @@ fn effects(
             node_effects(FaultKind::Membership, names, RECOVERS)
         }
         // No statement undoes these commands, so there is nothing to pair.
-        Command::Tear(_)
+        Command::EnableTornWrites(_)
         | Command::Intercept { .. }
         | Command::Mutate { .. }
         | Command::Weight { .. }

@@ -281,7 +281,7 @@ impl Btree {
             let (from, StorageOp::Scan { limit: count, .. }) = (task.op.key(), task.op) else {
                 let key = task.op.key();
                 let found = entries.binary_search_by_key(&key, |entry| entry.key);
-                let response = StorageResponse::Found(found.ok().map(|index| entries[index]));
+                let response = StorageResponse::GetResult(found.ok().map(|index| entries[index]));
                 // Delay the response until the write that it reveals is durable.
                 let depends_on = self.wal.last_unsynced(key, key);
                 return self
@@ -306,7 +306,7 @@ impl Btree {
     fn write(&mut self, task: Task, out: &mut EngineOutput) {
         if self.is_full() {
             if self.stalled.is_empty() {
-                out.events.push(BackgroundEvent::Stalled);
+                out.events.push(BackgroundEvent::WritesStalled);
             }
             self.stalled.push_back(task);
             return;
@@ -381,7 +381,7 @@ impl Btree {
             }
         }
         if !self.stalled.is_empty() && !self.is_full() {
-            out.events.push(BackgroundEvent::Resumed);
+            out.events.push(BackgroundEvent::WritesResumed);
             for task in core::mem::take(&mut self.stalled) {
                 self.run_task(task, out);
             }

@@ -7,7 +7,7 @@ use shardlab_base::hash::mix;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BloomFilter {
     words: Vec<u64>,
-    probes: u32,
+    hash_count: u32,
 }
 
 /// One step of SplitMix64.
@@ -24,8 +24,8 @@ impl BloomFilter {
         }
         let words = (keys.len() as u64 * u64::from(bits_per_key)).div_ceil(64).max(1);
         // The optimal probe count is ln 2 times the bits per key.
-        let probes = (bits_per_key * 69 / 100).clamp(1, 16);
-        let mut bloom = Self { words: alloc::vec![0; words as usize], probes };
+        let hash_count = (bits_per_key * 69 / 100).clamp(1, 16);
+        let mut bloom = Self { words: alloc::vec![0; words as usize], hash_count };
         for key in keys {
             for bit in bloom.bit_positions(key) {
                 bloom.words[(bit / 64) as usize] |= 1 << (bit % 64);
@@ -38,7 +38,7 @@ impl BloomFilter {
     fn bit_positions(&self, key: Key) -> impl Iterator<Item = u64> + use<> {
         let (hash, bit_count) = (hash_key(key), self.words.len() as u64 * 64);
         let (first, step) = (hash & 0xffff_ffff, hash >> 32 | 1);
-        (0..u64::from(self.probes)).map(move |probe| (first + probe * step) % bit_count.max(1))
+        (0..u64::from(self.hash_count)).map(move |probe| (first + probe * step) % bit_count.max(1))
     }
 
     #[must_use]

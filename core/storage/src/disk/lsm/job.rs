@@ -68,7 +68,7 @@ impl Job {
         // The inputs include all overlapping tables, so a single input overlaps nothing. A table
         // with tombstones is still rewritten, which gives the merge a chance to drop them.
         let no_overlap = plan.source_level > 0 && plan.inputs.len() == 1;
-        if no_overlap && plan.inputs.iter().all(|table| table.tombstones == 0) {
+        if no_overlap && plan.inputs.iter().all(|table| table.tombstone_count == 0) {
             // Trivial move: the table changes level without a rewrite.
             let output = plan.inputs.clone();
             return Self { output, ..Self::new(Some(plan), None) };
@@ -80,9 +80,9 @@ impl Job {
             for block in (0..blocks).step_by(BLOCKS_PER_IO as usize) {
                 let count = BLOCKS_PER_IO.min(blocks - block);
                 let bytes = table.bytes * u64::from(count) / u64::from(blocks.max(1));
-                let from = BlockAddr { file: table.file, block };
+                let first_block = BlockAddr { file: table.file, block };
                 // The engine assigns the ID when it issues the read.
-                reads.push_back(BlockRead { id: 0, from, count, bytes });
+                reads.push_back(BlockRead { id: 0, first_block, count, bytes });
             }
         }
         // Until the merge, assume that the output is as large as the input.

@@ -20,7 +20,7 @@ pub const L0_COMPACTION_TRIGGER: usize = 4;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Levels {
     /// The runs of each level, the newest one first.
-    pub runs: Vec<Vec<SortedRun>>,
+    pub runs_by_level: Vec<Vec<SortedRun>>,
 }
 
 #[derive(Clone, Debug)]
@@ -35,17 +35,17 @@ fn bytes(run: &SortedRun) -> u64 {
 
 impl Levels {
     pub fn tables(&self) -> impl Iterator<Item = &Rc<SsTable>> {
-        self.runs.iter().flatten().flatten()
+        self.runs_by_level.iter().flatten().flatten()
     }
 
     #[must_use]
     pub fn bytes(&self, level: usize) -> u64 {
-        self.runs.get(level).map_or(0, |runs| runs.iter().map(bytes).sum())
+        self.runs_by_level.get(level).map_or(0, |runs| runs.iter().map(bytes).sum())
     }
 
     #[must_use]
     pub fn l0_runs(&self) -> usize {
-        self.runs.first().map_or(0, Vec::len)
+        self.runs_by_level.first().map_or(0, Vec::len)
     }
 
     /// Total bytes by which levels exceed their targets. Where a run count triggers compaction, the
@@ -64,7 +64,7 @@ impl Levels {
                 self.bytes(level).saturating_sub(config.target_bytes(level))
             }
         };
-        self.runs.iter().enumerate().map(excess_bytes).sum()
+        self.runs_by_level.iter().enumerate().map(excess_bytes).sum()
     }
 
     /// The next compaction, if one is due. `cursors` holds, per level, the key after the last table
@@ -76,13 +76,13 @@ impl Levels {
         cursors: &mut Vec<Key>,
     ) -> Option<CompactionPlan> {
         let whole_level = |source_level: usize| {
-            let inputs = self.runs[source_level].iter().flatten().cloned().collect();
+            let inputs = self.runs_by_level[source_level].iter().flatten().cloned().collect();
             CompactionPlan { inputs, source_level }
         };
         match config.compaction {
             CompactionStyle::Tiered => {
                 let full = |runs: &Vec<SortedRun>| runs.len() >= config.fanout as usize;
-                self.runs.iter().position(full).map(whole_level)
+                self.runs_by_level.iter().position(full).map(whole_level)
             }
             CompactionStyle::Levelled if self.l0_runs() >= L0_COMPACTION_TRIGGER => {
                 let mut plan = whole_level(0);
@@ -92,9 +92,9 @@ impl Levels {
             CompactionStyle::Levelled => {
                 let exceeds_target =
                     |level: &usize| self.bytes(*level) > config.target_bytes(*level);
-                let source_level = (1..self.runs.len()).find(exceeds_target)?;
+                let source_level = (1..self.runs_by_level.len()).find(exceeds_target)?;
                 cursors.resize(cursors.len().max(source_level + 1), 0);
-                let run = self.runs[source_level].first()?;
+                let run = self.runs_by_level[source_level].first()?;
                 let next = run.iter().find(|table| table.first_key >= cursors[source_level]);
                 let table = next.or_else(|| run.first())?.clone();
                 cursors[source_level] = table.last_key.saturating_add(1);
@@ -108,7 +108,7 @@ impl Levels {
     fn add_overlapping(&self, plan: &mut CompactionPlan) {
         let first = plan.inputs.iter().map(|table| table.first_key).min().unwrap_or(0);
         let last = plan.inputs.iter().map(|table| table.last_key).max().unwrap_or(0);
-        let below = self.runs.get(plan.source_level + 1).into_iter().flatten().flatten();
+        let below = self.runs_by_level.get(plan.source_level + 1).into_iter().flatten().flatten();
         plan.inputs.extend(below.filter(|table| table.overlaps(first, last)).cloned());
     }
 
@@ -116,18 +116,18 @@ impl Levels {
     /// stay.
     #[must_use]
     pub fn may_exist_below(&self, key: Key, plan: &CompactionPlan) -> bool {
-        let deeper = self.runs.iter().skip(plan.source_level + 1).flatten().flatten();
+        let deeper = self.runs_by_level.iter().skip(plan.source_level + 1).flatten().flatten();
         let mut others = deeper.filter(|table| !plan.inputs.iter().any(|it| it.file == table.file));
         others.any(|table| table.overlaps(key, key))
     }
 
     /// Adds `run` as the newest run of level 0.
     pub fn apply_flush(&mut self, run: SortedRun) {
-        if self.runs.is_empty() {
-            self.runs.push(Vec::new());
+        if self.runs_by_level.is_empty() {
+            self.runs_by_level.push(Vec::new());
         }
         if !run.is_empty() {
-            self.runs[0].insert(0, run);
+            self.runs_by_level[0].insert(0, run);
         }
     }
 
@@ -139,22 +139,22 @@ impl Levels {
         config: &LsmConfig,
     ) {
         let target_level = plan.source_level + 1;
-        if self.runs.len() <= target_level {
-            self.runs.resize(target_level + 1, Vec::new());
+        if self.runs_by_level.len() <= target_level {
+            self.runs_by_level.resize(target_level + 1, Vec::new());
         }
-        for run in self.runs.iter_mut().flatten() {
+        for run in self.runs_by_level.iter_mut().flatten() {
             run.retain(|table| !plan.inputs.iter().any(|it| it.file == table.file));
         }
-        match (config.compaction, self.runs[target_level].first_mut()) {
+        match (config.compaction, self.runs_by_level[target_level].first_mut()) {
             (CompactionStyle::Levelled, Some(run)) => {
                 run.extend(output);
                 run.sort_by_key(|table| table.first_key);
             }
-            _ => self.runs[target_level].insert(0, output),
+            _ => self.runs_by_level[target_level].insert(0, output),
         }
-        self.runs.iter_mut().for_each(|runs| runs.retain(|run| !run.is_empty()));
-        while self.runs.last().is_some_and(Vec::is_empty) {
-            self.runs.pop();
+        self.runs_by_level.iter_mut().for_each(|runs| runs.retain(|run| !run.is_empty()));
+        while self.runs_by_level.last().is_some_and(Vec::is_empty) {
+            self.runs_by_level.pop();
         }
     }
 }

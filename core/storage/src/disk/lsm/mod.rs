@@ -82,7 +82,7 @@ pub struct Lsm {
     /// The batch being assembled.
     batch: BatchInfo,
     /// Writes blocked by a write stall, with their operation IDs.
-    stalled: VecDeque<(u32, StorageOp)>,
+    stalled_writes: VecDeque<(u32, StorageOp)>,
     /// Removals of obsolete files, to be issued with the next batch.
     pending_deletes: Vec<FileChange>,
 }
@@ -108,11 +108,13 @@ impl Lsm {
         let mut levels = Levels::default();
         for runs in &manifest.levels {
             let table = |addr: &BlockAddr| match files.block(*addr) {
-                Some(Block::Table(table)) => Some(table.clone()),
+                Some(Block::SsTableFooter(table)) => Some(table.clone()),
                 _ => None,
             };
             let runs = runs.iter().map(|run| run.iter().filter_map(table).collect());
-            levels.runs.push(runs.filter(|run: &levels::SortedRun| !run.is_empty()).collect());
+            levels
+                .runs_by_level
+                .push(runs.filter(|run: &levels::SortedRun| !run.is_empty()).collect());
         }
         bytes_read += levels.tables().map(|table| table.footer_bytes()).sum::<u64>();
         let (entries, wal_segments) =
@@ -152,7 +154,7 @@ impl Lsm {
             pending_reads: PendingReads::default(),
             in_flight_batches: VecDeque::new(),
             batch: BatchInfo::default(),
-            stalled: VecDeque::new(),
+            stalled_writes: VecDeque::new(),
             pending_deletes,
         };
         (lsm, bytes_read)
@@ -161,13 +163,13 @@ impl Lsm {
     pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
         if !op.is_write() {
             self.read(Task::new(op_id, op), out);
-        } else if self.stalled.is_empty() && self.make_room_for_write(out) {
+        } else if self.stalled_writes.is_empty() && self.make_room_for_write(out) {
             self.write(op_id, op, out);
         } else {
-            if self.stalled.is_empty() {
-                out.events.push(BackgroundEvent::Stalled);
+            if self.stalled_writes.is_empty() {
+                out.events.push(BackgroundEvent::WritesStalled);
             }
-            self.stalled.push_back((op_id, op));
+            self.stalled_writes.push_back((op_id, op));
         }
         self.advance(out);
     }
@@ -233,7 +235,7 @@ impl Lsm {
             };
             // Resume the waiting reads. Each keeps the block, in case the cache evicts it.
             for mut task in tasks {
-                task.pinned.push((addr, block.clone()));
+                task.pinned_blocks.push((addr, block.clone()));
                 self.read(task, out);
             }
         }
@@ -299,16 +301,16 @@ impl Lsm {
         for job_index in [FLUSH, COMPACTION] {
             self.step_job(job_index, out);
         }
-        let stalled_before = self.stalled.len();
-        while !self.stalled.is_empty() && self.make_room_for_write(out) {
-            if let Some((op_id, op)) = self.stalled.pop_front() {
+        let stalled_before = self.stalled_writes.len();
+        while !self.stalled_writes.is_empty() && self.make_room_for_write(out) {
+            if let Some((op_id, op)) = self.stalled_writes.pop_front() {
                 self.write(op_id, op, out);
             }
         }
-        if self.stalled.len() < stalled_before {
-            out.events.push(BackgroundEvent::Resumed);
-            if !self.stalled.is_empty() {
-                out.events.push(BackgroundEvent::Stalled);
+        if self.stalled_writes.len() < stalled_before {
+            out.events.push(BackgroundEvent::WritesResumed);
+            if !self.stalled_writes.is_empty() {
+                out.events.push(BackgroundEvent::WritesStalled);
             }
         }
         // A retried write may have started a new flush.
@@ -385,7 +387,7 @@ impl Lsm {
             version: self.manifest.version + 1,
             first_wal_segment: job.first_wal_segment.unwrap_or(self.manifest.first_wal_segment),
             max_seq: self.wal.last_seq,
-            levels: levels.runs.iter().map(addrs).collect(),
+            levels: levels.runs_by_level.iter().map(addrs).collect(),
         };
         let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.version % 2 };
         out.changes.push(FileChange::Write(addr, Block::Manifest(Rc::new(self.manifest.clone()))));
@@ -425,7 +427,7 @@ impl Lsm {
 
     #[must_use]
     pub fn stalled_writes(&self) -> usize {
-        self.stalled.len()
+        self.stalled_writes.len()
     }
 
     /// WAL bytes written for the active memtable.

@@ -46,25 +46,25 @@ impl Lsm {
                 }
             }
             // Writes never take this path; they are listed only to make the match exhaustive.
-            StorageOp::Get(key) | StorageOp::Put { key, .. } | StorageOp::Delete(key) => {
-                match self.find(key, &task.pinned, &mut blocks_accessed) {
-                    Ok(found) => {
-                        task.cost.blocks_accessed = blocks_accessed;
-                        let response =
-                            StorageResponse::Found(found.filter(|entry| entry.value_len.is_some()));
-                        let unsynced_seq = self.wal.last_unsynced(key, key);
-                        self.wal.respond_when_durable(
-                            task.op_id,
-                            response,
-                            task.cost,
-                            unsynced_seq,
-                            out,
-                        );
-                        return;
-                    }
-                    Err(addr) => addr,
+            StorageOp::Get(key) | StorageOp::Put { key, .. } | StorageOp::Delete(key) => match self
+                .find(key, &task.pinned_blocks, &mut blocks_accessed)
+            {
+                Ok(found) => {
+                    task.cost.blocks_accessed = blocks_accessed;
+                    let response =
+                        StorageResponse::GetResult(found.filter(|entry| entry.value_len.is_some()));
+                    let unsynced_seq = self.wal.last_unsynced(key, key);
+                    self.wal.respond_when_durable(
+                        task.op_id,
+                        response,
+                        task.cost,
+                        unsynced_seq,
+                        out,
+                    );
+                    return;
                 }
-            }
+                Err(addr) => addr,
+            },
         };
         self.pending_reads.wait_for_block(
             task,
@@ -134,7 +134,7 @@ impl Lsm {
                 }
             }
             let mut addrs = Vec::new();
-            for run in self.levels.runs.iter().flatten() {
+            for run in self.levels.runs_by_level.iter().flatten() {
                 let index = run.partition_point(|table| table.last_key < from);
                 let Some(table) = run.get(index) else { continue };
                 let addr = table.block(from);
@@ -146,7 +146,7 @@ impl Lsm {
                 addrs.push(addr);
             }
             for addr in addrs {
-                let block = self.block_in_memory(addr, &task.pinned)?;
+                let block = self.block_in_memory(addr, &task.pinned_blocks)?;
                 *blocks_accessed += 1;
                 batch.extend(block.iter().filter(|entry| entry.key >= from));
             }
@@ -159,7 +159,7 @@ impl Lsm {
                 return Ok(());
             }
             task.resume_key = complete_through + 1;
-            task.pinned.clear();
+            task.pinned_blocks.clear();
         }
     }
 }

@@ -20,8 +20,8 @@ pub struct SsTable {
     /// The first key of each block.
     pub block_first_keys: Vec<Key>,
     pub filter: BloomFilter,
-    pub entries: u32,
-    pub tombstones: u32,
+    pub entry_count: u32,
+    pub tombstone_count: u32,
     /// Total size of the entries.
     pub bytes: u64,
 }
@@ -69,12 +69,13 @@ impl SsTable {
             first_key: entries.first().map_or(0, |entry| entry.key),
             last_key: entries.last().map_or(0, |entry| entry.key),
             filter: BloomFilter::new(filter_keys.into_iter(), config.bloom_bits_per_key),
-            entries: entries.len() as u32,
-            tombstones: entries.iter().filter(|entry| entry.value_len.is_none()).count() as u32,
+            entry_count: entries.len() as u32,
+            tombstone_count: entries.iter().filter(|entry| entry.value_len.is_none()).count()
+                as u32,
             bytes: entry::bytes(entries),
             block_first_keys,
         });
-        changes.push(FileChange::Write(table.footer_addr(), Block::Table(table.clone())));
+        changes.push(FileChange::Write(table.footer_addr(), Block::SsTableFooter(table.clone())));
         BuiltTable { table, changes }
     }
 

@@ -75,7 +75,8 @@ fn recover_and_check(
     let mut driver = Driver::open(config, bugs, files);
     let mut recovered = BTreeMap::new();
     for key in 0..KEYS.into() {
-        let StorageResponse::Found(found) = driver.execute(StorageOp::Get(key), &mut rng) else {
+        let StorageResponse::GetResult(found) = driver.execute(StorageOp::Get(key), &mut rng)
+        else {
             continue;
         };
         if !allowed.permits(key, found) {

@@ -35,7 +35,7 @@ fn run_workload(
         let live = |entry: &&Entry| entry.value_len.is_some();
         let expected = match op {
             StorageOp::Get(key) => {
-                StorageResponse::Found(driver.acked.get(&key).filter(live).copied())
+                StorageResponse::GetResult(driver.acked.get(&key).filter(live).copied())
             }
             StorageOp::Scan { start: key, limit: count } => {
                 let all = driver.acked.range(key..).map(|(_, entry)| entry);
@@ -125,7 +125,7 @@ fn entries_found_by_concurrent_reads_are_never_stale() {
                         continue;
                     };
                     let (_, acked_at_start) = pending_gets.swap_remove(index);
-                    let StorageResponse::Found(found) = response else {
+                    let StorageResponse::GetResult(found) = response else {
                         panic!("expected a `Found` response to a get")
                     };
                     if let (Some(acked_at_start), Some(found)) = (acked_at_start, found) {

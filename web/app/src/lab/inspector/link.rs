@@ -21,9 +21,12 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
             snapshot.streams.iter().find(|stream| stream.from == from && stream.to == to)
         {
             rows.push(("Keys transferred".to_owned(), unit::count(stream.keys as f64)));
-            rows.push(("Keys remaining".to_owned(), unit::count(stream.remaining as f64)));
+            rows.push(("Keys remaining".to_owned(), unit::count(stream.unsent_keys as f64)));
             rows.push(("Bytes transferred".to_owned(), unit::bytes(stream.bytes as f64)));
-            rows.push(("Rate".to_owned(), format!("{}/s", unit::bytes(stream.rate as f64))));
+            rows.push((
+                "Rate".to_owned(),
+                format!("{}/s", unit::bytes(stream.bytes_per_second as f64)),
+            ));
         }
         let in_flight = snapshot
             .in_flight

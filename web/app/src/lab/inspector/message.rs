@@ -41,7 +41,7 @@ pub fn MessagePanel(
     let actions = Memo::new(move |_| {
         message.get().map_or_else(Vec::new, |(from, to, in_flight)| {
             // A scenario names a message by its link and its one-based arrival order on that link.
-            let target = format!("{from} -> {to} {}", in_flight.number);
+            let target = format!("{from} -> {to} {}", in_flight.arrival_rank);
             // Each action has a label, an icon name and the scenario statement that it adds.
             let mut actions = vec![
                 action("Drop", "cross", format!("drop {target}")),

@@ -122,12 +122,12 @@ fn event_to_explain(events: &[EventView]) -> Option<u32> {
 fn node_metric_rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
-    // `share` and `utilization` are in millionths, and `weight` is in hundredths.
+    // `key_space_ppm` and `utilization` are in millionths, and `weight` is in hundredths.
     // Nodes of the shard and SQL labs do not report key counts.
-    if node.role == Role::Storage && (node.keys > 0 || node.share > 0) {
+    if node.role == Role::Storage && (node.keys > 0 || node.key_space_ppm > 0) {
         add("Keys", unit::count(node.keys as f64));
         add("Bytes", unit::bytes(node.bytes as f64));
-        add("Key space share", unit::percent(f64::from(node.share) / 1e6));
+        add("Key space share", unit::percent(f64::from(node.key_space_ppm) / 1e6));
         if node.weight != 100 {
             add("Weight", unit::significant(f64::from(node.weight) / 100.0));
         }
@@ -135,15 +135,15 @@ fn node_metric_rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     if node.unsynced_writes > 0 {
         add("Unsynced writes", unit::count(f64::from(node.unsynced_writes)));
     }
-    if let Some(queue) = node.queue {
+    if let Some(queue) = node.cpu_queue_len {
         add("Queued messages", unit::count(f64::from(queue)));
         add("Utilization", unit::percent(f64::from(node.utilization) / 1e6));
     }
     if !node.fault_labels.is_empty() {
         add("Active faults", node.fault_labels.join(", "));
     }
-    if node.clock_error != 0 {
-        add("Clock offset", unit::time(node.clock_error as f64));
+    if node.clock_error_micros != 0 {
+        add("Clock offset", unit::time(node.clock_error_micros as f64));
     }
     rows
 }

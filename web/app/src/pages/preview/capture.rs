@@ -36,7 +36,7 @@ impl Capture {
             let player = Player::open(labs, scenario);
             player.mutate(|session| {
                 // Replace the player's session with one that never yields or halts on slow events.
-                *session = Session::open(labs.engines, scenario);
+                *session = Session::open(labs.simulation_registry, scenario);
                 while !session.compute(EVENTS_PER_STEP) {}
                 session.seek(if is_card { card_time(labs, session) } else { Time::ZERO });
             });

@@ -57,7 +57,7 @@ pub(super) struct SwarmRun {
     pub(super) rng: Rng,
     pub(super) checker: QuorumChecker,
     pub(super) coverage: Coverage,
-    pub(super) nodes: u32,
+    pub(super) node_count: u32,
     pub(super) spec: Spec,
     pub(super) regions: u32,
     pub(super) has_extra_faults: bool,
@@ -75,7 +75,7 @@ impl SwarmRun {
         let regions = if seed % 4 == 3 { 2 + (seed / 4 % 2) as u32 } else { 1 };
         // Six replicas: three in each of two regions, or two in each of three.
         let replicas = if regions > 1 { 6 } else { 3 };
-        let nodes = replicas + rng.below(4) as u32;
+        let node_count = replicas + rng.below(4) as u32;
         let spec = Spec {
             replicas,
             lww: rng.bernoulli(500_000),
@@ -97,13 +97,13 @@ impl SwarmRun {
             ..LinkProfile::default()
         };
         let location = |node: u32| NodeLocation { region: node % regions, rack: 0 };
-        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..nodes)
+        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..node_count)
             .map(|node| (NodeId(node), format!("n{node}").into(), location(node)))
             .collect();
         let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, links);
         let config = Rc::new(spec.node_config(layout.clone(), bugs));
-        for node in 0..nodes {
+        for node in 0..node_count {
             let rng_stream = u64::from(node);
             world.add_node(rng_stream, Config::Node(config.clone()), DiskProfile::default());
         }
@@ -130,14 +130,14 @@ impl SwarmRun {
             rng,
             checker,
             coverage,
-            nodes,
+            node_count,
             spec,
             regions,
             has_extra_faults,
             may_lose_disk,
             last_value_stamp: 0,
         };
-        for node in 0..nodes + CLIENTS {
+        for node in 0..node_count + CLIENTS {
             run.with_world(|world, out| world.start(NodeId(node), out));
         }
         run
@@ -180,11 +180,11 @@ impl SwarmRun {
     }
 
     fn random_node(&mut self) -> NodeId {
-        NodeId(self.rng.below(u64::from(self.nodes)) as u32)
+        NodeId(self.rng.below(u64::from(self.node_count)) as u32)
     }
 
     pub(super) fn submit_random_op(&mut self) {
-        let client = NodeId(self.nodes + self.rng.below(u64::from(CLIENTS)) as u32);
+        let client = NodeId(self.node_count + self.rng.below(u64::from(CLIENTS)) as u32);
         let key = Key::new(&format!("k{}", self.rng.below(4)));
         let level = match self.rng.below(8) {
             2..=5 if self.regions > 1 => Some(ConsistencyLevel::LocalQuorum),
@@ -265,12 +265,12 @@ impl SwarmRun {
             run.step();
         }
         run.with_world(World::heal_partitions);
-        let clocks_to_reset = if run.has_extra_faults { run.nodes + CLIENTS } else { 0 };
+        let clocks_to_reset = if run.has_extra_faults { run.node_count + CLIENTS } else { 0 };
         for node in (0..clocks_to_reset).map(NodeId) {
             let drift_ppm = 0;
             run.with_world(|world, out| world.set_clock_drift(node, drift_ppm, out));
         }
-        for node in (0..run.nodes).map(NodeId) {
+        for node in (0..run.node_count).map(NodeId) {
             run.with_world(|world, out| world.resume(node, out));
             run.restart_if_down(node);
         }

@@ -2,7 +2,7 @@
 //! whose configuration varies by seed) adds on odd seeds.
 //!
 //! `world` is the simulator, and `out` collects the events that it emits. Node IDs below
-//! `self.nodes` are storage nodes; the clients follow. An acknowledged write is on at least W
+//! `self.node_count` are storage nodes; the clients follow. An acknowledged write is on at least W
 //! disks, so `may_lose_disk` allows one disk per run to lose data, and only if W > 1.
 //!
 //! Probabilities are in parts per million. Link slowdown is in percent, where 100 is normal.
@@ -136,7 +136,7 @@ impl SwarmRun {
                 // would lose writes by design. Only storage nodes are affected then.
                 let target = match self.spec.lww {
                     true => node,
-                    false => NodeId(self.rng.below(u64::from(self.nodes + CLIENTS)) as u32),
+                    false => NodeId(self.rng.below(u64::from(self.node_count + CLIENTS)) as u32),
                 };
                 // One draw serves both faults: a skew within ±5 s or, divided by 100, ±50,000 ppm
                 // of drift.
@@ -152,11 +152,11 @@ impl SwarmRun {
                 }
             }
             ExtraFault::ClusterCrash => {
-                for node in (0..self.nodes).map(NodeId) {
+                for node in (0..self.node_count).map(NodeId) {
                     self.with_world(|world, out| world.crash(node, out));
                 }
                 self.submit_op_and_run_ms(100);
-                (0..self.nodes).map(NodeId).for_each(|node| self.restart_if_down(node));
+                (0..self.node_count).map(NodeId).for_each(|node| self.restart_if_down(node));
             }
             ExtraFault::SlowDisk => {
                 let sync_latency = DelayDistribution::Constant(Duration::millis(60));
@@ -166,7 +166,7 @@ impl SwarmRun {
                 self.set_disk(node, healthy);
             }
             ExtraFault::ClientCrash => {
-                let client = NodeId(self.nodes + self.rng.below(u64::from(CLIENTS)) as u32);
+                let client = NodeId(self.node_count + self.rng.below(u64::from(CLIENTS)) as u32);
                 self.submit_random_op();
                 self.with_world(|world, out| world.crash(client, out));
                 self.checker.on_process_exit(client);
@@ -185,7 +185,7 @@ impl SwarmRun {
                 let is_remote = |other: &NodeId| other.0 % self.regions != node.0 % self.regions;
                 let side: Vec<NodeId> = match self.regions {
                     1 => Vec::from([node]),
-                    _ => (0..self.nodes).map(NodeId).filter(is_remote).collect(),
+                    _ => (0..self.node_count).map(NodeId).filter(is_remote).collect(),
                 };
                 let partition = NetworkPartition {
                     left: NodeSelector::Only(side.clone()),

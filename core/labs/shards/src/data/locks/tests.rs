@@ -51,7 +51,7 @@ fn is_committed_at_20(status: TxnStatus) -> bool {
 
 /// Checks that the lock on "x" blocks client 2 until it is committed at the primary's timestamp.
 fn assert_rolls_forward(mut data: ShardData) {
-    assert!(matches!(data.apply(&put_request(2, "x", 40)), ExecResult::Locked(_)));
+    assert!(matches!(data.apply(&put_request(2, "x", 40)), ExecResult::BlockedByLock(_)));
     assert!(is_committed_at_20(step(&mut data, "a", &TxnStep::CheckStatus, 50)));
     assert!(is_committed_at_20(step(&mut data, "x", &TxnStep::RollForward(MvccTimestamp(20)), 60)));
     for key in [Key::new("a"), Key::new("x")] {

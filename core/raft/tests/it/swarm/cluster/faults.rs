@@ -82,14 +82,16 @@ impl SwarmRun {
                     voters.retain(|it| !learners.contains(it));
                 }
                 for leader in self.leaders() {
-                    let request =
-                        Request::Members { voters: voters.clone(), learners: learners.clone() };
+                    let request = Request::ChangeMembership {
+                        voters: voters.clone(),
+                        learners: learners.clone(),
+                    };
                     self.submit(leader, TestCommand::Raft(request));
                 }
             }
             15 => {
                 for leader in self.leaders() {
-                    self.submit(leader, TestCommand::Raft(Request::Transfer(node)));
+                    self.submit(leader, TestCommand::Raft(Request::TransferLeadership(node)));
                 }
             }
             16 | 17 => self.submit(node, TestCommand::Compact),
@@ -204,7 +206,7 @@ impl SwarmRun {
             let incoming = self.world.machine(node).and_then(|it| it.node.incoming_snapshot());
             // Wait until the follower has received this many bytes of the snapshot.
             let min_offset = if crash_follower { 100 * self.rng.between(1, 6) } else { 0 };
-            if incoming.is_none_or(|it| it.offset < min_offset) {
+            if incoming.is_none_or(|it| it.received_bytes < min_offset) {
                 self.run_for(Duration::micros(700));
                 continue;
             }
