@@ -139,7 +139,7 @@ impl Engine {
                 self.scan(&mut scan, self.rows.len().min(count as usize));
             }
             Filter::ValueEquals(wanted) => {
-                self.scan_filtered(&mut scan, |_, value| value == wanted)
+                self.scan_filtered(&mut scan, |_, value| value == wanted);
             }
             Filter::Keys(_) | Filter::MultipleOf(_) => {
                 self.scan_filtered(&mut scan, |key, value| filter.matches(key, value));

@@ -423,7 +423,7 @@ impl MetricsCollector for BankMetrics {
             BankEventKind::Aborted => {
                 let unlocked = u32::from(self.unlock(txn, node, at));
                 self.imbalance.update(txn, at, |partial| {
-                    partial.locked_shard_count -= unlocked.min(partial.locked_shard_count)
+                    partial.locked_shard_count -= unlocked.min(partial.locked_shard_count);
                 });
             }
             BankEventKind::Compensated { delta, .. } => {

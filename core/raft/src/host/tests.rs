@@ -211,7 +211,7 @@ fn idle_groups_quiesce_and_cause_few_events() {
     // `quiesce_after` counts idle heartbeats; zero disables quiescence.
     let count_events = |groups, quiesce_after| {
         let mut cluster = TestCluster::new(1, 3, groups, |config| {
-            config.quiesce_after_heartbeats = quiesce_after
+            config.quiesce_after_heartbeats = quiesce_after;
         });
         cluster.run(Duration::seconds(5));
         assert_eq!(

@@ -82,8 +82,8 @@ impl Executor<'_> {
             ProbeTable::Chunks(index, _) => {
                 let vectors: Vec<_> =
                     key.into_iter().map(|it| ColumnVector::from_values(vec![it])).collect();
-                let key_count = 1;
-                index.first_matches(&vectors, key_count)[0]
+                let probe_row_count = 1;
+                index.first_matches(&vectors, probe_row_count)[0]
             }
         };
         let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();

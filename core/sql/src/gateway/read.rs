@@ -97,7 +97,7 @@ impl QueryExecution {
                 StageKind::Iterate { .. } => stage_index = self.iterate_recursion(stage_index)?,
                 // Inside a recursive CTE, a loop-invariant stage keeps its first result.
                 StageKind::Remote { .. } if self.stage_outputs[stage_index].is_some() => {
-                    stage_index += 1
+                    stage_index += 1;
                 }
                 StageKind::Remote { .. } => {
                     let stages = &self.distributed_plan.stages;

@@ -432,7 +432,7 @@ impl Node {
                         (put.replica_acks + 1, put.eligible_acks + 1);
                 }
                 false if put.unacked_replicas.contains(&replica) => {
-                    put.hinted_replicas.push(replica)
+                    put.hinted_replicas.push(replica);
                 }
                 false => {}
             }

@@ -3,7 +3,7 @@
 //! Both halves inherit the deduplication table, because its entries do not record their keys, and
 //! the version counter, so that each key's versions keep increasing.
 //!
-//! They also inherit the read `read_window`: the GC horizon and the maximum read timestamp. `digest` is
+//! They also inherit the `read_window`: the GC horizon and the maximum read timestamp. `digest` is
 //! a running hash of the applied changes, by which replicas are compared.
 
 use super::ShardData;
