@@ -83,7 +83,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     let first_words_script = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
         .map(one => one.textContent.split(' ')[0]).join(' ')";
     let output = lab.0.window.run(first_words_script, &[])?;
-    ensure(output == "Decided Show", format!("unexpected verdict links: {output}"))?;
+    ensure(output == "Decided Why?", format!("unexpected verdict links: {output}"))?;
     lab.0.window.click("[data-verdict]:last-child .link")?;
     let chain = lab.0.window.find("[data-role='event-panel'] .chain .event:last-child")?;
     let last = lab.0.window.text(&chain)?;

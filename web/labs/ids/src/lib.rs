@@ -49,7 +49,6 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
             {(!is_thumbnail)
                 .then(|| view! {
                     <p class="muted">{text_of(index_summary)}</p>
-                    <p class="muted">"Latest ID per node:"</p>
                     {latest_id_list(latest_ids)}
                 })}
         </section>
@@ -66,7 +65,7 @@ fn latest_id_list(latest_ids: Memo<Vec<(String, String)>>) -> impl IntoView {
         <ul class="latest">
             {move || {
                 let rows = latest_ids.get().into_iter();
-                rows.map(|(node, id)| view! { <li><span>{node}</span><code>{id}</code></li> }).collect_view()
+                rows.map(|(node, id)| view! { <li><span>{node}", latest"</span><code>{id}</code></li> }).collect_view()
             }}
         </ul>
     }
