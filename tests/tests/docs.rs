@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use shardlab::LABS;
 use shardlab_testkit::{assert_holds, files, run_headless};
 
-/// The path and contents of every document.
+/// The path and contents of the Markdown files in the root, `web`, `web/package/js` and `docs/**`.
 fn documents() -> Vec<(PathBuf, String)> {
     let root = files::root();
     let mut directories = vec![root.clone(), root.join("web"), root.join("web/package/js")];

@@ -224,7 +224,7 @@ impl Trial<'_> {
         }
     }
 
-    /// Compares one statement and every statement that it unblocks.
+    /// Compares one statement and the one that it unblocks. Unblocking several is a `Race`.
     fn step(&mut self, session: usize, text: &str, ours: &StatementStatus, level: IsolationLevel) {
         self.transcript.push(format!("{} {text}", session + 1));
         if self.outcome == TrialOutcome::Same {

@@ -70,7 +70,7 @@ impl Trial<'_> {
         }
     }
 
-    /// Compares one statement and every statement that it unblocks.
+    /// Compares one statement and the one that it unblocks. Unblocking several is a `Race`.
     fn step(&mut self, index: usize, text: &str) -> Option<TrialOutcome> {
         self.transcript.push(format!("{} {text}", index + 1));
         let parsed =

@@ -42,6 +42,7 @@ pub(crate) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorE
 
 /// A Cassandra token, from the Murmur3 partitioner unless the file indicates the random (MD5) one:
 /// by naming MD5 in its `rule`, or by giving its vectors a `key` field.
+/// Naming Murmur in the `rule`, or a `raw_h1_signed` field, overrides both indications.
 pub(crate) fn token(
     header: &Value,
     vector: &TestVector<'_>,

@@ -59,7 +59,7 @@ pub(super) trait Service {
         None
     }
 
-    /// The shard and the epoch of the configuration that moved it, if the event ends a migration.
+    /// If the event ends a migration: the shard, and the version of the assignment that moved it.
     fn installed_shard(_: &Self::TraceEvent) -> Option<(u16, u32)> {
         None
     }

@@ -9,7 +9,7 @@ use shardlab::session::key_source::Files;
 
 use super::ScenarioError;
 
-/// Opens a session, resolving key files relative to `scenario_path`.
+/// Opens a simulation session, resolving key files relative to `scenario_path`.
 pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = Session::open(LABS, text);
     let missing = session.missing_files();

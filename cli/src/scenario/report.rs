@@ -47,7 +47,7 @@ pub struct RunReport {
     pub elapsed: Duration,
 }
 
-/// Opens a session, failing with rendered diagnostics if the scenario has errors.
+/// Opens a simulation session, failing with rendered diagnostics if the scenario has errors.
 pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = open(file, text)?;
     let errors = render_diagnostics(file, text, &session, Severity::Error);

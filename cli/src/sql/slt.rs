@@ -157,7 +157,7 @@ fn format_value(value: &Value, column_type: &Type, dialect: Dialect) -> String {
     }
 }
 
-/// Formats with three decimals and, like SQLite, at most 16 significant digits.
+/// Formats with three decimals. Like SQLite, keeps at most 16 digits of the integer part.
 fn format_real(number: f64) -> String {
     // Below 1e12, three decimals cannot exceed 16 digits. `.15e` rounds to 16 significant digits.
     let rounded =

@@ -65,7 +65,7 @@ pub struct SweepArgs {
 /// Limit on the failing seeds whose scenario is printed.
 const MAX_REPRODUCERS: usize = 3;
 
-/// Returns whether all expectations hold for every seed.
+/// Returns whether all expectations hold for every seed in this process's part of the sweep.
 pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     let name = args.file.display().to_string();
     let text = fs::read(&args.file)?;

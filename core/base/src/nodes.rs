@@ -39,7 +39,7 @@ pub struct NodeTable {
     cluster_names: Rc<[Rc<str>]>,
     /// User-defined node groups, as `(group name, member names)`.
     groups: Rc<[(String, Vec<String>)]>,
-    /// Racks and regions, as `(name, member names)`. Node and group names shadow these.
+    /// Racks and geographic regions, as `(name, member names)`. Node and group names shadow these.
     locations: Rc<[(String, Vec<String>)]>,
 }
 

@@ -78,7 +78,8 @@ const TICKS_PER_MILLI: u64 = 10_000;
 /// Unix milliseconds from Twitter's Snowflake epoch (2010) to the start of 2038.
 const PLAUSIBLE_TIMES: core::ops::Range<u64> = super::snowflake::TWITTER_EPOCH..2_145_916_800_000;
 
-/// Returns every valid interpretation, plausible ones first.
+/// Returns the valid interpretations, plausible ones first. Text in UUID form is also read as a
+/// ULID, but only if that reading is plausible and the UUID reading is not.
 pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
     let text = text.trim();
     if text.is_empty() {

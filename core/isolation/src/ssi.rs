@@ -155,8 +155,8 @@ impl SsiTracker {
         readers.0.iter().all(|reader| self.add_rw_edge(*reader, id, id, txns))
     }
 
-    /// Adds the edge `reader` → `writer`. Returns false if `actor`, the one now executing, must
-    /// abort.
+    /// Adds the edge `reader` → `writer` if they are distinct and both at the `Serializable` level.
+    /// Returns false if `actor`, the one now executing, must abort.
     fn add_rw_edge(
         &mut self,
         reader: TransactionId,

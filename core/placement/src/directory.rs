@@ -34,7 +34,7 @@ impl Directory {
         self.entries.values().map(|entry| (&*entry.tenant, entry.node))
     }
 
-    /// Assigns every tenant in `keys`, largest first.
+    /// Assigns every tenant in `keys`, largest first, to the least loaded node, if there is one.
     pub fn fit_to_keys<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) {
         let mut sizes: BTreeMap<u64, (u32, &[u8])> = BTreeMap::new();
         for key in keys {

@@ -1,4 +1,4 @@
-//! Node configuration.
+//! A node's settings, as opposed to its Raft configuration (the membership).
 
 use super::bug::Bugs;
 use super::membership::Membership;

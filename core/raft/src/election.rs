@@ -12,8 +12,9 @@ use super::quorum::VoteResult;
 use shardlab_base::{Duration, NodeId};
 
 impl<P: Payload> Node<P> {
-    /// Starts an election if the deadline has passed. A message from the leader postpones the
-    /// deadline without rescheduling the timer, so the timer may fire early and is then set again.
+    /// Starts an election if the deadline has passed and `can_campaign` allows it. A message from
+    /// the leader postpones the deadline without rescheduling the timer, so the timer may fire
+    /// early and is then set again.
     #[cold]
     pub(super) fn on_election_timeout(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
@@ -40,6 +41,7 @@ impl<P: Payload> Node<P> {
     /// Starts an election now, unless a leader's lease forbids it. The lease relies on followers
     /// not voting, even for themselves, for the minimum election timeout after hearing from the
     /// leader. The election is then postponed until that time has passed.
+    /// Does nothing on a leader, or if `can_campaign` is false.
     pub fn campaign(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader || !self.can_campaign() {
             return;

@@ -85,8 +85,9 @@ impl PendingReads {
 }
 
 impl<P: Payload> Node<P> {
-    /// Requests a read index, which `next_read` returns under `read_id`. With `lease`, a leader
-    /// whose lease is valid skips the heartbeat round. Only `Bug::ReusedReadContext` uses `client_token`.
+    /// Requests a read index, which `next_read` returns under `read_id`. With `allow_lease_read`, a
+    /// leader skips the heartbeat round if its lease is valid and it has committed in its term.
+    /// Only `Bug::ReusedReadContext` uses `client_token`.
     pub fn request_read_index(
         &mut self,
         read_id: u64,

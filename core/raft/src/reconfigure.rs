@@ -60,7 +60,7 @@ impl<P: Payload> Node<P> {
         self.change_from(&current, &changes, auto_leave, ctx)
     }
 
-    /// Proposes the target membership once all new voters have caught up.
+    /// Proposes the target membership once all new voters have caught up and a change is allowed.
     pub(super) fn advance_reconfiguration(&mut self, ctx: &mut NodeContext<'_, P>) {
         let members = self.members();
         let Some(target) = &members.target else { return };

@@ -65,7 +65,7 @@ pub enum SimEventKind<M: Machine> {
 pub enum LossReason {
     /// Random packet loss.
     Random = 0,
-    /// Blocked by a partition.
+    /// Blocked by a network partition.
     Partitioned = 1,
     /// The receiver was down.
     ReceiverDown = 2,

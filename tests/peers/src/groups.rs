@@ -62,8 +62,8 @@ fn cpu_time() -> std::time::Duration {
     std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
-/// A group quiesces after `quiesce_after` idle heartbeats, or never if that is zero. Hosts batch
-/// writes and messages for `linger`.
+/// A group quiesces after `quiesce_after_heartbeats` idle heartbeats, or never if that is zero.
+/// Hosts batch writes and messages for `linger`.
 fn build_world(groups: u32, quiesce_after_heartbeats: u32, linger: Duration) -> HostWorld {
     let mut world = World::new(/* seed */ 1, LinkProfile::default());
     let members = Rc::new(Membership::from_voters((0..HOSTS).map(NodeId)));

@@ -79,7 +79,7 @@ fn check_panel_heights(ctx: &mut TestContext<'_>, height: u32) -> Result<(), Str
 }
 
 /// An iframe emulates 1280x1024 at 400% zoom. There must be no horizontal scrolling and no obscured
-/// control.
+/// control among those sampled.
 pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.reset()?;
     let open = "const frame = document.body.appendChild(document.createElement('iframe'));

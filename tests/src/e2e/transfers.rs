@@ -31,7 +31,7 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     lab.wait_for("the accounts in doubt", |lab| {
         Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.in-doubt")?.len() == 2)
     })?;
-    // The details of a transfer have one lane per participating shard.
+    // The details of a bank transfer have one lane per participating shard.
     let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
     accessibility::audit_both_themes(lab.0)?;

@@ -3,6 +3,10 @@
 //! A planted bug is a deliberate defect that a scenario enables with `bug <keyword>`. Each has a
 //! *pinned case*: a scenario with a fixed seed, in `tests/bugs/<keyword>.lab`. The case must
 //! violate an expectation as written, and satisfy all of them once its `bug` line is removed.
+//!
+//! The exception is a bug that only permits an unsafe setting, such as the Raft leader lease that
+//! outlasts the election timeout in `long-lease.lab`. Without the `bug` line that setting is an
+//! error, so the case is marked with `REJECTED_MARKER` and must yield a diagnostic instead.
 
 use std::collections::BTreeSet;
 use std::path::Path;

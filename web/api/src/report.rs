@@ -117,7 +117,7 @@ fn hash(session: &Session) -> String {
 }
 
 impl Report {
-    /// The session must have run to completion.
+    /// The simulation must have run to completion.
     #[must_use]
     pub fn of(session: &Session) -> Self {
         let verdicts = session.verdicts();

@@ -27,7 +27,7 @@ fn round_down(value: f64) -> f64 {
 }
 
 impl Axis {
-    /// An axis with round bounds that covers all values. A linear axis starts at zero.
+    /// An axis with round bounds that covers all finite positive values. If linear, it starts at 0.
     #[must_use]
     pub fn fit(values: impl Iterator<Item = f64>, log: bool, start_px: f64, end_px: f64) -> Self {
         let valid = values.filter(|value| value.is_finite() && (!log || *value > 0.0));

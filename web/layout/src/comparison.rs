@@ -47,6 +47,7 @@ pub struct Measurement<'m> {
 
 /// Returns the primary metrics and the rest, with all-zero metrics last. Primary metrics are those
 /// that the scenario's `expect` statements name (`asserted_metrics`), then those in `spec`.
+/// An all-zero metric is primary only if `spec.keeps_zeros` is set.
 #[must_use]
 pub fn compare_clusters<'m>(
     metrics: impl Iterator<Item = Measurement<'m>>,
@@ -150,7 +151,7 @@ impl ComparedMetric {
     }
 }
 
-/// Sets relative sizes, and ranks the extremes unless all values are equal.
+/// Sets relative sizes, and ranks the extremes unless they display identically.
 pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
     let present_values = || cells.iter().filter(|cell| cell.is_present).map(|cell| cell.millionths);
     let (Some(min), Some(max)) = (present_values().min(), present_values().max()) else { return };

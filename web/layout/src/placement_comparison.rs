@@ -97,7 +97,7 @@ fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String 
     best.take(2).collect::<Vec<_>>().join(" ")
 }
 
-/// Scatter plot of keys moved against balance; `None` unless both were measured.
+/// Scatter plot of keys moved against balance; `None` unless both are in `primary`.
 #[must_use]
 pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plot> {
     let find = |metric_name: &str| primary.iter().find(|metric| metric.name == metric_name);

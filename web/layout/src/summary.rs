@@ -116,6 +116,7 @@ fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
 }
 
 /// Compares the fastest cluster without stale reads to the slowest.
+/// If all clusters have stale reads, the fastest overall is used.
 fn compare_latency(responsive: &[&RequestStats]) -> String {
     let consistent: Vec<&&RequestStats> =
         responsive.iter().filter(|cluster| cluster.stale_reads == 0).collect();

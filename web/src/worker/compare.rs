@@ -26,7 +26,7 @@ pub(super) fn run(job: CompareJob) {
     session.seek(Time(job.at_micros));
     while session.has_pending_work() {
         session.compute(EVENTS_PER_STEP);
-        // During startup the session places the keys, one cluster after another.
+        // During startup the simulation places the keys, one cluster after another.
         if let Some(progress) = session.startup_progress() {
             respond::<CompareJob>(CompareResponse::Placing {
                 percent: (progress.done * 100 / progress.total.max(1)) as u32,

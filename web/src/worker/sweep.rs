@@ -27,7 +27,7 @@ pub(super) async fn run(job: SweepJob) {
 }
 
 /// Converts the JavaScript API's report to the worker's, adding the scenario's first error, if any.
-/// `holds` is true if all `expect` lines passed. `undecided` counts those without a verdict,
+/// `holds` is true if all `expect` lines passed. `undecided` counts those the checker gave up on,
 /// `untested` lists those that the run never exercised, and `truncated` says why it stopped early.
 fn summarize(seed: u64, session: &Session) -> SeedReport {
     let report::SeedReport {

@@ -37,7 +37,7 @@ pub struct DryRunResponse {
 /// SQL entered at the prompt.
 #[derive(Serialize, Deserialize)]
 pub struct Statement {
-    /// The client in whose session it runs.
+    /// The client in whose SQL session it runs.
     pub client: String,
     /// The SQL source.
     pub sql: String,

@@ -155,7 +155,7 @@ impl KeyHistory {
     }
 
     /// The only append that can produce `to`, and its prior state. `to` must not be written
-    /// directly.
+    /// directly. `None` if either the append or its prior state is not unique.
     fn unique_appender(
         &mut self,
         to: StateId,

@@ -68,9 +68,10 @@ impl Memo {
         self.words.len() + 2 * self.table.len()
     }
 
-    /// Inserts a configuration unless it is dominated. `external_words` is memory used outside the
-    /// memo that also counts towards the limit. Each dominance test adds one to `work`.
-    /// `holes_hash` is the XOR of `hole_hash` over `holes`, and `use_counts` is indexed by group.
+    /// Inserts a configuration unless it is dominated or would exceed the memory limit.
+    /// `external_words` is memory used outside the memo that also counts towards the limit. Each
+    /// dominance test adds one to `work`. `holes_hash` is the XOR of `hole_hash` over `holes`, and
+    /// `use_counts` is indexed by group.
     pub(super) fn insert(
         &mut self,
         (frontier, state, holes): (u32, StateId, &[u32]),

@@ -252,7 +252,7 @@ impl LinearizabilityChecker {
         &self.history
     }
 
-    /// Work done and configurations visited.
+    /// Work done and configurations (a state and its set of linearized operations) visited.
     #[must_use]
     pub fn search_cost(&self) -> (u64, u64) {
         (self.work, self.configurations_visited)

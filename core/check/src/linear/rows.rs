@@ -13,7 +13,7 @@ pub(super) struct OpenGroup {
     pub(super) operations: Vec<u32>,
 }
 
-/// One row per completed operation, in call order, and the groups of open operations.
+/// One row per completed operation, in call order, and the open operations, grouped by effect.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OperationTable {
     pub(super) call_times: Vec<u32>,

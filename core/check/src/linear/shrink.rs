@@ -34,7 +34,7 @@ pub(super) struct Shrinker {
 }
 
 impl Shrinker {
-    /// Starts with the operations called by `cutoff_time`. The culprit is never removed.
+    /// Starts with the relevant operations called by `cutoff_time`. The culprit is never removed.
     pub(super) fn new(
         history: &History,
         keys: &[Symbol],

@@ -254,7 +254,8 @@ fn run_checker(history: &Rc<History>, model_kind: ModelKind) -> LinearizabilityC
     checker
 }
 
-/// Asserts that `order` is legal, respects real time and includes every completed operation.
+/// Asserts that `order` is legal, respects real time and includes every operation that completed
+/// by `cutoff_time` without failing.
 fn assert_linearization<M: Model>(model: &M, history: &History, order: &[u32], cutoff_time: u32) {
     let mut truncated = history.clone();
     for operation in &mut truncated.operations {

@@ -32,7 +32,7 @@ const NONE: u32 = u32::MAX;
 impl Zones {
     /// Creates a zone for each state with a consumer and exactly one producer. The initial state
     /// gets none, because it is also current before its producer runs. In `key_history`,
-    /// `producer_counts` and `consumers` count operations by state. If the producer counts are
+    /// `producer_counts` and `consumer_counts` count operations by state. If the producer counts are
     /// incomplete (`producers_known` is false), no zones are created.
     pub(super) fn new(key_history: &KeyHistory) -> Self {
         let state_count = key_history.producer_counts.len();

@@ -426,7 +426,8 @@ fn keys_of(history: &History) -> Vec<Symbol> {
     keys
 }
 
-/// Asserts that `order` is legal, respects real time and includes every completed operation.
+/// Asserts that `order` is legal, respects real time and includes each of `operations` that
+/// completed by `cutoff_time` without failing.
 fn assert_linearization(
     history: &History,
     operations: &[u32],

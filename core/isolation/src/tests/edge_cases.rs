@@ -104,7 +104,8 @@ fn lock_table_and_implicit_locks_conflict() {
     );
 }
 
-/// Runs four sessions of back-to-back transactions using every engine feature.
+/// Runs four sessions of back-to-back transactions that mix random statements with savepoints,
+/// explicit locks and read-only modes. The seed also selects the deadlock policy.
 fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
     let (mut engine, mut rng) = (Engine::new(INITIAL_ROWS), Rng::derive(seed, 23));
     engine.enable_conflict_reports();

@@ -23,7 +23,7 @@ pub(super) struct AuditChecker {
     acked_commits: Vec<u64>,
     /// Lower bound on each shard's write count, from acknowledged commits and completed audits.
     min_writes: Vec<u64>,
-    /// For each client's latest transfer: each shard's index and its `min_writes` at that time.
+    /// For each client's latest bank transfer: each shard's index and its `min_writes` then.
     min_writes_at_transfer_start: BTreeMap<u32, Vec<(usize, u64)>>,
     /// For each auditing client: `min_writes` when its current audit began.
     min_writes_at_audit_start: BTreeMap<u32, Vec<u64>>,

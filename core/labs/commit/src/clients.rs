@@ -176,7 +176,7 @@ impl Clients {
     }
 
     /// Picks accounts on distinct shards, or two on one shard. All but the last pay the same amount
-    /// to the last.
+    /// to the last. With `debit_shared_account`, the shared account pays a random one instead.
     fn random_transfer(&self, ctx: Ctx<'_, '_>) -> Rc<[Leg]> {
         let ClientsConfig { accounts, shards_per_txn, settings, .. } = &*self.config;
         let shards = settings.shards.len() as u32;

@@ -9,7 +9,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BankCommand {
-    /// A transfer. Each leg debits or credits one account.
+    /// A bank transfer. Each leg debits or credits one account.
     Pay(Rc<[Leg]>),
     /// Migrates an account to another shard.
     Relocate { account: u32, shard_index: u8 },
@@ -74,7 +74,7 @@ fn parse_relocate(reader: &mut Reader<'_, '_>) -> ParseResult<BankCommand> {
     Ok(BankCommand::Relocate { account, shard_index: u8::try_from(index).unwrap_or(u8::MAX) })
 }
 
-/// Parses a command's arguments. Also returns the names of its target nodes; none means all nodes.
+/// Parses a command's arguments. Also returns its target nodes' names; none means all nodes.
 pub fn parse(
     keyword: &str,
     reader: &mut Reader<'_, '_>,

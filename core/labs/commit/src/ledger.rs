@@ -54,7 +54,7 @@ fn group_state<'w>(
             return (Some(*replica), Cow::Borrowed(hosted_node.state()));
         }
     }
-    // The log may overlap the snapshot; `replay` skips such entries by their log sequence number.
+    // The log may overlap the Raft snapshot; `replay` skips such entries by log sequence number.
     let mut state = latest_disk.snapshot.as_ref().map_or(initial_state, |it| &it.state).clone();
     for (_, entry) in latest_disk.log.iter_from(latest_disk.log.base().index.next()) {
         if let EntryData::Command(wal_entry) = &entry.data {

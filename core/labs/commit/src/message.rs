@@ -211,7 +211,7 @@ pub enum Message {
     /// totals of the funds withdrawn at, granted to and received from the recipient.
     Counters(Rc<(ShareSummary, PeerCounters)>),
     Raft(Rc<raft::Message<ReplicatedWal>>),
-    /// Announces the sender as its group's leader, with the new incarnation.
+    /// Announces the sender as its Raft group's leader, with the new incarnation.
     NewLeader(Time),
     /// The yes vote of the shard that an account is leaving, with the balance to carry over.
     MigrationVote {

@@ -266,7 +266,7 @@ impl BankNode {
     }
 
     /// Returns true once all participants have voted yes. An `outcome` of `Committed` is a yes
-    /// vote; any other is a no vote and aborts the transfer.
+    /// vote; any other is a no vote and aborts the transfer. Ignores votes outside `Voting`.
     pub(super) fn record_vote(
         &mut self,
         from: NodeId,
@@ -332,6 +332,7 @@ impl BankNode {
 
     /// Handles a client request. One addressed to an earlier incarnation must not start afresh: it
     /// may already have run, and its votes and decisions may still be in flight.
+    /// Only parallel commit runs such a request again, because its votes cannot change.
     fn on_transfer(
         &mut self,
         from: NodeId,

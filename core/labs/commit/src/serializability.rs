@@ -1,7 +1,7 @@
 //! Online serializability checker. It uses only the order in which shards read and write accounts,
 //! not locks or timestamps.
 //!
-//! A transfer reads every account that it writes, so all dependencies are on an account's last
+//! A bank transfer reads every account it writes, so all dependencies are on an account's last
 //! writer. Three anomalies remain (Adya, 1999):
 //!
 //! - Lost update: an account changes between a shard's prepare and its commit.
@@ -241,7 +241,7 @@ mod tests {
 
     const ACCOUNTS: u64 = 5;
 
-    /// The history checker is an independent oracle that builds the full dependency graph. A return
+    /// The history checker, used as a test oracle, builds the full dependency graph. A return
     /// time of `OPEN` (never returned) keeps it from ordering transactions by real time.
     #[test]
     fn agrees_with_history_checker() {

@@ -107,7 +107,7 @@ impl Protocol {
 pub struct Spec {
     pub protocol: Protocol,
     pub shards: u32,
-    /// Replication factor of each shard, the coordinator and the oracle.
+    /// Replication factor of each shard, the coordinator and the timestamp oracle.
     pub replicas: u32,
     pub timestamp_source: TimestampSource,
     /// Audits read all shards at one timestamp, from `timestamp_source` or Calvin's sequencer.

@@ -153,7 +153,7 @@ pub enum WalRecord {
     },
     /// The coordinator's end record, after which it forgets the transfer.
     Ended(AttemptId),
-    /// Sets `DurableState::max_timestamp`. The oracle logs the limit up to which it may issue
+    /// Sets `DurableState::max_timestamp`. The timestamp oracle logs how far ahead it may issue
     /// timestamps; a shard logs the timestamp of a snapshot read.
     MaxTimestamp(u64),
     /// The Calvin sequencer assigned a transfer its sequence number.

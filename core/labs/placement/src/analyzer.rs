@@ -217,7 +217,7 @@ impl PlacementAnalyzer {
     }
 
     /// Prepares a change on a copy of the state, without placing any keys yet. `None` if the change
-    /// reweights an unknown node, which is silently ignored.
+    /// reweights a node that is not a member, which is silently ignored.
     #[must_use]
     pub fn begin_change(&self, change: &PlacementChange) -> Option<PendingChange> {
         let mut next = PendingChange {

@@ -229,7 +229,7 @@ pub fn fingerprint(cluster: ClusterView<'_, PlacementAnalyzer>) -> u64 {
     report.map_or(0, |report| StableHasher::of(&**report))
 }
 
-/// At most `limit` evenly sampled keys.
+/// At most `limit` evenly sampled keys. A limit of 0 is treated as 1.
 #[must_use]
 pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) -> Vec<SampledKey> {
     let Some(analyzer) = analyzer(cluster) else { return Vec::new() };

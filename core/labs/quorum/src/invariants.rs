@@ -103,7 +103,7 @@ pub struct Violation {
 pub struct InvariantCoverage {
     /// Reads required to observe the last write.
     pub checked_reads: u64,
-    /// The subset of `checked_reads` whose quorum was confined to one region.
+    /// The subset of `checked_reads` whose quorum was confined to one geographic region.
     pub local_quorum_reads: u64,
     /// The subset of `checked_reads` that missed the write.
     pub stale_reads: u64,

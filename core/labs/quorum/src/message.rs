@@ -468,7 +468,7 @@ pub enum QuorumEvent {
         copies: u32,
         hints: u32,
     },
-    /// The operation used a region-local consistency level, so only these replicas counted.
+    /// The consistency level was local to a geographic region, so only these replicas counted.
     LocalQuorumUsed {
         op: u32,
         replicas: Rc<[NodeId]>,

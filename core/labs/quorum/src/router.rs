@@ -41,7 +41,7 @@ pub struct QuorumRouterConfig {
     pub lww: bool,
     /// Lets non-replicas coordinate after every replica has been tried.
     pub sloppy: bool,
-    /// The client's region, whose replicas are preferred as coordinators.
+    /// The client's geographic region, whose replicas are preferred as coordinators.
     pub region: u32,
     /// Default R.
     pub read_quorum: u32,

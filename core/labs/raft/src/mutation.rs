@@ -8,8 +8,8 @@ use shardlab_runtime::client::Op;
 use shardlab_runtime::lab::MessageMutation;
 use shardlab_storage::{Item, Value};
 
-/// Overwrites the message's Raft term, or the stored values that it carries, and copies all other
-/// fields. Returns `None` if the mutation does not apply to the message.
+/// Overwrites the message's Raft term, or the stored values in an append, client request or client
+/// reply, and copies all other fields. Returns `None` if the mutation does not apply to it.
 #[must_use]
 pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> {
     match (mutation, message) {

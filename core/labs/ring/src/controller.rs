@@ -139,7 +139,7 @@ impl Controller {
         if interrupted.is_some()
             && controller.persistent.cluster_map.phase == MigrationPhase::Streaming
         {
-            // Restart the interrupted task under a new epoch.
+            // Restart the interrupted task under a new epoch (version of the cluster map).
             controller.requeue(interrupted);
             controller.abort_task(ctx);
         } else if controller.persistent.cluster_map.phase == MigrationPhase::Draining {

@@ -404,7 +404,7 @@ pub type SharedClusterMap = Prehashed<ClusterMap>;
 /// The state that the controller publishes.
 #[derive(Clone, Debug, Hash)]
 pub struct ClusterMap {
-    /// A greater epoch supersedes a lesser one.
+    /// The map's version. A greater epoch supersedes a lesser one.
     pub epoch: u32,
     pub ownership: OwnershipMap,
     /// The target map during `Streaming`.

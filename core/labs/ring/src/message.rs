@@ -196,7 +196,7 @@ impl Message {
             }
     }
 
-    /// Number of items that the receiver must process individually.
+    /// Number of items that cost the receiver CPU time: those written or, for a scan, its limit.
     #[must_use]
     pub fn entry_count(&self) -> u64 {
         match self {

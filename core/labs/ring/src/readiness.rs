@@ -66,8 +66,8 @@ pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan
     recovery
 }
 
-/// The nodes that block a change from `map` to `next`, excluding `lost` ones. Empty if every key
-/// has a serving owner in both maps.
+/// The non-serving members of `map` that block a change to `next`, excluding `lost` ones. Empty if
+/// too few members are out of service to leave any key without a serving owner in either map.
 #[must_use]
 pub(super) fn blocking_nodes(
     map: &OwnershipMap,

@@ -18,7 +18,7 @@ pub struct Transfers {
     pub key_counts: Vec<(String, String, u32)>,
 }
 
-/// Each cluster's transfers over the whole run, as far as it has been simulated.
+/// Each cluster's key transfers between nodes over the whole run, as far as it has been simulated.
 #[must_use]
 pub fn final_transfers(session: &Session) -> Vec<Transfers> {
     session.final_lab_views().filter_map(transfers).collect()

@@ -17,7 +17,7 @@ pub enum Bug {
     KeepServing = 1,
     /// Migration drops the deduplication table.
     LoseDedup = 2,
-    /// A group skips intermediate configurations.
+    /// A group skips intermediate configurations (versions of the shard-to-group assignment).
     SkipConfiguration = 3,
     /// The source deletes a shard without waiting for the acknowledgement.
     DeleteEarly = 4,

@@ -455,7 +455,7 @@ fn failure_domains(builder: &Builder<'_, Process>) -> FailureDomains {
 }
 
 impl Spec {
-    /// Computes the initial configuration. `items` are the preloaded keys and values.
+    /// Computes the initial shard-to-group assignment. `items` are the preloaded keys and values.
     #[must_use]
     pub fn layout(
         &self,

@@ -1,4 +1,5 @@
-//! The shard controller's state machine: the configuration history and the commands that extend it.
+//! The shard controller's state machine: the history of *configurations* (versions of the
+//! shard-to-group assignment) and the commands that extend it.
 //!
 //! Shards are assigned to replica (Raft) groups. A group joins in two steps. `Join` assigns it
 //! nothing, so it can create replicas and elect a leader; `Ready` assigns its share. Otherwise
@@ -287,7 +288,7 @@ impl Controller {
             return Err(ControllerError::LimitReached);
         }
         if let Some(subject) = self.subject(command).filter(|_| !is_automatic) {
-            // A later command on this subject may have overtaken this one, as after a partition.
+            // A later command on this subject may have overtaken this one in the network.
             if *self.latest_by_subject.entry(subject.clone()).or_default() > command_id {
                 return Err(ControllerError::Superseded);
             }

@@ -3,8 +3,9 @@
 //! Each entry counts once, when the first replica applies it. Keys are accounted per group rather
 //! than per node in the *ledger*, the runtime's record of who holds each key.
 //!
-//! An *epoch* is a configuration number; a shard and an epoch identify a migration. A *region* is a
-//! shard under range sharding. `seq` is the sequence number of a trace event.
+//! A *configuration* is a version of the shard-to-group assignment, numbered by *epoch*; a shard
+//! and an epoch identify a migration. A *region* is a shard under range sharding. `seq` is the
+//! sequence number of a trace event.
 //!
 //! A migration begins when the controller publishes a configuration (*configured*), which each Raft
 //! group then *adopts*. The source group sends the data in *chunks*. The shard is *installed* when
@@ -135,7 +136,7 @@ pub struct ShardMetrics {
     forwarded_requests: u64,
     /// Versions dropped by GC.
     collected_versions: u64,
-    /// Reads refused because GC had passed their snapshot.
+    /// Reads refused because GC had passed their snapshot timestamp.
     too_old_reads: u64,
     pub locks: locks::LockMetrics,
     /// CPU time not attributable to a key.

@@ -43,7 +43,7 @@ pub struct Spec {
     pub replicas: u32,
     /// Size of the Raft group that assigns shards to groups.
     pub controllers: u32,
-    /// How often groups poll the controller for a new configuration.
+    /// How often groups poll the controller for a new shard-to-group assignment.
     pub poll_interval: Duration,
     pub strategy: MigrationStrategy,
     /// Verify migrations by checksum.

@@ -280,6 +280,7 @@ impl GroupStore {
     }
 
     /// Returns `None` unless `next` is the next epoch and the store is settled.
+    /// The planted bug `SkipConfiguration` accepts any later epoch.
     #[cold]
     pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<ConfigTransition> {
         let current = self.configuration.clone()?;

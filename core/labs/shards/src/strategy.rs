@@ -87,7 +87,7 @@ pub trait MigrationProtocol {
 #[derive(Clone, Copy, Debug)]
 pub struct CopySource<'d> {
     pub data: &'d ShardData,
-    /// The ordered writes that `AtomicSlot` sends after its snapshot.
+    /// The ordered writes that `AtomicSlot` sends after its initial copy of the shard.
     pub stream: Option<&'d WriteStream>,
     /// Writes from this version on were already sent to the target as dual writes.
     pub first_dual_write: Option<u64>,

@@ -32,7 +32,7 @@ pub fn name(session: &Session, cluster: usize) -> Option<String> {
     (!name.is_empty()).then(|| name.into())
 }
 
-/// The current groups, machines and configurations of a store.
+/// A store's current Raft groups, machines and configurations (shard-to-group assignments).
 #[must_use]
 pub fn store(session: &Session, cluster: usize) -> Option<ShardedStoreView> {
     inspect::store(session.lab_view::<Process>(cluster)?)

@@ -240,7 +240,8 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
     }
 }
 
-/// Only statements that fail, block or return partial results, and aborts, mark the timeline.
+/// Marks the timeline for aborts, gateway recoveries, and statements that fail, time out, block,
+/// are reported as pending or return partial results.
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
     match event {

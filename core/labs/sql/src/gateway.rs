@@ -15,6 +15,8 @@
 //! everything except queries and EXPLAIN, and `is_two_phase` means PREPARE TRANSACTION or its
 //! commit or rollback. `ctx.fence()` holds back later effects until all pending disk writes are
 //! durable.
+//!
+//! A `GatewaySnapshot` is the gateway's persisted state, not an MVCC snapshot.
 
 use super::client::{ClientStatus, TRANSACTION_LOST, ends_txn_block};
 use super::command::SqlCommand;
@@ -138,7 +140,7 @@ impl Gateway {
             .transactions
             .recover_from_crash(TxnId(ctx.now.0 * TRANSACTION_IDS_PER_MICROSECOND));
         if gateway.has_seen_transaction {
-            // A transactional statement is in the snapshot only if its commit was decided.
+            // A transactional statement is in the persisted state only if its commit was decided.
             let committed =
                 in_flight.iter().filter(|running| running.queued.implicit_txn.is_some());
             ctx.trace(SqlEvent::Recovered(
@@ -264,9 +266,10 @@ impl Gateway {
         while self.wake_waiter(ctx) || self.admit_next(ctx) {}
     }
 
-    /// Admission control. With no open transaction, queries run concurrently and a write runs
-    /// alone. Otherwise each session runs sequentially and at most one unblocked locking statement
-    /// is in flight, so rows are locked in statement start order.
+    /// Admission control. While no transaction is open or needed (as for foreign keys), queries of
+    /// different batches run concurrently and a write runs alone. Otherwise each session runs
+    /// sequentially, and a locking statement starts only once all others in flight that take locks
+    /// are blocked, so rows are locked in statement start order.
     fn admission(&self, queued: &QueuedStatement) -> Admission {
         let transactions = &self.engine.transactions;
         let admit_if = |can_run: bool, otherwise: Admission| {

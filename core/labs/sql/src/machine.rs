@@ -3,6 +3,8 @@
 //!
 //! A `budget` is an optional limit on the work that executing SQL may take. A write record carries
 //! one because applying the record to the disk executes the write again.
+//!
+//! A *snapshot* here is the gateway's whole persisted state, not an MVCC snapshot.
 
 use super::gateway::{Gateway, GatewaySnapshot};
 use super::message::ScanBatch;

@@ -16,7 +16,7 @@ pub enum Bug {
     NoJournal,
     /// Truncates the WAL before its contents are durable elsewhere.
     EarlyWalTruncation,
-    /// Collects versions that an open snapshot still needs.
+    /// Collects versions that an open MVCC snapshot still needs.
     GcIgnoresSnapshots,
 }
 

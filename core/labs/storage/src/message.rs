@@ -65,7 +65,7 @@ pub enum EngineEvent {
         event: BackgroundEvent,
         compaction_debt: u64,
     },
-    /// A snapshot was opened at this timestamp, or released (`None`).
+    /// An MVCC snapshot was opened at this timestamp, or released (`None`).
     Snapshot(Option<Timestamp>),
 }
 

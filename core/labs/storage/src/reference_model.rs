@@ -42,7 +42,7 @@ impl AckedWrites {
 #[derive(Clone, Debug, Default)]
 pub struct ReferenceModel {
     keys: CowTree<Key, AckedWrites>,
-    /// A copy of `keys` from when the open snapshot was taken.
+    /// A copy of `keys` from when the open MVCC snapshot was taken.
     snapshot: CowTree<Key, AckedWrites>,
     pub live_bytes: u64,
 }

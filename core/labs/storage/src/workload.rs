@@ -34,7 +34,7 @@ pub struct EngineWorkload {
     pub ycsb: Option<u8>,
     /// Whether each write is stored as a new version of its key.
     pub mvcc: bool,
-    /// The interval during which an extra worker holds a snapshot open and scans it.
+    /// The interval during which an extra worker holds an MVCC snapshot open and scans it.
     pub snapshot_window: Option<(Time, Time)>,
 }
 

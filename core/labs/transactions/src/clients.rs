@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::seconds(1);
 /// Retry delay while no leader is known.
 const ELECTION_BACKOFF: Duration = Duration::millis(50);
 const START_JITTER_MICROS: u64 = 2_000;
-/// Exclusive upper bound of a transfer amount.
+/// Exclusive upper bound of a bank transfer's amount.
 const AMOUNT_LIMIT: u64 = 10;
 const MAX_SCAN_ROWS: u64 = 100;
 /// The first attempt ID is the boot time in microseconds, shifted right by this many bits.

@@ -444,6 +444,7 @@ impl Database {
 
     /// Updates the session, persists a commit, and emits the step's result once all commits so far
     /// are durable. `begin_level` is set if the step began a transaction.
+    /// With the planted bug `early_ack`, the result does not wait for durability.
     fn report_step(
         &mut self,
         session_index: usize,

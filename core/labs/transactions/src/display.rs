@@ -294,7 +294,8 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
     }
 }
 
-/// Whether an event is marked on the timeline. Of Raft's events, only triggers are.
+/// Whether an event is marked on the timeline. Blocked and failed steps are, and so are the Raft
+/// events that can trigger a scenario's `when` statement.
 #[must_use]
 pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
     match event {

@@ -145,7 +145,7 @@ impl OnlineChecker {
     }
 
     /// Whether the transaction must serialize before a committed one, or is part of a dirty read.
-    /// Also updates `newest` and `dirty_reads`.
+    /// A committed transaction also updates `newest` and `dirty_reads`.
     fn record_and_test_suspect(&mut self, txn: &FinishedTxn) -> bool {
         let mut is_suspect = txn.accesses.iter().any(|access| match access {
             AccessKind::Write(_, version, _) => self.dirty_reads.contains(version),

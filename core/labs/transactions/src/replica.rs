@@ -270,7 +270,7 @@ impl Replica {
     /// Applies committed entries, emits deferred effects, and opens or closes the database on a
     /// leader change.
     fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
-        // Load a pending snapshot, if any, before applying entries.
+        // Load a pending Raft snapshot, if any, before applying entries.
         self.raft_replica.restore_from_snapshot();
         while let Some((entry_id, commit)) = self.raft_replica.apply_next() {
             let is_leader = self.raft().role() == Role::Leader;

@@ -177,7 +177,7 @@ impl Database {
     }
 
     /// Persists a committed transaction, then acknowledges it. `expected_delta` is its intended
-    /// change to the sum of all rows.
+    /// change to the sum of all rows. A read-only commit is persisted only under Raft.
     fn persist_and_acknowledge_commit(
         &mut self,
         client_key: ClientKey,

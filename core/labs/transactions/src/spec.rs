@@ -36,7 +36,7 @@ pub struct Spec {
     /// Bounds of the randomized Raft election timeout.
     pub election_timeout: (Duration, Duration),
     pub deadlock_policy: DeadlockPolicy,
-    /// Timestamps come from a hybrid logical clock instead of an oracle.
+    /// Timestamps come from a hybrid logical clock instead of a central timestamp oracle.
     pub hybrid_clock: bool,
 }
 

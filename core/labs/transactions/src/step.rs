@@ -126,6 +126,7 @@ pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionS
 }
 
 /// Parses a level, `read only`, and `deferrable` or `as of`, all optional.
+/// `deferrable` and `as of` each imply `read only`.
 fn parse_begin(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     // `read` also starts levels such as `read committed`, so the second word decides.
     let is_read_only_next =

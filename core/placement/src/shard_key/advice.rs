@@ -140,8 +140,9 @@ pub fn candidate_name(candidate: &Candidate, column_names: &[String]) -> String 
     if candidate.key.by_range { format!("ranges of {columns}") } else { columns }
 }
 
-/// Recommends the evenly spread key whose busiest node serves the fewest queries. Returns `None`
-/// without candidates.
+/// Recommends the evenly spread key whose busiest node serves the fewest queries. If every key has
+/// a `Flaw`, the least severe wins. Compound keys that no query fully specifies rank last. Returns
+/// `None` without candidates.
 #[must_use]
 pub fn advise(
     candidates: &[Candidate],

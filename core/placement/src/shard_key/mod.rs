@@ -90,6 +90,7 @@ pub struct ShardingRequirements {
 
 /// Lists the keys to evaluate: a hash of each column, ranges of each range-queried column, and each
 /// column pair that a query fully specifies. With `every_pair`, all pairs are included.
+/// Only the first `MAX_COLUMNS` columns are considered.
 #[must_use]
 pub fn candidates(
     column_count: usize,

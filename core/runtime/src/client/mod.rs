@@ -134,7 +134,7 @@ pub enum Outcome {
     /// A compare-and-swap found this value and wrote nothing.
     CasMismatch(Value),
     /// Definitely not executed: for example, a write whose batch failed a precondition, or a read
-    /// of a snapshot that is too old.
+    /// of an MVCC snapshot that is too old.
     Refused,
     /// Timed out: a write may have taken effect, or may still do so.
     Unknown,

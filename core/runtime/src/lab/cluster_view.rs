@@ -132,7 +132,7 @@ impl<L> Clone for LabView<'_, L> {
 
 impl<L> Copy for LabView<'_, L> {}
 
-/// A cluster's nodes with its configuration and metrics.
+/// A cluster's nodes with its settings and metrics.
 #[derive(Debug)]
 pub struct LabView<'w, L> {
     pub cluster: ClusterView<'w, L>,

@@ -110,7 +110,7 @@ pub trait CommandHooks: Setup {
     }
 
     /// The node names among the command's arguments. A name may also denote a set of nodes (a
-    /// group, rack or region); the flag is true if the command needs exactly one node.
+    /// group, rack or geographic region); the flag is true if the command needs exactly one node.
     fn referenced_nodes(_command: &Self::Command) -> (Vec<&str>, bool) {
         (Vec::new(), false)
     }

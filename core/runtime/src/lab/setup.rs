@@ -30,7 +30,7 @@ use shardlab_storage::{Batch, Item, Key, Value};
 pub struct ClusterSpec {
     /// Empty for an unnamed cluster.
     pub name: String,
-    /// Lab-specific configuration.
+    /// Lab-specific settings.
     pub lab_spec: Spec,
     pub common: CommonConfig,
 }
@@ -165,7 +165,7 @@ pub trait BuildContext {
     /// The node of the cluster with that short name.
     fn find(&self, short_name: &str) -> Option<NodeId>;
     fn nodes_with_role(&self, role: Role) -> Vec<NodeId>;
-    /// A node's rack and region. The scenario may assign them by either of the node's names.
+    /// A node's rack and geographic region. The scenario may assign them by either of its names.
     fn location(&self, short_name: &str, full_name: &str) -> FailureDomain;
     fn short_name(&self, node: NodeId) -> String;
     fn full_name(&self, short_name: &str) -> String;

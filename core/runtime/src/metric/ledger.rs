@@ -66,7 +66,7 @@ pub struct ReplicaLedger {
     moved_keys: u64,
     /// Number of placement changes started.
     rebalance_epoch: u32,
-    /// The sum of `transfers`.
+    /// The sum of `transfers`: all data moved between nodes.
     total_transferred: TransferStats,
     hints: HintedVersions,
     unavailability: UnavailabilityTracker,
@@ -272,7 +272,8 @@ impl ReplicaLedger {
         self.rebalance_epoch += 1;
     }
 
-    /// Records a streamed item. Only rebalancing, not repair, counts it as moved.
+    /// Records a streamed item. Its key counts as moved only in a rebalance (not a repair), at most
+    /// once per rebalance, and only if it has an acknowledged write and is new to `to`.
     pub fn record_transfer(
         &mut self,
         from: NodeId,

@@ -97,7 +97,7 @@ impl WriteHistory {
     }
 
     /// The earliest acknowledgement, up to `at`, of a write that follows `found`; `None` if the
-    /// read is fresh. An unacknowledged `found` is compared by version only.
+    /// read is fresh. An unacknowledged `found` is compared by version only, ignoring `at`.
     #[must_use]
     pub fn stale_since(
         &self,

@@ -142,7 +142,7 @@ impl Scenario {
             || lab_spec.capabilities().reports_client_metric(keyword)
     }
 
-    /// Expands a group, rack or region to its nodes. Any other name resolves to itself.
+    /// Expands a node set, rack or geographic region to its nodes. Other names stay as they are.
     #[must_use]
     pub fn resolve_nodes<'s>(&'s self, name: &'s str) -> Vec<&'s str> {
         if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {

@@ -128,7 +128,7 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
             _ => true,
         };
         if is_supported {
-            // A cluster may accept this kind of command but reject it under its configuration.
+            // A cluster may accept this kind of command but reject it under its settings.
             let unsupported =
                 scenario.clusters.iter().find_map(|cluster| match &statement.command {
                     Command::Lab(targeted) => {
@@ -210,7 +210,7 @@ fn statement_warning(statement: &Statement, message: String) -> Diagnostic {
     statement_diagnostic(statement, message, true)
 }
 
-/// Warns if the scenario removes every member of a consensus group.
+/// Warns if the scenario removes every member of a consensus group and adds no nodes.
 pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let is_join =
         |command: &Command| matches!(command, Command::Join { .. } | Command::AddLearner(_));

@@ -40,7 +40,7 @@ pub(super) fn warn_excess_drift(scenario: &Scenario, diagnostics: &mut Vec<Diagn
             if nemesis_lines.contains(&statement.line) {
                 continue;
             }
-            // The name of a node group, rack or region resolves to all of its nodes.
+            // The name of a node group, rack or geographic region resolves to all of its nodes.
             for node in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
                 let Some(bounds) =
                     node_index(cluster, node).and_then(|index| drift_bounds.get_mut(index))

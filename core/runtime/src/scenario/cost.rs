@@ -132,7 +132,8 @@ fn startup_cost(scenario: &Scenario) -> u64 {
     cluster_costs.fold(0, u64::saturating_add)
 }
 
-/// Cost of one execution, which places all keys of the affected clusters again.
+/// Cost of one execution. A placement change places and rescans all keys of the affected clusters
+/// once per named target, a restart only rescans them, and other commands cost nothing.
 fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
     let names: Vec<&str> = match command {
         Command::Join { nodes: names, .. }

@@ -216,7 +216,7 @@ fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> b
     names.iter().any(matches_cluster)
 }
 
-/// Whether partitions can be assigned to nodes manually.
+/// Whether data partitions can be assigned to nodes manually.
 fn has_assignment_table(cluster: &ClusterSpec) -> bool {
     use Strategy::{Directory, Layered, List, Range, Slots};
     let strategy = &cluster.common.strategy;

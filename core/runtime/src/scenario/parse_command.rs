@@ -135,7 +135,7 @@ pub(super) fn parse(
             Ok(Command::Move { cluster: subject.map(String::from), key, destination: node })
         }
         "explain" => {
-            // `explain` shows which partitions a query with these conditions would read.
+            // `explain` shows which table partitions a query with these conditions would read.
             reader.next_token();
             let mut text = String::new();
             while let Some(token) = reader.next_token() {
@@ -261,8 +261,8 @@ fn session_step(
 }
 
 /// Parses a client's operations, with an optional lab-specific mode, such as `by lease` for a Raft
-/// lease read. A lone get, put or delete without a mode has its own command; anything else becomes
-/// a batch.
+/// lease read. Without a mode, a lone get, delete or put of a text value has its own command;
+/// anything else becomes a batch.
 fn parse_operation(
     labs: Registry,
     reader: &mut Reader<'_, '_>,

@@ -28,7 +28,7 @@ fn is_quantity(token: &Token<'_>) -> bool {
 }
 
 /// Expands a range by doubling, and always ends with its upper bound: `1..6` is 1 2 4 6. Any other
-/// word stands for itself.
+/// word stands for itself, as does a range that does not ascend or whose first number is zero.
 fn expand_range(word: &str) -> Vec<String> {
     let parse_range = || {
         let (low, high) = word.split_once("..")?;

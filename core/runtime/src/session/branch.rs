@@ -2,6 +2,7 @@
 //!
 //! A branch is only a scenario's source text; its run is simulated on demand. A run *halts* before
 //! an event that takes too much wall-clock time to compute, unless that time limit has been lifted.
+//! A *session* is the open scenario and its run.
 
 use super::{Session, TraceDivergence};
 use alloc::boxed::Box;

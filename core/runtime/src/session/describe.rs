@@ -2,6 +2,7 @@
 //!
 //! `SimEventKind::Traced` wraps an event that a node or the scenario reported; the simulator
 //! generates the other kinds. `Number::fraction` takes millionths and formats as a percentage.
+//! A *partition* with sides is a network partition.
 
 use super::view_model::{EventCategory, EventView, TimelineLane};
 use crate::client::display;

@@ -24,6 +24,7 @@ pub const MAX_FILE_KEYS: usize = 2_000_000;
 const IS_LAST_CHUNK: bool = true;
 
 /// All keys of one load, in order. A pattern such as `user:{n}` yields one key per number.
+/// A file yields at most `MAX_FILE_KEYS`, and none if it is missing.
 pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
     let (mut pattern, mut listed, mut cells) = (None, [].iter(), None);
     match &load.source {

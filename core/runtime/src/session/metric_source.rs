@@ -261,7 +261,8 @@ impl MetricSource<'_> {
         clusters.into_iter().find_map(metric_in_cluster)
     }
 
-    /// A size before or after vertical partitioning, of one table or summed over all.
+    /// A size before or after vertical partitioning, of one table or summed over all. `read-share`
+    /// is the ratio of the bytes read after to those read before.
     fn table_metric(&self, keyword: &str, table_name: Option<&str>) -> Option<Number> {
         let tables = self.scenario.tables.iter();
         let tables: Vec<_> =
@@ -289,7 +290,9 @@ impl MetricSource<'_> {
         Some(Number::bytes(bytes))
     }
 
-    /// A metric over all nodes that `name` matches: the peak of queues and utilization, else the sum.
+    /// A metric over all nodes that `name` matches: the peak of queues and utilization, the mean of
+    /// `share`, else the sum. A name that matches no node is looked up as another kind of object,
+    /// such as a client.
     fn node_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let nodes = self.nodes.resolve(name);
         if nodes.is_empty() {

@@ -255,7 +255,7 @@ impl Session {
     }
 
     /// The messages in flight at the playback position, without their payloads. Cheaper than
-    /// `snapshot` when there are many.
+    /// `snapshot`, the full view model of that position, when there are many.
     #[must_use]
     pub fn message_paths(&self) -> Vec<MessagePathView> {
         snapshot::message_paths(&self.view)

@@ -519,7 +519,7 @@ impl Run {
         }
     }
 
-    /// Partition events belong to no node, so every cluster's monitor sees them.
+    /// Network partition events belong to no node, so every cluster's monitor sees them.
     #[cold]
     fn observe_partition_change(&mut self, event: &Event<Process>) {
         for (cluster, monitor) in self.monitors.iter_mut().enumerate() {

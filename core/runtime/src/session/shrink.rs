@@ -290,7 +290,7 @@ impl Shrinker {
             return false;
         }
         let mut session = session;
-        // Runs the session to its end, noting whether a cluster ever lost its quorum or all nodes.
+        // Runs the scenario to its end, noting whether a cluster ever lost its quorum or all nodes.
         let outage = OutageSeverity::worst_in_run(&mut session);
         let verdicts = session.verdicts();
         let is_target = |index: &usize| verdicts[*index].text == self.expectation;

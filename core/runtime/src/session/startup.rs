@@ -25,7 +25,7 @@ const MAX_SIMULATED_KEYS: usize = 1_000_000;
 const BATCH_SIZE: usize = 50_000;
 /// Work units for one pass over an item: creating it, storing it or adding it to the metrics.
 const COST_PER_ITEM: u64 = 64;
-/// Interactive sessions start incrementally above this much work.
+/// Interactive simulation sessions start incrementally above this much work.
 const MAX_BLOCKING_WORK: u64 = 10_000_000;
 
 /// Interactive sessions also start incrementally above this cluster size.
@@ -188,6 +188,7 @@ impl Startup {
 }
 
 /// Assigns keys to their replicas until `work` runs out. Returns true when all are assigned.
+/// Skips the keys of a load beyond the first `MAX_SIMULATED_KEYS`.
 fn assign_keys(
     run: &Run,
     script: &Script,

@@ -103,7 +103,8 @@ impl Session {
         }
     }
 
-    /// Warns about statements that never had an effect. Nemesis faults are grouped by kind.
+    /// Warns about statements that ran but never had an effect, if `no_op_keyword` covers them.
+    /// Nemesis faults are grouped by kind.
     fn warn_no_ops(&self, warnings: &mut Vec<Diagnostic>) {
         let statements = &self.script.scenario.statements;
         let nemeses = self.nemesis_lines();
@@ -244,7 +245,7 @@ impl Session {
         for statement in &scenario.statements {
             let mut add = |cluster, goal| commands.push(IssuedCommand { statement, cluster, goal });
             let mut add_per_node = |names: &[String], goal: &dyn Fn(NodeId) -> CommandGoal| {
-                // The name of a group, rack or region expands to all its nodes.
+                // The name of a node set, rack or geographic region expands to all its nodes.
                 let names = names.iter().flat_map(|name| scenario.resolve_nodes(name));
                 for name in names {
                     // A name such as `a.n1` selects its cluster by the prefix.

@@ -23,7 +23,8 @@ const LATERAL_FANOUT: u64 = 4;
 const DEFAULT_SERIES_ROWS: u64 = 100;
 
 impl Planner<'_> {
-    /// Runs on shards if all tables of the subquery are co-located with the outer row.
+    /// Runs where the left input is if `can_evaluate_at` allows it, else at the gateway. On shards,
+    /// all tables of a correlated subquery must be co-located with the outer row.
     pub(super) fn plan_lateral(
         &mut self,
         lateral: &LateralJoin,

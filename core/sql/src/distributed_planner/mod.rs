@@ -269,8 +269,8 @@ impl<'p> Planner<'p> {
         self.add_filter(fragment, conditions.iter().collect(), &required)
     }
 
-    /// Evaluates predicates in place where possible, the rest after gathering. `required` must
-    /// include their columns.
+    /// Evaluates predicates in place where possible. The rest become semi joins if that rewrite is
+    /// enabled and applies, or else run after gathering. `required` must include their columns.
     fn add_filter(
         &mut self,
         mut fragment: Fragment,

@@ -380,7 +380,8 @@ impl Executor<'_> {
         Ok(value)
     }
 
-    /// The only value of a query, or NULL if it has no row. SQLite ignores any further rows.
+    /// The only value of a query, or NULL if it has no row. Further rows are an error, except in
+    /// SQLite, which ignores them.
     fn scalar_subquery(&self, query: &SubPlan, row: &[Value]) -> SqlResult<Value> {
         let mut value = None;
         let is_sqlite = self.dialect.is_sqlite();

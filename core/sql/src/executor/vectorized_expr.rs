@@ -190,6 +190,7 @@ impl Executor<'_> {
     /// Visits each row and returns `None`. If `expr` reads only one column with a small dictionary,
     /// visits each dictionary entry instead and returns every row's index into the dictionary (its
     /// code). A constant `expr` is treated as a dictionary with one entry.
+    /// Neither shortcut applies if `expr` has a correlated subquery.
     fn for_each_input_row(
         &self,
         expr: &PhysicalExpr,

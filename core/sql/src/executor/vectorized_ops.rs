@@ -262,6 +262,7 @@ impl Executor<'_> {
 
     /// Feeds `input` to `top_k`. A row whose first sort column, `key`, sorts after that of the
     /// cutoff row (the last that still qualifies) is skipped without being materialized.
+    /// This shortcut applies only to non-null keys of a primitive type other than `Real`.
     pub(super) fn top_k_batches(
         &self,
         input: &PhysicalPlan,

@@ -197,7 +197,8 @@ impl Gateway {
         }
     }
 
-    /// Validates all rows against the new definition, then rewrites or moves them.
+    /// Validates all rows against the new definition, then rewrites or moves them. If only the
+    /// sharding changes, the rows are checked only for uniqueness in local indexes.
     pub(super) fn alter_table(
         &mut self,
         alter_table: PendingAlter,

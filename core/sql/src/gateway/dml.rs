@@ -447,7 +447,8 @@ fn uuid(sequence_name: &str, sequence_value: i64) -> SqlResult<Value> {
     cast(&Value::text(&format!("{high:016x}{low:016x}")), Type::Uuid, Dialect::Postgres)
 }
 
-/// Applies SQLite's type affinity: a value is converted only if that is lossless.
+/// Applies SQLite's type affinity. Text becomes a number only if all of it is numeric, and a real
+/// becomes an integer only if that is exact. Conversions to REAL and TEXT may round.
 fn apply_sqlite_affinity(value: &Value, data_type: Type) -> Value {
     match (data_type, value) {
         (Type::Any, _) => value.clone(),

@@ -265,7 +265,7 @@ impl QueryExecution {
         requests
     }
 
-    /// Splits an earlier stage's output by destination shard. A single partition is broadcast.
+    /// Splits an earlier stage's output by destination shard. A one-element result is broadcast.
     fn partitions(&self, exchange: &Exchange) -> Vec<Rc<StageOutput>> {
         let Some(results) = &self.stage_outputs[exchange.source_stage] else {
             return vec![Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET))];

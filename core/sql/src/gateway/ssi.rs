@@ -284,7 +284,7 @@ impl SsiTracker {
         }
     }
 
-    /// Drops committed transactions that every active snapshot sees.
+    /// Drops committed transactions that every active snapshot sees, except as noted below.
     fn collect_garbage(&mut self) {
         let active_snapshots: Vec<Snapshot> = self
             .0

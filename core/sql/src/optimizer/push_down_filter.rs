@@ -222,7 +222,7 @@ fn push_into_lateral(
     (LogicalOp::Lateral(LateralJoin { left, right, preserve_unmatched }.into()), retained)
 }
 
-/// Whether `condition` cannot be true when all `columns` are NULL.
+/// Whether `condition` provably cannot be true when all `columns` are NULL. False if unsure.
 fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
     fn is_forced_null(expr: &PlanExpr, columns: &ColumnSet) -> bool {
         match expr {

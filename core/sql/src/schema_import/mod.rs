@@ -276,9 +276,9 @@ impl SchemaImporter {
     /// Whether DDL must run in input order, as a deferred statement, instead of being folded into a
     /// draft. This applies to:
     ///
-    /// - CREATE TABLE AS;
-    /// - CREATE INDEX or a native ALTER TABLE (one that this engine can execute) after any deferred
-    ///   statement other than a view, typically a query or DML;
+    /// - CREATE TABLE AS, if this engine can parse it;
+    /// - CREATE INDEX or a native ALTER TABLE (ADD COLUMN, DROP COLUMN, SHARD BY) that this engine
+    ///   can parse, after any deferred statement other than a view, typically a query or DML;
     /// - any ALTER TABLE of a table that already has a deferred one.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);

@@ -113,7 +113,7 @@ impl ShardStore {
             ShardRequest::Prepare { txn_id, write_ids } => {
                 self.prepare(*txn_id, write_ids).map(|()| ShardResponse::Done)
             }
-            // `watermark` bounds the old row versions that snapshots may still need.
+            // `watermark` bounds the old row versions that MVCC snapshots may still need.
             ShardRequest::Commit { txn_id, commit_seq, watermark } => {
                 self.commit(*txn_id, *commit_seq, *watermark).map(|()| ShardResponse::Done)
             }
@@ -272,7 +272,7 @@ impl TablePartition {
         }
     }
 
-    /// An empty partition with one empty B-tree for each of the table's indexes.
+    /// This shard's part of `table`, with no rows and one empty B-tree per index.
     pub(super) fn empty(table: Rc<Table>) -> Self {
         let indexes = table.indexes.iter().map(|_| BTreeMap::new()).collect();
         Self { table, rows: BTreeMap::new(), indexes, chunks: ChunkCache::default(), bytes: 0 }

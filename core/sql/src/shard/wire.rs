@@ -89,7 +89,7 @@ pub struct Snapshot {
     /// Inclusive upper bound on visible commit sequence numbers.
     pub last_commit: CommitSeq,
     /// Commits up to `last_commit` that are nevertheless invisible, because a participating shard
-    /// had not acknowledged them when the snapshot was taken.
+    /// had not acknowledged them when the MVCC snapshot was taken.
     pub in_progress: Rc<[CommitSeq]>,
 }
 
@@ -124,7 +124,7 @@ pub struct TxnContext {
 pub enum ShardResponse {
     Done,
     Rows(Vec<Row>),
-    /// One row per group.
+    /// One row per GROUP BY group.
     PartialAggregates(RowBlock),
     Failed(SqlError),
 }

@@ -71,7 +71,7 @@ fn leave_waits_for_crashed_node_unless_data_is_replicated() {
 
 #[test]
 fn move_treats_number_as_shard_id() {
-    // The text of the configuration change that the move causes, up to the shard's name.
+    // The text of the shard assignment change that the move causes, up to the shard's name.
     let move_description = |target: &str| {
         let text =
             format!("shards 3 machines, 2 groups, 4 shards\nend 3s\nat 2s move {target} to g2\n");

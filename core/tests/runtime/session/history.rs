@@ -1,4 +1,4 @@
-//! Linearizability checking of a session's client histories.
+//! Linearizability checking of the client histories of a session (one simulation run).
 //!
 //! `Session::history` takes a cluster index, an optional key, and whether to keep only the
 //! counterexample. It returns one timeline *bar* per operation; `?` marks an unknown outcome.

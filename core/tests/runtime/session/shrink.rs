@@ -169,7 +169,7 @@ expect always unavailable-now = 0\n",
 
 #[test]
 fn preserves_which_invariant_is_violated() {
-    // The planted bug omits the client deduplication table from snapshots.
+    // The planted bug omits the client deduplication table from Raft snapshots.
     let text = "seed 1\nend 6s\nraft 3 nodes, snapshot every 4kB\nbug snapshot-loses-dedup
 traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nat 2s caption \"soon\"\nat 3s wipe n1\nat 4s restart n1
 expect agreement\nexpect durable\n";

@@ -44,7 +44,7 @@ impl SeedVariance {
     }
 
     /// Clears the marks that rank a cluster best or worst in a metric if the difference may be
-    /// noise. Clears all marks until every seed has run.
+    /// noise. Clears all marks until every seed has run, and none unless `is_seed_dependent`.
     #[must_use]
     pub fn clear_insignificant_ranks(
         self,

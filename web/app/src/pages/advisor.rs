@@ -151,7 +151,7 @@ impl AdvisorState {
         }
     }
 
-    /// Samples a table and analyzes it. Without `input`, the queries are guessed.
+    /// Samples a table and analyzes it. The queries are guessed unless `input` has some.
     fn load_file(self, file: File, input: Option<WorkloadInput>) {
         ADVISOR_FILE.set(Some(file.clone()));
         let generation = self.begin_task();

@@ -1,4 +1,4 @@
-//! Views of the atomic commit lab: accounts, locks and recent transfers.
+//! Views of the atomic commit lab: accounts, locks and recent bank transfers.
 //!
 //! The lab simulates a bank whose accounts are spread over shards. An audit is a read of all
 //! balances, whose sum should never change.

@@ -99,7 +99,7 @@ pub struct ReplicaAppearance {
     pub removed: bool,
 }
 
-/// A removed replica may never learn of its removal, so `removed` is judged by the configuration
+/// A removed replica may never learn of its removal, so `removed` is judged by the membership
 /// of `membership_source`, the replica that the caller treats as authoritative. Without such a
 /// replica, `removed` is false.
 #[must_use]

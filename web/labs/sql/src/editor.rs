@@ -25,8 +25,8 @@ const MIN_REMAINING_MICROS: u64 = 1_000_000;
 const EXTENSION_MICROS: u64 = 10_000_000;
 
 /// Dry-runs the SQL on a copy of the shards and returns whether it would block the page. An SQL
-/// error is returned only for a schema dump, so that none of its statements run. Other SQL is run
-/// anyway and reports its error as its result.
+/// error is returned only for a multi-statement script that looks like a schema dump and stays
+/// within the budget, so that none of it runs. Other SQL reports its error as its result when run.
 fn dry_run_exceeds_budget(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
     EXECUTION_BUDGET.begin();
     let error = player.read(|session| {

@@ -185,7 +185,7 @@ impl Player {
     }
 
     /// The time at which to draw moving marks. In throttled mode it updates with `revision`, to
-    /// stay consistent with the snapshot.
+    /// stay consistent with `snapshot`, the view model of the playback position.
     #[must_use]
     pub fn render_time(self) -> u64 {
         if self.rendering_throttled.get() {

@@ -98,8 +98,8 @@ impl Player {
         }
     }
 
-    /// Whether a refresh is due: always while paused, otherwise every `REFRESH_MS`. Each refresh
-    /// also re-evaluates `rendering_throttled`.
+    /// Whether a refresh is due: always while paused or as playback starts, otherwise every
+    /// `REFRESH_MS`. Each refresh also re-evaluates `rendering_throttled`.
     pub(crate) fn poll_refresh(self) -> bool {
         let now = wall_clock_ms();
         let Some(state) = self.frame_state.try_get_value() else { return false };
@@ -208,9 +208,10 @@ impl Player {
         }
     }
 
-    /// Simulates ahead for about `millis` of wall-clock time; returns true once the whole run is
+    /// Simulates ahead for about `budget_ms` of wall-clock time; returns true once the whole run is
     /// computed. Views of the current state are notified only if startup or a seek was in progress,
     /// or if the time at which the run halts has changed.
+    /// During startup or a seek, `LOOKAHEAD_BLOCKED_MS` replaces `budget_ms`.
     fn look_ahead(self, budget_ms: f64) -> bool {
         let is_starting_or_seeking = self.read(Session::has_pending_work);
         let deadline =

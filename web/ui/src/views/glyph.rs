@@ -5,7 +5,7 @@ use shardlab_layout::point::format_px;
 
 /// An SVG path centered on the origin: arrowhead for a request, circle for a reply, square for
 /// data, diamond for control, triangle for a vote request (`Election`), tick or dash for a granted
-/// or denied vote (`Accept`, `Reject`), double square for a snapshot (`Bulk`), and dot for a
+/// or denied vote (`Accept`, `Reject`), double square for a Raft snapshot (`Bulk`), and dot for a
 /// heartbeat or acknowledgement.
 #[must_use]
 pub fn glyph_path(class: MessageClass, radius: f64) -> String {

@@ -182,7 +182,7 @@ pub(crate) fn crash_points(session: &Session, node: &str) -> Vec<u64> {
     crash_points
 }
 
-/// Crashes each node at each message and write, with and without a restart.
+/// Crashes each server at each message and write, with and without a restart.
 #[test]
 fn money_is_conserved_at_every_crash_point() {
     for protocol in PROTOCOLS {

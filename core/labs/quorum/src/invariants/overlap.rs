@@ -8,7 +8,7 @@ use shardlab_base::NodeId;
 use shardlab_quorum::Dot;
 use shardlab_quorum::level::quorums_intersect;
 
-/// The copies of an acknowledged write: overall and, for `LOCAL_QUORUM`, within one region.
+/// The copies of an acknowledged write: overall and, for `LOCAL_QUORUM`, in one geographic region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct WriteQuorum {
     overall: CopyCount,

@@ -31,7 +31,7 @@ struct CartWorkload {
     rounds: u64,
     /// Rounds per million in which robots write the same cart concurrently.
     robots_ppm: u32,
-    /// Enables crashes and partitions.
+    /// Enables crashes and network partitions.
     failures: bool,
 }
 

@@ -91,7 +91,7 @@ impl super::Replica {
     }
 
     /// Drops a follower's pending command once it is complete or a leader has had the chance to run
-    /// it.
+    /// it. A command derived from a leave request is dropped at once.
     ///
     /// Every replica receives the command, but it is meant for the current leader, or the next one
     /// if there is none. A follower that kept it would replay it when elected much later.

@@ -105,6 +105,7 @@ impl HeatMap {
 /// Counts the operations that overlap `area`, up to the current simulated time, and lists the
 /// `limit` slowest, each as a line of text linked to a trace event. An operation that the client
 /// rejected without starting it counts with zero latency.
+/// Operations invoked more than `LOOKBACK` before the area's start are missed.
 #[must_use]
 pub fn operations(
     history: TraceView<'_>,

@@ -46,7 +46,7 @@ impl ShardMetrics {
         self.outages.begin(group, serves_key, at);
     }
 
-    /// A leader partitioned from its quorum or from all clients counts as absent.
+    /// A leader partitioned from its quorum, or from all clients (if any), counts as absent.
     #[cold]
     pub fn update_partitioned_leaders(&mut self, cluster: &ClusterView<'_, Process>) {
         let mut partitioned = Vec::new();

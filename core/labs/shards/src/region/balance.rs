@@ -112,6 +112,7 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
 /// One round of MongoDB's size balancer. Pairs the fullest store with the emptiest, and so on
 /// inwards, while they differ by more than `gap` bytes, so each store has at most one migration.
 /// Here a region's `load` is its size. Returns each step with the source's and target's sizes.
+/// A pair is skipped if its source has no nonempty region smaller than their difference.
 pub fn size_balancing_round<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],
     stores: &[S],

@@ -57,7 +57,7 @@ pub enum PlacementAction {
 
 #[derive(Clone, Copy)]
 pub struct NodeHealth<'h> {
-    /// A group's leader, if it reported recently and has adopted the latest configuration.
+    /// A group's leader, if it reported recently and has adopted the latest shard assignment.
     pub leader: &'h dyn Fn(GroupId) -> Option<NodeId>,
     /// True if the group last reported no migration in progress.
     pub is_settled: &'h dyn Fn(GroupId) -> bool,

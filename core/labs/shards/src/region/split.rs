@@ -129,8 +129,8 @@ impl<K: Ord + Clone> SplitFinder<K> {
     }
 }
 
-/// The first key past half of the bytes; `sizes` is in key order. `None` if within `limit` or there
-/// is only one key.
+/// The first key with at least half of the bytes before it, or else the last key. `sizes` is in key
+/// order. `None` if the total is within `limit` or there is only one key.
 pub fn split_key_by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> {
     let total_bytes: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
     if total_bytes <= limit {

@@ -91,7 +91,7 @@ impl Server {
     }
 
     /// Sends `item` to the target group and returns true if the response must wait for its
-    /// acknowledgement. A retried request waits for the same acknowledgement.
+    /// acknowledgement. A retried request sends the item again and also waits.
     fn send_dual_write(
         &mut self,
         (from, shard, epoch): (GroupId, ShardId, u32),

@@ -132,8 +132,8 @@ impl Server {
     }
 
     /// Sends a copy to the shard's likely holder, unless that is `visited`, a group that already
-    /// gets the request. In an original request, `via` is the group that forwarded it; in a copy,
-    /// it is the group that has the original.
+    /// gets the request, or `hops_left` is zero. In an original request, `via` is the group that
+    /// forwarded it; in a copy, it is the group that has the original.
     fn search_previous_owner(
         &self,
         forwarded: &ForwardedRequest,

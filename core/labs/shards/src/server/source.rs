@@ -4,7 +4,9 @@
 //! flight per node are bounded, so that chunks do not delay Raft heartbeats on the same links. The
 //! source deletes (*releases*) a shard only after the target has committed all of it.
 //!
-//! A migration is identified by its shard and the *epoch* (configuration number) that moves it.
+//! A migration is identified by its shard and the *epoch* that moves it. Epochs number the
+//! *configurations*, the versions of the shard-to-group assignment.
+//!
 //! Copying proceeds in *rounds*, each of which sends the versions written since the previous one; a
 //! cursor without a `last_key` is between rounds. A *pre-copy* runs while the source still serves
 //! the shard, and its *tail* is what remains when the source stops. The *handoff* is the state
@@ -219,7 +221,7 @@ impl Server {
             transfer.retry_backoff = Duration(transfer.retry_backoff.0 * 2).min(MAX_RETRY_BACKOFF);
             transfer.chunk_bytes = (transfer.chunk_bytes / 4).max(MIN_CHUNK_BYTES);
             (transfer.in_flight, transfer.timed_out) = (None, true);
-            // Transfers to a group share one leader guess. Advance it only if it still names the
+            // Migrations to a group share one leader guess. Advance it only if it still names the
             // unresponsive node. Otherwise three transfers that time out together would advance it
             // three times, which with three replicas leads back to that node.
             if self.presumed_leader(outgoing.to, ctx.id)

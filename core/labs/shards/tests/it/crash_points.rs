@@ -17,7 +17,7 @@ use shardlab_testkit::{assert_holds, metric, run_headless, scale};
 use crate::LABS;
 
 /// Fault-free baseline: shard `s0`, which spans several chunks, moves from replica group `g1` to
-/// `g2`. `settled` requires that migrations finish and all groups have the latest configuration.
+/// `g2`. `settled` requires that migrations finish and all groups have the latest shard map.
 /// `one-owner` requires that no two groups serve a shard at once.
 const SCENARIO: &str = "\
 seed     3

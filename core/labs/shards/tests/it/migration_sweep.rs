@@ -104,6 +104,7 @@ fn random_intervention(rng: &mut Rng, at_ms: u64, shard: u64) -> String {
 
 /// `extra` holds additional scenario lines. Any content, even a blank line, turns off the random
 /// `verify` and `forward` options, so that runs with and without a planted bug are comparable.
+/// Ending `extra` with `FORCE_VERIFY` turns `verify` on regardless.
 fn scenario(seed: u64, extra: &str) -> String {
     let (cluster, groups, shards) = CLUSTERS[(seed % CLUSTERS.len() as u64) as usize];
     let mix = FAULT_MIXES[(seed / CLUSTERS.len() as u64 % FAULT_MIXES.len() as u64) as usize];

@@ -284,7 +284,7 @@ fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
     .assert(UNCHANGED, &["BEGIN", "UPDATE 1", "UPDATE 1"]);
 }
 
-/// Three clients send transfers, split randomly into requests, while the gateway keeps crashing.
+/// Three clients send bank transfers, split randomly into requests, as the gateway keeps crashing.
 fn random_transfers(seed: u64) -> String {
     let mut rng = Rng::derive(seed, /* stream */ 0);
     let sync_ms = rng.between(1, 40);

@@ -491,7 +491,7 @@ fn snapshot_survives_shard_but_not_gateway_restart() {
     }
 }
 
-/// Cross-shard transfers under faults. Each starts with ROLLBACK to clear an aborted transaction.
+/// Cross-shard bank transfers under faults. Each first rolls back any aborted transaction.
 const TRANSFERS: &str = "\
 network  latency 1ms..3ms
 sql      TOPOLOGY, timeout 150ms, row 1us

@@ -1,4 +1,4 @@
-//! Swarm testing: a Raft cluster whose configuration and fault schedule are derived from a seed.
+//! Swarm testing: a Raft cluster whose settings and fault schedule are derived from a seed.
 //!
 //! Probabilities are in parts per million. A replica ID identifies a node together with its disk: a
 //! node that loses its disk takes a new one, and no longer counts as the voter that it was.
@@ -164,7 +164,8 @@ impl SwarmRun {
         (0..self.node_count()).map(NodeId).filter(|_| self.rng.bernoulli(400_000)).collect()
     }
 
-    /// Memory and disk must agree when no write is in flight, except on `lying_disk`.
+    /// Memory and disk must agree on the log's bounds, the term and the replica ID when no write is
+    /// in flight or held back, except on `lying_disk`.
     fn check_disk(&mut self, node: NodeId) {
         if self.lying_disk == Some(node) || self.world.non_durable_writes(node) > 0 {
             return;
@@ -189,7 +190,8 @@ impl SwarmRun {
         }
     }
 
-    /// A message's term must be durable before it is sent. Pre-votes only propose a future term.
+    /// A message's term must be durable before it is sent, except on `lying_disk`. Pre-votes are
+    /// exempt, because they only propose a future term.
     fn check_term(&mut self, node: NodeId, message: &Message<TestPayload>) {
         let needs_durable_term = !matches!(
             message.body,
@@ -423,7 +425,7 @@ impl SwarmRun {
         self.process_events();
     }
 
-    /// A healed cluster must commit within `LIVENESS_TIMEOUT`.
+    /// A healed cluster must commit within `LIVENESS_TIMEOUT`, unless it has lost its quorum.
     fn check_progress(&mut self, down: &[NodeId]) {
         let initial_commit = self.committed;
         let until = self.world.now() + LIVENESS_TIMEOUT;
@@ -449,7 +451,7 @@ impl SwarmRun {
         }
     }
 
-    /// Every member must apply the committed log within `LIVENESS_TIMEOUT`.
+    /// Every member must apply the committed log within `LIVENESS_TIMEOUT`, unless quorum is lost.
     fn check_catch_up(&mut self) {
         let committed = self.committed;
         let until = self.world.now() + LIVENESS_TIMEOUT;

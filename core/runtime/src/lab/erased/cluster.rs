@@ -348,7 +348,7 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         node: NodeId,
     ) -> Option<Request> {
         let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
-        // Return early for a node of another lab, which has no configuration of lab `L`.
+        // Return early for a node of another lab, which has no settings of lab `L`.
         cluster.config(node)?;
         let state =
             Typed::<L, _>::downcast_mut(&mut *cluster_states.get_mut(cluster.cluster_index())?.0)?;

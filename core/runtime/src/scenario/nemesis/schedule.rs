@@ -1,4 +1,5 @@
-//! Generates a fault schedule: faults and their recoveries, within the cluster's fault tolerance.
+//! Generates a fault schedule: faults and their recoveries. Disk loss stays within what the
+//! cluster tolerates, but crashes and network partitions may make it unavailable.
 //!
 //! The schedule is the expansion of a `nemesis` statement into scenario commands. `NEMESIS_FAULTS`
 //! describes each fault keyword; `targets` describes the cluster's nodes and what it tolerates.
@@ -173,7 +174,8 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
 /// Assumed time for a replica to receive the writes that it missed.
 const CATCH_UP_TIME: Duration = Duration::millis(5_000);
 
-/// Returns false if the fault cannot target the leader, or overlaps an earlier one.
+/// Returns false if the fault cannot target the leader, overlaps an earlier leader fault, or is a
+/// network partition that overlaps another one.
 fn add_leader_fault(
     fault: &str,
     (at, end): (Time, Time),
@@ -208,7 +210,10 @@ fn add_leader_fault(
     true
 }
 
-/// Adds a fault, unless it overlaps one of its kind or exceeds the cluster's fault tolerance.
+/// Adds a fault, or skips it if its guard below fails. Outages and disk faults added here do not
+/// overlap on one node. Nor do two network partitions, or any two of `lose`, `duplicate` and
+/// `reorder`. Other faults, such as `slow`, may overlap. Only disk loss is limited to what the
+/// cluster tolerates: any number of nodes may be down at once.
 fn add_fault(
     fault: &str,
     (at, end): (Time, Time),

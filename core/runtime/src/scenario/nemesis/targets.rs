@@ -155,5 +155,5 @@ fn may_crash(scenario: &Scenario) -> bool {
 const CRASHING_FAULTS: [&str; 7] = ["crash", "tear", "full", "wipe", "corrupt", "blackout", MIX];
 
 /// Faults that only some kinds of cluster support: leadership transfers, membership changes, and
-/// forced snapshots and elections.
+/// forced Raft snapshots and elections.
 const LAB_SPECIFIC_FAULTS: [&str; 4] = ["transfer", "members", "snapshot", "campaign"];

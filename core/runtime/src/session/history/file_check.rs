@@ -108,6 +108,7 @@ impl HistoryFileCheck {
 
     /// The result so far for `key`, which defaults to the violated or else the busiest key. Bars
     /// are drawn in logical time: the position of an event among all invocations and returns.
+    /// An isolation check ignores both arguments.
     #[must_use]
     pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
         let history = &**self.checker.history();

@@ -157,7 +157,7 @@ impl FailureSignature {
 const MAX_CONNECTIVITY_NODES: usize = 64;
 
 impl OutageSeverity {
-    /// Runs the session to its end and returns the worst outage.
+    /// Runs the simulation to its end and returns the worst outage.
     pub(super) fn worst_in_run(session: &mut Session) -> Self {
         let (mut worst, mut next_seq) = (Self::QuorumAvailable, 0);
         loop {

@@ -1,5 +1,5 @@
 //! Pairs recovery statements with their faults: `restart n3` undoes `crash n3`, and `heal` all
-//! earlier partitions.
+//! earlier network partitions.
 //!
 //! The shrinker minimizes a failing scenario by deleting its statements. It removes a recovery
 //! exactly when it removes all of its faults. Removing only the recovery would make a transient
@@ -148,7 +148,7 @@ fn effects(
     command: &Command,
     clock_offsets: &mut BTreeMap<String, i64>,
 ) -> Vec<Effect> {
-    // The name of a group, rack or region expands to its nodes.
+    // The name of a node set, rack or geographic region expands to its nodes.
     let nodes = |names: &[String]| -> Vec<String> {
         let resolved = names.iter().flat_map(|name| scenario.resolve_nodes(name));
         resolved.map(String::from).collect()

@@ -71,7 +71,7 @@ impl SwarmRun {
     fn new(seed: u64, bugs: &[Bug]) -> Self {
         let mut rng = Rng::derive(seed, /* stream */ 17);
         let has_extra_faults = seed % 2 == 1;
-        // Every fourth seed spans several regions, alternately two and three.
+        // Every fourth seed spans several geographic regions, alternately two and three.
         let regions = if seed % 4 == 3 { 2 + (seed / 4 % 2) as u32 } else { 1 };
         // Six replicas: three in each of two regions, or two in each of three.
         let replicas = if regions > 1 { 6 } else { 3 };

@@ -180,7 +180,7 @@ impl SwarmRun {
                 self.with_world(|world, out| world.resume(node, out));
             }
             ExtraFault::RegionPartition => {
-                // Isolate the node's region, or the node itself if there is only one region.
+                // Isolate the node's geographic region, or just the node if there is one region.
                 // Nodes are assigned to regions round-robin.
                 let is_remote = |other: &NodeId| other.0 % self.regions != node.0 % self.regions;
                 let side: Vec<NodeId> = match self.regions {
