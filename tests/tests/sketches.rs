@@ -37,6 +37,7 @@ fn hyperloglog(table: &mut String) {
             squared_error_sum += error * error;
         }
         let error = (squared_error_sum / TRIALS as f64).sqrt();
+        // HyperLogLog's standard error with m registers is 1.04 / √m (Flajolet et al., 2007).
         let theoretical_error = 1.04 / f64::from(1_u32 << precision).sqrt();
         // An estimate from 60 trials has a relative standard error of about 9%.
         assert!(error < theoretical_error * 1.3, "{error} is far from {theoretical_error}");

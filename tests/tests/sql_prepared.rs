@@ -172,5 +172,6 @@ fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
         );
         attempted_cycles += u32::from(initial_value_reads == 3);
     }
+    // Coverage: enough runs must attempt a cycle for the check above to mean something.
     assert!(u64::from(attempted_cycles) > runs / 15, "{attempted_cycles}");
 }

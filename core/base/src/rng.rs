@@ -83,6 +83,7 @@ mod tests {
         let samples: alloc::vec::Vec<i64> = (0..20_000).map(|_| rng.normal()).collect();
         let mean = samples.iter().sum::<i64>() / 20_000;
         let variance = samples.iter().map(|n| n * n).sum::<i64>() / 20_000;
+        // Samples are scaled by `NORMAL_SCALE`, so 1,500 is about 0.02 standard deviations.
         assert!(mean.abs() < 1_500, "{mean}");
         // Within 5 % of `NORMAL_SCALE` squared.
         assert!((4_080_000_000..4_510_000_000).contains(&variance), "{variance}");

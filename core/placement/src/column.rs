@@ -160,6 +160,7 @@ mod tests {
     fn query_reads_only_needed_groups() {
         let table = users();
         let groups = [alloc::vec![0, 1], alloc::vec![2, 3]];
+        // Pages hold 8,192 bytes. The first group fills 9; a row with column 3 takes 5 by itself.
         let name_lookup = query(&[0, 1], AccessPattern::PointLookup, 900_000);
         assert_eq!(table.bytes_read(&table.unpartitioned(), &name_lookup), 5 * 8_192);
         assert_eq!(table.bytes_read(&groups, &name_lookup), 8_192);
@@ -172,6 +173,7 @@ mod tests {
         assert_eq!(table.groups_needed(&groups, &query(&[0], AccessPattern::PointLookup, 0)), [0]);
         let mix = [name_lookup, both_groups];
         assert_eq!(table.mean_bytes_read(&table.unpartitioned(), &mix), 5 * 8_192);
+        // Of ten queries, nine read one page each and one reads six pages.
         assert_eq!(table.mean_bytes_read(&groups, &mix), (8_192 * 9 + 8_192 * 6) / 10);
         assert_eq!(table.bytes_stored(&groups), (9 + 5_000) * 8_192);
     }

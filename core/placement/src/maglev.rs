@@ -284,6 +284,7 @@ mod tests {
 
     #[test]
     fn slot_counts_follow_weights() {
+        // Arbitrary, distinct (offset, skip) pairs.
         let permutations: Vec<(u32, u32)> = (0..100).map(|n| (n * 613, n * 71 + 1)).collect();
         let table = populate(65_537, &permutations, &[100; 100]);
         for node in 0..100 {

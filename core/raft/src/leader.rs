@@ -25,6 +25,7 @@ use shardlab_base::{NodeId, Time};
 impl<P: Payload> Node<P> {
     pub(super) fn init_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
         let next = self.log.last().index.next();
+        // `durable_index` describes this node's own disk and is updated in every role.
         let durable_index = self.leader_state.durable_index;
         let uncommitted =
             self.log.iter_from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();

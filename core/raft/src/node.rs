@@ -89,6 +89,7 @@ pub struct Node<P: Payload> {
     pub(super) memberships: SmallVec<[(Index, Rc<Membership>); 1]>,
     pub(super) log: Log<P>,
     pub(super) write_state: WriteState<P>,
+    /// Used only while leading, except for `durable_index`, which is updated in every role.
     pub(super) leader_state: LeaderState<P>,
     pub(super) reads: PendingReads,
     pub(super) vote: Option<NodeId>,
@@ -101,7 +102,8 @@ pub struct Node<P: Payload> {
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<P: Payload> {
     pub progress: Vec<(NodeId, Progress<P>)>,
-    /// The last index that is on the leader's own disk.
+    /// The last index known to be on this node's own disk; an installed snapshot counts at once.
+    /// Updated in every role and kept on stepping down. It is 0 after a restart.
     pub durable_index: Index,
     /// The index of the first entry of this leader's term.
     pub term_start_index: Index,
@@ -431,6 +433,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         self.log.truncate(after);
+        // `durable_index` describes this node's own disk in every role, not only as leader.
         self.leader_state.durable_index = self.leader_state.durable_index.min(after);
         // In-flight writes of truncated entries must not count as durable, even if the same entries
         // are appended again.

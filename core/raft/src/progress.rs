@@ -84,6 +84,8 @@ impl<P: Payload> Progress<P> {
         }
     }
 
+    /// Starts over for a follower that has just responded with a new replica id, and that therefore
+    /// counts as recently active.
     pub fn reset_for_replica(&mut self, replica: ReplicaId, next: Index, heartbeat_round: u64) {
         *self = Self {
             first_seen_heartbeat_round: heartbeat_round,

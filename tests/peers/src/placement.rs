@@ -351,6 +351,7 @@ fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
 /// Runs the benchmarks and returns whether all of them met their targets.
 pub(crate) fn bench_placement() -> bool {
     let mut passed = true;
+    // `max_ratio` is this project's target for our ring's lookup time over the reference's.
     for (nodes, max_ratio) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
         let all = contestants(nodes);
         let timings = time_lookups(&all);

@@ -215,6 +215,7 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
 ///
 /// The argument is the transaction count. Each transaction has four operations, on a window of 100
 /// keys that slides by one key every eight transactions.
+/// `below` draws from the MINSTD random number generator.
 const CHECK_HISTORY: &str = "
     const lines = [], lists = new Map();
     let rngState = 7, lastValue = 0;

@@ -63,6 +63,7 @@ pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), Stri
 fn check_panel_heights(ctx: &mut TestContext<'_>, height: u32) -> Result<(), String> {
     ctx.window.resize(360, height)?;
     let LabPage(ctx) = lab::open(ctx, RING_SCENARIO)?;
+    // `.side` matches the two side panels: the script, and the inspector with the results.
     let visible_height = "return Math.max(...[...document.querySelectorAll('.lab .side')]
         .map(it => it.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
     for tab in ["results", "script"] {
@@ -152,6 +153,7 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
         window.devtools("Emulation.setEmulatedMedia", &features)
     };
     force("active")?;
+    // Compare pressed with unpressed view buttons, and committed with uncommitted log entries.
     let script = "if (!matchMedia('(forced-colors: active)').matches) return 'nothing is forced';
         const appearance = (selector) => {
             const style = getComputedStyle(document.querySelector(selector));
@@ -183,6 +185,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
         format!("the lab scrolls horizontally: {sizes}"),
     )?;
     lab.0.window.click("#tab-results")?;
+    // Each verdict is the result of one `expect` line. The first must fit on the screen.
     lab.0.window.find("[data-role='verdicts'] li")?;
     lab.0.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
     lab.0.window.click("[data-role='play']")?;
@@ -244,6 +247,7 @@ fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 pub(super) fn start_page_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
+    // Wait for the gallery's scenario cards.
     ctx.window.find("[data-scenario]")?;
     audit(ctx)?;
     // Negative control: axe-core must flag an image without alt text.
@@ -265,6 +269,7 @@ pub(super) fn lab_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), Stri
 pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::history::STALE_READ_SCENARIO)?;
     lab.0.window.click("[data-role='show-history']")?;
+    // Wait for the "Show all" button, which appears once there is a counterexample.
     lab.0.window.find("[data-role='history-all']")?;
     lab.0.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
     lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
@@ -282,9 +287,11 @@ pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<()
     }
     lab.0.window.click("[data-role='lookup-key']")?;
     lab.0.window.type_text("k")?;
+    // Wait for the key's marker in the diagram, then decode the first example ID.
     lab.0.window.find("[data-role='key-mark']")?;
     lab.0.window.click("[data-role='id-decoder'] .button")?;
     lab.0.window.click("[data-role='compare-start']")?;
+    // The "Export CSV" button appears with the comparison's results.
     lab.0.window.find("[data-role='compare-csv']")?;
     let LabPage(ctx) = lab;
     audit_both_themes(ctx)

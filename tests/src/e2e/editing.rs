@@ -36,6 +36,7 @@ pub(super) fn node_actions_support_undo(ctx: &mut TestContext<'_>) -> Result<(),
 pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.set_text(&format!("{RING_SCENARIO}at 2s crsh n2\n"))?;
+    // `problems` lists the editor's diagnostics, and `did-you-mean` applies the suggested fix.
     lab.0.window.find("[data-role='problems'] li")?;
     lab.0.window.click("[data-role='did-you-mean']")?;
     lab.wait_for_scenario_text("at 2s crash n2")?;
@@ -138,6 +139,7 @@ pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(
     lab.set_text(&format!("{RING_SCENARIO}at 2s crash n2\n"))?;
     lab.wait_for_scenario_text("crash n2")?;
     lab.0.window.click("[data-role='branch-compare']")?;
+    // The branch gets a second stage, on which `storage` marks each node.
     lab.0.window.find("[data-role='compared-branch'] [data-role='storage']")?;
     let difference = lab.0.window.find("[data-role='difference'] .events li")?;
     let content = lab.0.window.text(&difference)?;

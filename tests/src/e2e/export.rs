@@ -62,6 +62,7 @@ pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.run_async(CLICK_EXPORT, &args)?;
     // The SVG must parse and contain every visible Raft log cell, the row labels (node and term, as
     // in `n1 t2`), the scenario's title ("Five agree") with the time, and the legend.
+    // Log cells are exported as rounded rectangles, `rect[rx]`; "entries" is a legend label.
     let script = "const picture = new DOMParser().parseFromString(await window.lastBlob.text(), 'image/svg+xml');
         const viewport = document.querySelector('.logs-scroll').getBoundingClientRect();
         const names = document.querySelector('.log-row .log-name').getBoundingClientRect();

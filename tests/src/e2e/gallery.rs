@@ -9,6 +9,7 @@ use crate::scenario::trace_hashes::{self, TracedScenario};
 
 pub(super) fn hero_controls_work(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
+    // `data-role=storage` marks each storage node in the demo's diagram.
     let nodes = "return document.querySelectorAll('.hero [data-role=storage]').length";
     let count = |ctx: &TestContext<'_>| Ok::<_, String>(ctx.window.run(nodes, &[])?.as_u64());
     ctx.window.find(".hero [data-role='storage']")?;
@@ -27,6 +28,7 @@ pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), S
     ctx.open("")?;
     ctx.window.find(".card")?;
     ctx.window.run("document.querySelector('.card').scrollIntoView({ block: 'center' })", &[])?;
+    // Wait for the card's preview to load: this is the value measured for an `expect` line.
     ctx.window.find(".card .card-measured strong")?;
     // Nodes are positioned by inline styles, which must survive the Content-Security-Policy.
     ctx.window.wait_until(
@@ -85,6 +87,7 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.0.window.click("[data-role='show-messages']")?;
     lab.0.window.wait_until("location.hash.includes('view=messages')")?;
     lab.0.window.reload()?;
+    // The reload must restore the messages view, a space-time diagram.
     lab.0.window.find(".lab .spacetime svg")?;
     lab.0.window.click("[data-role='show-history']")?;
     lab.0.window.find("[data-role='history-import']").map(drop)

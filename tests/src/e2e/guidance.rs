@@ -27,6 +27,7 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     lab.wait_until_open()?;
     // The lab replaces the gallery name in the URL with the encoded scenario, which is longer.
     lab.0.window.wait_until("!location.hash.includes('gallery=') && location.hash.length > 40")?;
+    // Follow the link to the next scenario on the learning path.
     lab.0.window.click("[data-role='next-step']")?;
     lab.0
         .window
@@ -59,6 +60,7 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
         Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
     })?;
     // The uploaded table survives a round trip to the lab.
+    // Each candidate key links to a simulation. `missing-file` would ask for the table again.
     ctx.window.click("[data-role='advisor-result'] tbody a")?;
     ctx.window.wait("the keys of the table", || {
         let script = "return document.querySelector('.lab') && !document.querySelector('[data-role=missing-file]')
@@ -85,6 +87,7 @@ pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), Stri
         Ok((text_of(ctx, recommendation)? == "Shard by order.").then_some(()))
     })?;
     ctx.window.click("[aria-label='Sort by Distinct values']")?;
+    // Sorting moves the recommended key's row, `.best`, away from the top.
     ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.advisor-result tbody tr').classList.contains('best')")?;
     // Also consider two-column shard keys.
     ctx.window.click("[data-role='advisor-pairs']")?;

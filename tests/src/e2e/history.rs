@@ -131,6 +131,7 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     wait_for_text(&lab, "history-verdict", "✓ strict-serializable")?;
     let drawn = lab.0.window.find_all("[data-role='operation']")?.len();
     ensure(drawn == 2, format!("{drawn} of 2 transactions are drawn"))?;
+    // "Back to the run" removes `history-file`, the bar that names the imported file.
     lab.0.window.click("[data-role='history-back']")?;
     lab.wait_for("the imported history to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='history-file']")?.is_empty())

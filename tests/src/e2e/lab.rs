@@ -50,6 +50,7 @@ impl LabPage<'_, '_> {
         self.wait_for("the start", |lab| Ok(lab.time_micros()? == 0))
     }
 
+    /// Clicks a storage node's circle (`.node-disk`) and waits for the panel with its details.
     pub(super) fn select_node(&self, node: &str) -> Result<(), String> {
         self.0
             .window

@@ -115,6 +115,7 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
             continue;
         }
         // The error screen offers the linked scenario's text, so that the user does not lose it.
+        // `.shell-load` is the loader's status area, and its button is "Retry".
         ctx.window.find(".shell-load button")?;
         let recovered = "return document.querySelector('.shell-load textarea')?.value";
         let recovered = ctx.window.run(recovered, &[])?;
@@ -137,6 +138,7 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     let host = |path: &str| ctx.host_url(path);
     let (go_offline, go_online, redeploy) = (host(GO_OFFLINE), host(GO_ONLINE), host(REDEPLOY));
     let fetch = "await fetch(arguments[0])";
+    // The build records its ID and its file names on this `<link>` element.
     let read_build_id = "return document.querySelector('link[rel=engine]').dataset.build";
     let old_build = ctx.window.run(read_build_id, &[])?;
     ctx.window.run_async(fetch, &[go_offline.into()])?;

@@ -53,6 +53,7 @@ pub(super) fn dragging_adds_and_removes_nodes(ctx: &mut TestContext<'_>) -> Resu
     lab.0.window.find("[data-role='placement-node'][data-node='a.n4']")?;
     let drawn = lab.0.window.find_all("[data-role='placement']")?.len();
     ensure(drawn == 4, format!("expected 4 placement diagrams, found {drawn}"))?;
+    // `data-cluster` is a placement's index, so this is the diagram of `a`.
     let ring = "[data-cluster='0'] [data-role='placement-background']";
     lab.0.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
     lab.wait_for_scenario_text("join n5\n")?;
@@ -111,6 +112,7 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
         lab.0.window.touch(&pinch_in)?;
     }
     lab.wait_for("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
+    // `.node-disk` is the circle that represents the node.
     let [node_x, node_y, _] = measure("[data-role='placement-node'][data-node='a.n2'] .node-disk")?;
     // Drag the node to the window's left edge, out of its diagram, which removes it.
     lab.0.window.touch(&[drag_path((node_x, node_y), (4.0, node_y))])?;
@@ -173,6 +175,7 @@ pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.wait_for("the key's owners", |lab| {
         Ok(lab.0.window.find_all("[data-role='lookup-result']")?.len() == 9)
     })?;
+    // `key-mark` highlights the key in a diagram, and cluster 0 is placement `a`.
     let owners_match = "const owner = document.querySelector(`[data-role=lookup-result][data-strategy=a]`).dataset.owner;
         return !!owner && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === owner";
     lab.wait_for("the same owner on the stage", |lab| {
@@ -257,6 +260,7 @@ pub(super) fn id_card_is_not_clipped(ctx: &mut TestContext<'_>) -> Result<(), St
         ctx.window.resize(width, 800)?;
         // The card grows as nodes generate IDs, so open the example paused at 3 s, when it is full.
         ctx.open("#gallery=ids-shard-inside&at=3000000")?;
+        // Wait until the first card lists eight IDs.
         ctx.window.find("[data-sheet='ids']:first-child .latest li:nth-child(8)")?;
         let clipped_px = ctx.window.run(overflow, &[])?.as_f64().unwrap_or(f64::NAN);
         ensure(
@@ -304,6 +308,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     let first = value_text(&lab)?;
     lab.0.window.key("ArrowRight")?;
     lab.wait_for("the next key", |lab| Ok(value_text(lab)? != first))?;
+    // The current key is also marked in the first placement's diagram.
     lab.0.window.find("[data-cluster='0'] [data-role='key-mark']")?;
     // The vnodes slider's next stop after 20 is 50.
     lab.0.window.run("document.querySelector('[data-role=vnodes]').focus()", &[])?;

@@ -50,6 +50,7 @@ pub(super) fn runs_until_matching_event(ctx: &mut TestContext<'_>) -> Result<(),
     let crash = format!("{RING_SCENARIO}at 400ms crash n3\n");
     let lab = lab::open(ctx, &crash)?;
     lab.rewind()?;
+    // `until` is the field that plays the run until an event matches its text.
     let script = "const field = document.querySelector('[data-role=until]');
         field.value = 'crash';
         field.dispatchEvent(new Event('input', { bubbles: true }));
@@ -73,6 +74,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     // A verdict is the result of an `expect` line. There are two, since `RING_SCENARIO` has one of
     // its own. Both are hidden until the run ends or the user reveals them.
     lab.0.window.find("[data-role='reveal']")?;
+    // `good` is a listed verdict that holds; `data-mark` is a verdict's marker on the timeline.
     let early = lab.0.window.find_all("[data-verdict='good'], [data-mark='verdict']")?;
     ensure(early.is_empty(), "a verdict was shown before it was decided")?;
     lab.0.window.click("[data-role='reveal']")?;
@@ -85,6 +87,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     let output = lab.0.window.run(first_words_script, &[])?;
     ensure(output == "Decided Why?", format!("unexpected verdict links: {output}"))?;
     lab.0.window.click("[data-verdict]:last-child .link")?;
+    // The link selects the supporting event, whose panel lists the chain of its causes.
     let chain = lab.0.window.find("[data-role='event-panel'] .chain .event:last-child")?;
     let last = lab.0.window.text(&chain)?;
     ensure(last.contains("n5 has joined"), format!("the causes end with {last:?}"))
@@ -103,10 +106,12 @@ pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), St
     lab.wait_until_open()?;
     lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 6_000_000))?;
     let window = lab.0.window;
+    // Wait for the inspector to show the selected event.
     window.find("[data-role='event-panel'] > .events li")?;
     // `data-message` marks the selectable element of an in-flight message.
     window.find(".lab [data-message]")?;
     window.click("[data-role='play']")?;
+    // `data-painted` counts the dots drawn on the canvas.
     window.wait_until("document.querySelector('.lab canvas').dataset.painted > 0 && !document.querySelector('[data-message]')")?;
     window.click("[data-role='play']")?;
     window.find(".lab [data-message]").map(drop)

@@ -117,7 +117,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     let before = lab.time_micros()?;
     lab.0.window.click("[data-role='entry-causes'] .events li button")?;
     lab.wait_for("the seek to the proposal", |lab| Ok(lab.time_micros()? < before))?;
-    // Clicking a child element also selects the cell.
+    // Clicking a child element (`b`, the entry's term) also selects the cell.
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     lab.0.window.click_center("[data-role=logs] [data-index] b")?;
@@ -133,6 +133,7 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let pick = "const verb = document.querySelector('[data-role=request-operation]');
         verb.value = 'cas'; verb.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(pick, &[])?;
+    // The "Expected value" field appears only for compare-and-set.
     lab.0.window.find("[data-role='request-expected']")?;
     lab.0.window.click("[data-role='request-send']")?;
     // The form's defaults: client `c1` sets key `x` to 1 if it is absent.

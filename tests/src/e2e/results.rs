@@ -77,6 +77,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
     lab.0.window.key("r")?;
     lab.0.window.find(".stage:not(.small) [data-role='storage']")?;
     lab.0.window.key("r")?;
+    // The results compare the clusters with one bar per metric and cluster.
     lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
     // Each export must contain the given fragment of the comparison table, and the share link.
     lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
@@ -171,12 +172,14 @@ pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result
     ensure(eval_string(&lab, top)? == before, "the notice shifted the layout")?;
     // The End key seeks to the end of the run; the rewind button only serves to hold the focus.
     lab.focus_and_press("[data-role=to-start]", "End")?;
+    // `good` marks an expectation that holds, and `caught` an expected violation.
     lab.0.window.find("[data-verdict='good']")?;
     lab.wait_for_text("[data-verdict='caught']", "violated, as expected")
 }
 
 pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(ctx, CLIENT_SWEEP_SCENARIO, "")?;
+    // `curves` shows the sweep's results; a row's `data-value` is its number of clients.
     lab.wait_for("a table row for each value", |lab| {
         Ok(lab.0.window.find_all("[data-role='curves'] tr[data-value]")?.len() == 3)
     })?;

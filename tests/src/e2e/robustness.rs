@@ -33,6 +33,7 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
     // The End key seeks to the end of the run.
     lab.0.window.key("End")?;
     lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
+    // Wait for the verdicts, the results of the scenario's `expect` lines.
     lab.0.window.find("[data-role='verdicts'] li")?;
     // A narrow screen shows one tab at a time. Select another to check that print ignores tabs.
     lab.0.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;

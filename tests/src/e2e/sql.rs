@@ -20,6 +20,7 @@ expect   correct-results
 pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SQL_SCENARIO)?;
     lab.0.window.click_center(".lanes")?;
+    // `sql-tables` has one figure per table.
     lab.wait_for("the rows", |lab| {
         Ok(lab.0.window.find_all("[data-role='sql-tables'] figure")?.len() == 1)
     })?;
@@ -70,11 +71,13 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     type_and_press(&lab, "sel", "Tab")?;
     window.type_text(" id from t where n = 7")?;
     window.key("Control+Enter")?;
+    // `sql-list` is the history of executed statements.
     lab.wait_for_text("[data-role=sql-list]", "select id from t where n = 7")?;
     // Open the "Change shard key" menu, which has one button per column, and choose `n`. This
     // reruns the query, which now reads one shard instead of three.
     window.click("[data-role=sql-rekey] summary")?;
     window.click("[data-role=sql-rekey] button:nth-child(2)")?;
+    // `sql-compared` shows the costs before and after; `mark` highlights the changed plan steps.
     lab.wait_for_text("[data-role=sql-compared] td", "3 → 1")?;
     lab.wait_for_text("[data-role=sql-plan] mark", "(1 of 3)")?;
     type_and_press(&lab, "select count(*) from t a join t b on a.id = b.n", "Control+Enter")?;

@@ -45,6 +45,7 @@ pub(super) fn static_page_matches_the_mounted_one(ctx: &mut TestContext<'_>) -> 
         ctx.open_with_fault("missing", "wasm", "")?;
         let before = ctx.window.run(LANDMARKS, &[])?;
         ctx.open("")?;
+        // A storage node in the live demo (`.hero`) shows that the app has mounted.
         ctx.window.find(".hero [data-role=storage]")?;
         let after = ctx.window.run(LANDMARKS, &[])?;
         let [old, new] = [&before, &after].map(|page| {
@@ -80,6 +81,7 @@ pub(super) fn start_page_runs_without_the_labs_file(
     ctx: &mut TestContext<'_>,
 ) -> Result<(), String> {
     ctx.open_with_fault("missing", "_labs.wasm", "")?;
+    // Only a split build names a labs file in `data-labs`.
     if ctx.window.run("return !document.querySelector('link[data-labs]')", &[])? == true {
         ctx.notes.push("skipped: this build is not split".to_owned());
         return Ok(());
@@ -89,5 +91,6 @@ pub(super) fn start_page_runs_without_the_labs_file(
     ctx.window.wait_until("document.querySelectorAll('.hero [data-role=storage]').length === 5")?;
     ctx.window.click(".hero-questions a[href^='#gallery']")?;
     ctx.wait_for_status("could not be loaded")?;
+    // The loader's status area offers a "Retry" button.
     ctx.window.find(".shell-load button").map(drop)
 }

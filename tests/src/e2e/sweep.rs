@@ -64,6 +64,7 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
         "more than one cell is reached by Tab",
     )?;
     // The first failure is shrunk automatically.
+    // `shrink` is the section that reports on this, and `shrunk` the resulting scenario text.
     lab.wait_for("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
     let text = text_of(&lab, "shrunk")?;
     ensure(is_minimal(&text), format!("the shrunk scenario is not minimal: {text}"))?;

@@ -30,9 +30,11 @@ pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<
     let lab = lab::open(ctx, NON_REPEATABLE_READ_SCENARIO)?;
     // The End key seeks to the end of the run; the rewind button only provides the focus.
     lab.focus_and_press("[data-role=to-start]", "End")?;
+    // `source` explains which version a read saw; `level-verdicts` has each database's verdict.
     lab.wait_for_text("[data-role=source]", "t2's 12 is newer than its snapshot")?;
     lab.wait_for_text("[data-role=level-verdicts]", "non-repeatable read on x")?;
     // Explore all interleavings of the two transactions: 10 for each of the two databases.
+    // The map of outcomes has one link per interleaving.
     lab.focus_and_press("[data-role=interleavings-start]", "Enter")?;
     lab.0
         .window
@@ -58,6 +60,7 @@ pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), Stri
 
 fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // Each scenario comes with the `data-role` of an element that shows that its view has rendered.
+    // These are the diagram of row versions, the amplification table and the row count control.
     for (text, data_role) in [
         (NON_REPEATABLE_READ_SCENARIO, "versions"),
         (LSM_SCENARIO, "engine-costs"),

@@ -59,6 +59,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     lab.focus_and_press("[aria-label='Revert migration of s0']", "Enter")?;
     lab.wait_for_scenario_text("move s0 to g1")?;
     lab.pause()?;
+    // Selecting a shard reveals `move-shard`, the "Move s3 here" button of the other group.
     lab.focus_and_press("[data-shard=s3]", "Enter")?;
     lab.focus_and_press("[data-role=move-shard]", "Enter")?;
     lab.wait_for_scenario_text("move s3 to g1")?;
@@ -88,6 +89,7 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
     let lab = lab::open(ctx, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
     seek_to_end(&lab)?;
     lab.0.window.click("[data-role=show-messages]")?;
+    // Each `.arrow` is one message in the diagram.
     let prepare_message =
         "[...document.querySelectorAll('.arrow')].find(it => /prepare /.test(it.textContent))";
     lab.wait_for("the messages", |lab| {
@@ -106,6 +108,7 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.wait_for("the next message", |lab| Ok(lab.0.window.run(&is_selected, &[])? == false))?;
     lab.0.window.key("ArrowUp")?;
     lab.wait_for("the prepare request", |lab| Ok(lab.0.window.run(&is_selected, &[])? == true))?;
+    // This button crashes the receiver just after the selected delivery.
     lab.0.window.click("[data-role=kill-after]")?;
     // The prepare request arrives at 104 ms, after two 2 ms hops; the crash follows 1 µs later.
     lab.wait_for_scenario_text("at 104.001ms crash n")?;
@@ -120,6 +123,7 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
     )?;
     seek_to_end(&lab)?;
     lab.wait_for_text("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
+    // The monitoring table also marks the gauge that exceeds its threshold.
     lab.wait_for_text(".gauges .fault", "scatter ratio")?;
     // Selecting heat map cells lists their operations, and Enter zooms in.
     lab.focus_and_press("[data-role=heat-frame]", "ArrowRight")?;

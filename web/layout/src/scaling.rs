@@ -204,6 +204,7 @@ mod tests {
         let fitted = fit(&points).expect("exact USL samples should have a fit");
         assert!((fitted.lambda - 120.0).abs() < 1e-6);
         assert!((fitted.sigma - 0.05).abs() < 1e-8 && (fitted.kappa - 0.002).abs() < 1e-8);
+        // Throughput peaks at n = √((1 - sigma) / kappa) = √475.
         assert!((fitted.optimal_n().unwrap_or(0.0) - 21.79).abs() < 0.01);
     }
 

@@ -84,6 +84,7 @@ async fn published_links_open() {
 async fn link_restores_the_selection_and_view() {
     page::open(&format!("#{}&at=1500000&sel=n2&view=messages", encode_link(RING))).await;
     page::find("[data-role=node-panel][data-node=n2]").await;
+    // The messages view is a space-time diagram.
     page::find("[data-role=spacetime]").await;
     page::close().await;
 }
@@ -116,8 +117,10 @@ async fn focus_survives_playback() {
         (RING, "[data-role=storage][data-node=n1]"),
         (RING, "[data-role=node-panel] [data-role=crash]"),
         (RAFT, "[data-role=replica][data-node=n1]"),
+        // A technical term that has its definition as a tooltip.
         (RAFT, "dfn.term"),
         (SHARDS, "[data-shard=s0]"),
+        // The button that represents a node in the commit lab.
         (COMMIT, "[data-role=bank-node]"),
     ] {
         page::open(&format!("#{}&at=1000000&sel=n1&view=nodes", encode_link(scenario))).await;

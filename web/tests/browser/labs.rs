@@ -143,6 +143,7 @@ async fn quorum() {
 async fn raft() {
     expect_count("[data-role=replica]", 5).await;
     page::find("[data-role=logs]").await;
+    // Add a node to the Raft group.
     click("[data-role=group-add]").await;
     expect_count("[data-role=replica]", 6).await;
 }
@@ -159,6 +160,7 @@ async fn ring() {
 
 async fn shards() {
     expect_count("[data-role=shard]", 2).await;
+    // Select `s1`, then press "Move s1 here" on the other group.
     click("[data-group=g2] [data-shard=s1]").await;
     click("[data-role=move-shard]").await;
     page::set_playing(true).await;
@@ -181,6 +183,8 @@ async fn storage() {
 }
 
 async fn transactions() {
+    // `interleaving` is this run's table of steps. `interleavings-start` explores every order of
+    // the steps, and `interleaving-map` then has a link for each.
     expect_text("[data-role=interleaving]", "deadlock").await;
     expect_count("[data-role=interleaving-map] a", 0).await;
     click("[data-role=interleavings-start]").await;

@@ -207,7 +207,7 @@ mod tests {
                 hitter.count - hitter.max_error <= exact && exact <= hitter.count,
                 "{hitter:?} {exact}"
             );
-            assert!(hitter.max_error <= 20_000 / 50);
+            assert!(hitter.max_error <= 20_000 / 50); // Stream length / number of counters.
         }
         for (key, count) in exact_counts.iter().filter(|(_, count)| **count > 20_000 / 50) {
             let text = format!("{key}");

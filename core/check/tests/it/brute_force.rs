@@ -566,6 +566,7 @@ fn multi_key_histories_match_brute_force() {
         }
     }
     println!("{rounds} histories: {counts:?}");
+    // Coverage: each case must occur about once per 200 histories, or more often.
     let min_count = (rounds / 200) as u32;
     for (case, count) in [
         ("linearizable", counts.linearizable),

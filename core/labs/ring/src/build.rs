@@ -223,6 +223,7 @@ impl ClusterSyntax for Spec {
             ));
         }
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
+        // Unlike a static placement analysis, a ring simulates its nodes, so it can have replicas.
         let is_simulated = true;
         strategy::parse_options(reader, &mut common, is_simulated, |reader, common| {
             Ok(spec.parse_option(reader)? || common.parse_timeout(reader)?)

@@ -229,6 +229,7 @@ impl Replica {
         let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
         inner.wall = ctx.wall;
         run(&mut leader_state.database, &mut inner);
+        // Whether effects must wait until Raft has committed the last proposed write.
         let mut must_defer = false;
         let mut remaining: VecDeque<Effect<Process>> = effects.into();
         while let Some(effect) = remaining.pop_front() {

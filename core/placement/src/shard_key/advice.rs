@@ -128,6 +128,7 @@ fn format_hot_values(candidate: &Candidate) -> Option<String> {
 
 fn percent(share: f64) -> String {
     match share * 100.0 {
+        // From 9.95 on, one decimal would round to 10.0 or more.
         percent if percent >= 9.95 || percent == 0.0 => format!("{percent:.0} %"),
         percent => format!("{percent:.1} %"),
     }

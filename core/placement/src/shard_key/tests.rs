@@ -37,6 +37,7 @@ fn requirements(sample: &TableSample, queries: &str) -> ShardingRequirements {
 }
 
 fn measure_candidates(sample: &TableSample, requirements: &ShardingRequirements) -> Vec<Candidate> {
+    // Consider a pair of columns as a key only if some query specifies both.
     let every_column_pair = false;
     let keys = candidates(sample.column_names.len(), &requirements.queries, every_column_pair);
     keys.iter().filter_map(|key| measure(sample, key, requirements)).collect()

@@ -1,4 +1,4 @@
-//! Compares each placement strategy with the predictions of its paper.
+//! Compares each placement strategy with its predicted balance and key movement.
 //!
 //! Node weights are percentages, so `[100; 100]` is 100 nodes of equal weight. A key's
 //! `position` is its hash. "Logical" placement (`Strategy::Slots`) hashes keys to a fixed number of
@@ -133,7 +133,8 @@ fn strategies_match_theoretical_predictions() {
     // The prediction is √((n - 1) / KEYS).
     table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, variation, 0.005);
     // Each case is a node count, a lookup table size and the share of keys that Maglev is expected
-    // to move beyond the optimal 1 / (n + 1).
+    // to move beyond the optimal 1 / (n + 1). Unlike the other predictions, these shares are not
+    // theoretical: they were measured in a separate NumPy simulation.
     for (count, size, excess_movement) in
         [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
     {

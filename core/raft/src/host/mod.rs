@@ -368,6 +368,7 @@ fn effect_sink<A: App>(
     timers: &mut TimerQueue,
     ctx: &mut HostContext<'_, A>,
 ) -> impl FnMut(Effect<Node<A>>) {
+    // Whether a write or fence came earlier, so that messages and events must wait for the disk.
     let mut after_write = false;
     move |effect| match effect {
         Effect::Send { to, message } => {

@@ -298,7 +298,7 @@ fn counts_coverage() {
     let mut history = History::new(2);
     let members = Rc::new(
         Membership::from_voters([NodeId(0)])
-            .enter_joint(/* changes */ &[], /* auto_leave */ true)
+            .enter_joint(/* changes */ &[], /* leader ends joint consensus */ true)
             .expect("a voter should remain"),
     );
     let entry_id = EntryId::new(Index(1), Term(1));

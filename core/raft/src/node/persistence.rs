@@ -233,6 +233,7 @@ impl<P: Payload> Node<P> {
         }
         // The entry may have been truncated from the log while its write was in flight.
         if let Some(entry_id) = last_durable.filter(|entry_id| self.log.contains(*entry_id)) {
+            // `durable_index` describes this node's own disk in every role, not only as leader.
             self.leader_state.durable_index = self.leader_state.durable_index.max(entry_id.index);
             if self.role == Role::Leader {
                 self.maybe_commit(ctx);

@@ -58,6 +58,8 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn clear_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
+        // `durable_index` is kept because it is the last log index on this node's own disk, which
+        // does not depend on the role.
         let durable_index = self.leader_state.durable_index;
         self.leader_state = LeaderState { durable_index, ..LeaderState::default() };
         self.reads.fail_pending();

@@ -63,6 +63,7 @@ impl Binder<'_> {
     ) -> SqlResult<BoundFrom> {
         // `left` and `right` are (plan, relations in scope) pairs.
         let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
+        // Whether `left` has absorbed `preceding_plans`, the earlier items of the FROM list.
         let mut includes_preceding_items = false;
         if may_be_lateral(&from.first) && references_any(&left.0, preceding_plans) {
             left.0 = lateral_join(

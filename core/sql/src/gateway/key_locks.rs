@@ -250,6 +250,7 @@ impl WriteExecution {
         if tolerates_conflict
             && gateway.transactions.changed_since_snapshot(txn_id, &table_name, row_id).is_some()
         {
+            // This only selects the error's wording: "concurrent update" or "concurrent delete".
             let is_deleted = false;
             gateway.transactions.check_concurrent_update(txn_id, is_deleted)?;
         }

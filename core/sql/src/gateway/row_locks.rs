@@ -192,6 +192,7 @@ impl RowLocker {
             if self.limit.is_some_and(|limit| count() >= limit) {
                 break;
             }
+            // Whether a table row behind this result row was changed or deleted since the snapshot.
             let (mut changed, mut deleted) = (false, false);
             for target in &self.targets {
                 // The row ID is NULL on the unmatched side of an outer join.

@@ -261,6 +261,7 @@ impl Parser<'_> {
         self.expect_symbol(")")?;
         let height = time.height;
         let arguments = vec![field, time];
+        // `star` marks a call like `count(*)`.
         let (star, distinct, filter, over) = (false, false, None, None);
         let call = FunctionCall { name, arguments, star, distinct, filter, over };
         self.make_expr(ExprKind::Call(call.into()), start, height)

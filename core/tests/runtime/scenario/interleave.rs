@@ -13,6 +13,7 @@ fn enumerates_each_interleaving_once() {
     let interleavings = Interleavings::from_source(LABS, SCENARIO).expect("two sessions");
     // The two steps of `t2` can take any two of the five positions.
     assert_eq!(interleavings.total(), 10);
+    // `text` takes the index of an interleaving, or, if `is_sampled`, the seed of a random one.
     let is_sampled = false;
     let texts: BTreeSet<String> =
         (0..10).map(|rank| interleavings.text(rank, is_sampled)).collect();

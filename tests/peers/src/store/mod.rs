@@ -144,7 +144,7 @@ fn size(dir: &Path) -> u64 {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let size = |entry: std::fs::DirEntry| match entry.metadata() {
         Ok(it) if it.is_dir() => size(&entry.path()),
-        Ok(it) => it.blocks() * 512,
+        Ok(it) => it.blocks() * 512, // `st_blocks` counts 512-byte units.
         Err(_) => 0,
     };
     entries.map(size).sum()

@@ -446,6 +446,7 @@ pub(super) fn node_shape(
     let point = frame.center();
     if let DiagramKind::Ring(ring_geometry) = &geometry.diagram {
         let node_position = &ring_geometry.nodes[index];
+        // Lowering the baseline by 0.36 of the font size centers the name vertically.
         let name = ring_geometry.name_font_size(&node_view.name).map(|size| view! {
             <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{node_view.name.clone()}</text>
         });

@@ -378,6 +378,7 @@ mod tests {
                 .expect("cursor should not be ahead of the data");
             // The copy must not depend on the order in which versions arrive.
             items.reverse();
+            // Retain superseded MVCC versions in the copy.
             let keep_versions = true;
             copy.ingest(&items, /* backdated */ &[], keep_versions);
             cursor = next_cursor;

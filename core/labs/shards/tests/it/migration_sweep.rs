@@ -108,7 +108,7 @@ fn random_intervention(rng: &mut Rng, at_ms: u64, shard: u64) -> String {
 fn scenario(seed: u64, extra: &str) -> String {
     let (cluster, groups, shards) = CLUSTERS[(seed % CLUSTERS.len() as u64) as usize];
     let mix = FAULT_MIXES[(seed / CLUSTERS.len() as u64 % FAULT_MIXES.len() as u64) as usize];
-    // Vary the strategy independently of cluster and faults.
+    // Summing the seed's base-5 digits varies the strategy independently of cluster and faults.
     let strategy = MIGRATION_STRATEGIES
         [((seed + seed / 5 + seed / 25) % MIGRATION_STRATEGIES.len() as u64) as usize];
     let scenario = TEMPLATE.replace("MIX", mix);

@@ -192,11 +192,13 @@ fn locks_survive_every_migration_strategy() {
             (ShardData::default(), CopyCursor::default(), false);
         while !is_complete {
             let source = CopySource { data: &data, stream: None, first_dual_write: None };
+            // A stopped source no longer serves the shard, so its data is frozen.
             let (is_source_stopped, max_bytes) = (true, 1);
             let batch = strategy
                 .protocol()
                 .next_batch(source, &cursor, is_source_stopped, max_bytes)
                 .expect("strategy should produce a batch");
+            // Retain superseded MVCC versions in the copy.
             let keep_versions = true;
             copy.ingest(
                 &batch.items,
