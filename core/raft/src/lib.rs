@@ -38,7 +38,8 @@
 //!
 //! let initial = Membership::from_voters([0, 1, 2].map(NodeId));
 //! let auto_leave = false;
-//! let joint = initial.enter_joint(&[MembershipChange::Voter(NodeId(3))], auto_leave).unwrap();
+//! let changes = [MembershipChange::MakeVoter(NodeId(3))];
+//! let joint = initial.enter_joint(&changes, auto_leave).unwrap();
 //! assert!(joint.is_joint());
 //! assert!(joint.leave_joint().unwrap().is_voter(NodeId(3)));
 //! ```

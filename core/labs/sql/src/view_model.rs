@@ -182,6 +182,9 @@ pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> 
 
 /// Runs `sql` on a copy of every cluster, and returns the last cluster's error message, if any.
 /// `budget` cancels a statement that takes too much real time.
+///
+/// `None` does not imply success: it also covers a syntax error, a gateway that is down and a
+/// statement that would block.
 #[must_use]
 pub fn dry_run(
     session: &Session,

@@ -126,7 +126,7 @@ fn entries_found_by_concurrent_reads_are_never_stale() {
                     };
                     let (_, acked_at_start) = pending_gets.swap_remove(index);
                     let StorageResponse::GetResult(found) = response else {
-                        panic!("expected a `Found` response to a get")
+                        panic!("expected a `GetResult` response to a get")
                     };
                     if let (Some(acked_at_start), Some(found)) = (acked_at_start, found) {
                         assert!(
