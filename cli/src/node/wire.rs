@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 
 pub(super) fn encode(message: &impl Serialize) -> Json {
     // Message types have a summary variant that stands in for large messages in simulator traces.
-    // It cannot be serialized, but it is never sent either.
+    // That variant cannot be serialized, but it is never sent either.
     let bytes = postcard::to_allocvec(message)
         .expect("only the message summaries in traces fail to serialize");
     STANDARD.encode(bytes).into()

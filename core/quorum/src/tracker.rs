@@ -13,7 +13,7 @@ use shardlab_base::NodeId;
 pub enum QuorumStatus {
     Pending = 0,
     Reached = 1,
-    /// So many replicas have failed that the quorum can no longer be reached.
+    /// Too few replicas remain to reach the quorum.
     Unreachable = 2,
 }
 
@@ -158,7 +158,7 @@ mod tests {
             let mut received_writes: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
             for write in 0..rng.below(5) as u32 {
                 // Each write has its own writer and an empty causal context, so all are concurrent.
-                // It reaches each replica with a probability of 50 % (500,000 ppm).
+                // A write reaches each replica with a probability of 50 % (500,000 ppm).
                 let mut update = Siblings::default();
                 update.write(&VersionVector::default(), Actor(u64::from(write)), write);
                 for index in 0..3 {

@@ -172,7 +172,7 @@ fn estimated_executions(scenario: &Scenario, statement: &Statement) -> u64 {
     let When::Every { interval, from, until } = &statement.when else { return 1 };
     let end = scenario.end.unwrap_or(Time::NEVER);
     // If the statement has no `until` and the scenario no `end`, the run's length is not known yet.
-    // It stops a few seconds after every statement has executed once, so assume one execution.
+    // Such a run ends a few seconds after all statements have executed, so assume one execution.
     let until = until.unwrap_or(if end == Time::NEVER { *from } else { end }).min(end);
     match until.0.checked_sub(from.0) {
         Some(span) => span / interval.0.max(1) + 1,
