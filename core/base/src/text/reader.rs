@@ -366,6 +366,11 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reads a non-empty list of names, up to a number, a non-word token or an option keyword.
     pub fn names(&mut self, expected: &str) -> ParseResult<Vec<String>> {
+        self.names_until(expected, &[])
+    }
+
+    /// Like [`Self::names`], but also stops at `options`, which remain valid names elsewhere.
+    pub fn names_until(&mut self, expected: &str, options: &[&str]) -> ParseResult<Vec<String>> {
         let mut names = Vec::new();
         let is_number =
             |token: Token<'_>| parse_quantity(token.raw.trim_end_matches('x')).is_some();
@@ -376,7 +381,9 @@ impl<'l, 't> Reader<'l, 't> {
                 || token.raw == "slow" && self.peek_second().is_some_and(is_factor);
             let ends_list = token.kind != TokenKind::Word
                 || is_number(token)
-                || (NAME_TERMINATORS.contains(&token.raw) || is_slow_keyword())
+                || (NAME_TERMINATORS.contains(&token.raw)
+                    || options.contains(&token.raw)
+                    || is_slow_keyword())
                     && !names.is_empty();
             if ends_list {
                 break;
@@ -399,7 +406,7 @@ impl<'l, 't> Reader<'l, 't> {
 }
 
 /// Options of network, clock, disk and node statements. Each ends a preceding list of node names.
-const NAME_TERMINATORS: [&str; 26] = [
+const NAME_TERMINATORS: [&str; 24] = [
     "none",
     "learner",
     "learners",
@@ -415,7 +422,6 @@ const NAME_TERMINATORS: [&str; 26] = [
     "lie", // `lie` and `honest` say whether fsync acknowledges data that is not yet durable.
     "honest",
     "depth",
-    "group-commit",
     "grouped", // Legacy alias of `group-commit`.
     "single",
     "size",
@@ -423,7 +429,6 @@ const NAME_TERMINATORS: [&str; 26] = [
     "fails",
     "message",
     "entry",
-    "nic",
     "card", // Legacy alias of `nic`.
     "weight",
 ];

@@ -337,7 +337,11 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
     let (mut change, mut seen) = (DiskChange::default(), Vec::new());
     let options: Vec<&str> = DISK_OPTIONS.iter().map(|(word, _)| *word).collect();
     let has_node_names = !options.contains(&peek_option(reader));
-    let names = if has_node_names { reader.names("node names")? } else { Vec::new() };
+    let names = if has_node_names {
+        reader.names_until("node names", &["group-commit"])?
+    } else {
+        Vec::new()
+    };
     reader.accept(",");
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {
@@ -409,7 +413,8 @@ fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, No
     let (mut change, mut seen) = (NodeCostChange::default(), Vec::new());
     let options: Vec<&str> = NODE_OPTIONS.iter().map(|(word, _)| *word).collect();
     let has_node_names = !options.contains(&peek_option(reader));
-    let names = if has_node_names { reader.names("node names")? } else { Vec::new() };
+    let names =
+        if has_node_names { reader.names_until("node names", &["nic"])? } else { Vec::new() };
     reader.accept(",");
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {

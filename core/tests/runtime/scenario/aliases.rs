@@ -91,3 +91,11 @@ fn aliases_do_not_shadow_keywords() {
     assert_disjoint(aliases::INVARIANTS, keywords::invariants(LABS).collect());
     assert_disjoint(aliases::METRICS, keywords::metrics(LABS).collect());
 }
+
+#[test]
+fn renamed_options_remain_valid_group_names() {
+    for name in ["nic", "group-commit"] {
+        let scenario = parsed(&format!("raft 3 nodes\ngroup {name}: n2\nat 1s crash n1 {name}"));
+        assert!(scenario.contains(&format!("{:?}", ["n1", name])), "{scenario}");
+    }
+}
