@@ -9,14 +9,22 @@ use super::partial_index::IndexPredicate;
 use super::shard::{Sharding, ShardingRule};
 use super::value::{Row, Type, Value};
 use crate::SqlState;
+use crate::shard::Layout;
+use crate::txn::Timestamp;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
+    /// The timestamp of the latest schema change.
+    pub version: Timestamp,
+    pub layout: Layout,
+    /// Change feeds by name. That of an asynchronous index has the name of the index.
+    pub feeds: BTreeMap<String, Feed>,
     pub tables: BTreeMap<String, Rc<Table>>,
     pub views: BTreeMap<String, Rc<View>>,
     /// CTEs of the INSERT, UPDATE or DELETE whose names the binder is currently resolving.
@@ -35,6 +43,18 @@ pub struct Table {
     pub sharding: Sharding,
     /// The column that aliases the row ID, like SQLite's INTEGER PRIMARY KEY.
     pub rowid_alias: Option<usize>,
+    /// Generated row IDs start here.
+    pub min_row_id: i64,
+    /// Distinguishes the table from dropped ones of the same name.
+    pub created_at: Timestamp,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Feed {
+    pub table: String,
+    /// The initial cursor.
+    pub created_at: Timestamp,
+    pub is_for_index: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -108,10 +128,16 @@ impl Index {
         self.unique && self.predicate.is_none()
     }
 
-    /// Whether each shard enforces uniqueness on its own rows, without a backing table.
-    #[must_use]
-    pub fn enforces_uniqueness_locally(&self) -> bool {
-        self.unique && self.backing_table.is_none()
+    /// The entry for `row` in a global index: the indexed, included and shard key columns and the
+    /// row ID, with all other columns NULL. `None` if no lookup could match the row.
+    pub(crate) fn global_entry(&self, table: &Table, row: &Row) -> Option<Row> {
+        let value = |(position, value): (usize, &Value)| {
+            let is_stored =
+                self.references_column(position) || table.sharding.columns.contains(&position);
+            if is_stored || position == table.columns.len() { value.clone() } else { Value::Null }
+        };
+        (!row[*self.columns.first()?].is_null() && self.includes_row(row))
+            .then(|| row.iter().enumerate().map(value).collect())
     }
 }
 
@@ -123,6 +149,22 @@ pub struct View {
 }
 
 impl Table {
+    /// Whether every shard has a copy of the table.
+    #[must_use]
+    pub fn is_reference(&self) -> bool {
+        matches!(self.sharding.rule, ShardingRule::Reference)
+    }
+
+    pub(crate) fn shards_holding(&self, row: &[Value], shards: usize) -> Range<usize> {
+        let shard = self.sharding.shard(row, shards);
+        if self.is_reference() { 0..shards } else { shard..shard + 1 }
+    }
+
+    /// The backing tables of the global indexes.
+    pub fn index_tables(&self) -> impl Iterator<Item = &Rc<Self>> {
+        self.indexes.iter().filter_map(|it| it.backing_table.as_ref())
+    }
+
     #[must_use]
     pub fn column_position(&self, name: &str) -> Option<usize> {
         self.columns.iter().position(|it| it.name == name)
@@ -141,6 +183,7 @@ impl Table {
         let level = |rule: &ShardingRule, columns| {
             format!("{} ({})", rule.keyword(), self.format_column_names(columns))
         };
+        let rule = rule.declared();
         match rule {
             // A reference table is copied to every shard, so it has no shard key.
             ShardingRule::Reference => rule.keyword().into(),
@@ -211,6 +254,38 @@ impl Table {
 }
 
 impl Catalog {
+    #[must_use]
+    pub fn new(shards: usize) -> Self {
+        Self { layout: Layout { initial_shards: shards, splits: Vec::new() }, ..Self::default() }
+    }
+
+    /// The tables and the backing tables of their global indexes.
+    pub fn stored_tables(&self) -> impl Iterator<Item = &Rc<Table>> {
+        self.tables.values().flat_map(|table| [table].into_iter().chain(table.index_tables()))
+    }
+
+    /// Completes a schema change: drops the feeds of dropped objects, and adds those of new indexes.
+    pub(crate) fn set_version(&mut self, version: Timestamp) {
+        self.version = version;
+        let old: BTreeMap<String, Feed> = self
+            .feeds
+            .extract_if(.., |_, feed| feed.is_for_index || !self.tables.contains_key(&feed.table))
+            .collect();
+        for table in self.tables.values() {
+            for index in table
+                .indexes
+                .iter()
+                .filter(|it| it.scope == IndexScope::GlobalAsync && it.backing_table.is_some())
+            {
+                let created_at = old.get(&index.name).map_or(version, |feed| feed.created_at);
+                self.feeds.insert(
+                    index.name.clone(),
+                    Feed { table: table.name.clone(), created_at, is_for_index: true },
+                );
+            }
+        }
+    }
+
     #[must_use]
     pub fn table_of_index(&self, index: &str) -> Option<&Rc<Table>> {
         self.tables.values().find(|table| table.indexes.iter().any(|it| it.name == index))

@@ -8,8 +8,9 @@
 //! 4. `distributed_planner` splits it into stages for the shards and the gateway.
 //! 5. `executor` runs the physical operators on either kind of node.
 //!
-//! `gateway` coordinates statements and transactions, and `shard` stores rows. `schema_import`
-//! translates schemas from other databases.
+//! `gateway` coordinates statements and transactions, `shard` stores rows, versions and locks, and
+//! `metadata` issues timestamps and holds the catalog. `schema_import` translates schemas from other
+//! databases.
 //!
 //! Invariants: results do not depend on the number of shards or the sharding scheme, unless an
 //! asynchronously maintained global index lags behind its table. No statement crashes a node: one
@@ -36,7 +37,9 @@ extern crate std;
 
 pub mod benchmark;
 pub mod bind;
+pub mod bugs;
 pub mod catalog;
+mod constraints;
 pub mod csv;
 pub mod dialect;
 pub mod distributed_planner;
@@ -44,6 +47,7 @@ pub mod error;
 pub mod executor;
 pub mod gateway;
 pub mod limits;
+pub mod metadata;
 pub mod operator;
 pub mod optimizer;
 pub mod parse;
@@ -53,6 +57,7 @@ pub mod schema_import;
 pub mod shard;
 pub mod sqlstate;
 pub mod statistics;
+pub mod txn;
 pub mod value;
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ pub const MAX_RECURSIVE_ITERATIONS: u64 = 100_000;
 /// several values, in proportion to its size.
 pub const MAX_BUFFERED_VALUES: u64 = 50_000_000;
 
-/// Per table. Each global index adds a round trip to every write.
+/// Per table. Each global index adds a participant to most writes.
 pub const MAX_GLOBAL_INDEXES: usize = 20;
 
 /// Applies separately to a table's shard key and to its subpartitioning key.
@@ -41,3 +41,6 @@ pub const MAX_SHARD_KEY_COLUMNS: usize = 8;
 /// Row-value comparisons, such as `(a, b) < (1, 2)`, per statement. The binder expands each into
 /// comparisons of single columns.
 pub const MAX_ROW_COMPARISONS: usize = 2_000;
+
+/// Logical shards per cluster.
+pub const MAX_SHARDS: usize = 512;

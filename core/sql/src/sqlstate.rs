@@ -3,7 +3,7 @@
 /// An error condition. Variants take PostgreSQL's condition names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SqlState {
-    /// Raised only when the gateway has lost a client's transaction.
+    /// The connection was lost, and its transaction rolled back.
     ConnectionFailure,
     TransactionResolutionUnknown,
     FeatureNotSupported,
@@ -39,9 +39,10 @@ pub enum SqlState {
     /// Raised only for statements that `SET scatter = off` rejects.
     ProhibitedSqlStatementAttempted,
     InvalidSavepointSpecification,
-    /// Raised only when a shard restart has lost a transaction's writes.
-    TransactionRollback,
+
     SerializationFailure,
+    /// The statement may or may not have committed.
+    StatementCompletionUnknown,
     DeadlockDetected,
     SyntaxError,
     DuplicateColumn,
@@ -112,8 +113,9 @@ impl SqlState {
             Self::DependentObjectsStillExist => "2BP01",
             Self::ProhibitedSqlStatementAttempted => "2F003",
             Self::InvalidSavepointSpecification => "3B001",
-            Self::TransactionRollback => "40000",
+
             Self::SerializationFailure => "40001",
+            Self::StatementCompletionUnknown => "40003",
             Self::DeadlockDetected => "40P01",
             Self::SyntaxError => "42601",
             Self::DuplicateColumn => "42701",

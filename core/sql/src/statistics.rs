@@ -5,7 +5,12 @@
 //! tracked.
 
 use super::value::{Row, Value};
+use crate::catalog::Catalog;
+use crate::shard::RowCounts;
+use crate::txn::Timestamp;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::StableHasher;
@@ -23,19 +28,95 @@ fn hash_value(value: &Value) -> u32 {
     (hasher.finish() >> 32) as u32
 }
 
+fn insert_hash(min_hashes: &mut Vec<u32>, hash: u32) {
+    if min_hashes.get(SKETCH_SIZE - 1).is_none_or(|last| hash < *last)
+        && let Err(position) = min_hashes.binary_search(&hash)
+    {
+        min_hashes.truncate(SKETCH_SIZE - 1);
+        min_hashes.insert(position, hash);
+    }
+}
+
+/// The planner's knowledge of the data. Gateways exchange it through the metadata service, and
+/// merging is idempotent.
+#[derive(Clone, Debug, Default)]
+pub struct Estimates {
+    pub(crate) schema_version: Timestamp,
+    /// By table and shard.
+    pub(crate) row_counts: BTreeMap<String, Vec<u64>>,
+    /// The `RowCounts::version` of each entry of `row_counts`.
+    count_versions: BTreeMap<(Rc<str>, usize), u64>,
+    pub(crate) sketches: BTreeMap<String, Statistics>,
+}
+
+impl Estimates {
+    pub(crate) fn record_counts(&mut self, shard: usize, counts: &RowCounts) {
+        for (table, count) in &counts.tables {
+            self.record_count(table, shard, counts.version, *count);
+        }
+    }
+
+    fn record_count(&mut self, table: &Rc<str>, shard: usize, version: u64, count: u64) {
+        let Some(known) = self.row_counts.get_mut(&**table).and_then(|it| it.get_mut(shard)) else {
+            return;
+        };
+        let known_version = self.count_versions.entry((Rc::clone(table), shard)).or_default();
+        if version > *known_version {
+            (*known_version, *known) = (version, count);
+        }
+    }
+
+    pub(crate) fn change_catalog(&mut self, old: &Catalog, new: &Catalog) {
+        self.schema_version = new.version;
+        self.sketches.retain(|name, _| {
+            let versions = old.tables.get(name).zip(new.tables.get(name));
+            versions.is_some_and(|(old, new)| {
+                old.created_at == new.created_at && new.columns.starts_with(&old.columns)
+            })
+        });
+        self.row_counts.retain(|name, _| new.tables.contains_key(name));
+        self.count_versions.retain(|(name, _), _| new.tables.contains_key(&**name));
+        for name in new.tables.keys() {
+            self.row_counts.entry(name.clone()).or_default().resize(new.layout.shard_count(), 0);
+        }
+    }
+
+    /// Estimates for a later schema replace those for an earlier one.
+    pub(crate) fn merge(this: &mut Rc<Self>, other: &Rc<Self>) {
+        if other.schema_version > this.schema_version {
+            *this = Rc::clone(other);
+        }
+        if other.schema_version < this.schema_version || Rc::ptr_eq(this, other) {
+            return;
+        }
+        let this = Rc::make_mut(this);
+        for ((table, shard), version) in &other.count_versions {
+            this.record_count(table, *shard, *version, other.row_counts[&**table][*shard]);
+        }
+        for (table, sketch) in &other.sketches {
+            this.sketches.entry(table.clone()).or_default().merge(sketch);
+        }
+    }
+}
+
 impl Statistics {
+    fn merge(&mut self, other: &Self) {
+        if self.0 == other.0 {
+            return;
+        }
+        let columns = Rc::make_mut(&mut self.0);
+        columns.resize(columns.len().max(other.0.len()), Vec::new());
+        for (min_hashes, others) in columns.iter_mut().zip(&*other.0) {
+            others.iter().for_each(|hash| insert_hash(min_hashes, *hash));
+        }
+    }
+
     pub fn observe(&mut self, rows: &[Row]) {
         let columns = Rc::make_mut(&mut self.0);
         for row in rows {
             columns.resize(columns.len().max(row.len()), Vec::new());
             for (min_hashes, value) in columns.iter_mut().zip(row.iter()) {
-                let hash = hash_value(value);
-                if min_hashes.get(SKETCH_SIZE - 1).is_none_or(|last| hash < *last)
-                    && let Err(i) = min_hashes.binary_search(&hash)
-                {
-                    min_hashes.truncate(SKETCH_SIZE - 1);
-                    min_hashes.insert(i, hash);
-                }
+                insert_hash(min_hashes, hash_value(value));
             }
         }
     }

@@ -7,6 +7,8 @@ use super::{Binder, Scope};
 use crate::catalog::Table;
 use crate::dialect::Dialect;
 use crate::error::{Span, SqlResult};
+use crate::executor::PhysicalExpr;
+use crate::optimizer::compile_scalar;
 use crate::parse::ast::{Expr, Ident, SelectItem, TableWithJoins};
 use crate::plan::{ColumnId, ColumnInfo, Expr as BoundExpr, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::Row;
@@ -29,6 +31,11 @@ pub struct RowProjection {
 }
 
 impl RowProjection {
+    /// Compiles the projection for evaluation on one row. Fails if it has a subquery.
+    pub(crate) fn compile(&self) -> SqlResult<Vec<PhysicalExpr>> {
+        self.exprs.iter().map(|expr| compile_scalar(expr, &self.input_columns)).collect()
+    }
+
     /// Plans the projection over `rows`.
     #[must_use]
     pub fn plan(&self, rows: &[Row]) -> LogicalPlan {

@@ -67,7 +67,7 @@ impl DistributedPlan {
     #[must_use]
     pub fn scatters(&self, shard_count: usize) -> bool {
         self.stages.iter().any(|stage| match &stage.kind {
-            StageKind::Remote { physical_plan: plan, shards, exchanges } => {
+            StageKind::Remote { physical_plan: plan, shards, exchanges, .. } => {
                 shard_count > 1
                     && shards.len() == shard_count
                     && !exchanges.iter().any(|it| it.prunes_shards(plan))

@@ -60,7 +60,13 @@ pub struct Stage {
 #[derive(Clone, Debug)]
 pub enum StageKind {
     /// Runs on shards and gathers the results.
-    Remote { physical_plan: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
+    Remote {
+        physical_plan: Rc<PhysicalPlan>,
+        shards: Vec<usize>,
+        exchanges: Vec<Exchange>,
+        /// The stage reads only reference tables, so any one shard can stand in for `shards`.
+        any_shard: bool,
+    },
     /// Runs at the gateway.
     Local(PhysicalPlan),
     /// Evaluates a recursive CTE: repeats the stages after `work_table_stage` until
@@ -383,10 +389,11 @@ impl<'p> Planner<'p> {
                 fragment.location = Location::Gateway;
                 return fragment;
             }
-            // Any one copy suffices, so read the first shard's.
+
             Location::Replicated => vec![0],
             Location::Shards(shards, _) => shards.clone(),
         };
+        let any_shard = fragment.location == Location::Replicated;
         let retained: Vec<ColumnId> =
             fragment.columns.iter().copied().filter(|it| needed.contains(*it)).collect();
         let fragment = Self::project_columns(fragment, &retained);
@@ -402,9 +409,10 @@ impl<'p> Planner<'p> {
             let targets = match target_count {
                 0 => "no shards".into(),
                 _ if target_count == shard_count => "all shards".into(),
+                _ if any_shard => "any shard".into(),
                 _ => {
                     let names: Vec<String> =
-                        shards.iter().map(|shard| format!("n{}", shard + 1)).collect();
+                        shards.iter().map(|shard| format!("s{shard}")).collect();
                     names.join(", ")
                 }
             };
@@ -420,6 +428,7 @@ impl<'p> Planner<'p> {
             physical_plan: Rc::new(fragment.physical_plan),
             shards,
             exchanges: fragment.exchanges,
+            any_shard,
         };
         self.stages.push(Stage { kind, builds_hash_set: false });
         Fragment {

@@ -28,10 +28,17 @@ pub(super) fn prune_shards(
     shard_count: usize,
     conditions: &[PlanExpr],
 ) -> ShardSet {
-    let ShardingRule::Subpartitioned(subpartitioning) = rule else {
-        return Pruner { rule, key, shard_count, prefix_budget: Cell::new(MAX_PREFIXES) }
-            .prune_conjunction(&[], conditions);
+    let pruner = Pruner { rule, key, shard_count, prefix_budget: Cell::new(MAX_PREFIXES) };
+    let ShardingRule::Subpartitioned(subpartitioning) = rule.declared() else {
+        return pruner.prune_conjunction(&[], conditions);
     };
+    if let ShardingRule::Split(split) = rule {
+        let initial = prune_shards(&split.declared, key, split.layout.initial_shards, conditions);
+        return intersect(
+            initial.map(|it| split.successors(it, None, None)),
+            pruner.prune_conjunction(&[], conditions),
+        );
+    }
     // The leading (outer) key columns select a partition, which is a run of shards. The remaining
     // (inner) columns select a shard within it.
     let prune_level = |rule, key, shard_count| {

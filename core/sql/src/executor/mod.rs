@@ -19,6 +19,7 @@ mod key_interner;
 mod lateral;
 mod probe;
 mod random;
+mod scans;
 mod set;
 mod sketch;
 mod sort;
@@ -36,6 +37,7 @@ pub use evaluate::evaluate_constant;
 pub use join::{HashJoin, JoinType};
 pub use key_interner::KeyInterner;
 pub use probe::SubqueryProbe;
+pub(crate) use scans::{has_subquery, may_satisfy};
 pub use sort::SortColumn;
 pub use stage_output::{RowBlock, StageOutput};
 pub use window::PhysicalWindow;
@@ -227,7 +229,12 @@ pub struct OuterRow<'r> {
     parent: Option<&'r Self>,
 }
 
-impl Executor<'_> {
+impl<'r> Executor<'r> {
+    /// An executor without tables or stage outputs.
+    pub(crate) fn scalar(dialect: Dialect, meter: &'r ResourceMeter) -> Self {
+        Self { dialect, store: None, stage_outputs: &[], outer: None, meter }
+    }
+
     fn charge_rows(&self, rows: usize) -> SqlResult<()> {
         match self.meter.remaining_rows.get().checked_sub(rows as u64) {
             Some(remaining) => {

@@ -1,18 +1,13 @@
-//! Offline ALTER TABLE: adding or dropping columns, adding constraints, and resharding.
+//! ALTER TABLE: adding or dropping columns, and adding constraints.
 //!
-//! The gateway reads and validates all rows first, so a rejected statement changes nothing.
-//! Resharding moves only rows whose shard changes; adding or dropping a column rewrites the table.
-//!
-//! A scanned row ends with its row ID. A `Reference` table has a copy on every shard. A *round* is
-//! a batch of shard requests that completes before the next is sent.
-//! A *global* index is stored in a separately sharded *backing table*; a *local* one is stored with
-//! the rows. `rowid_alias` is the column, if any, whose value is the row ID.
+//! The shards add an unconstrained column themselves. For any other change, the gateway reads and
+//! validates all rows while other transactions are held back.
 
 use super::Gateway;
 use super::dml::{Continuation, as_row_id, column_position};
-use super::global_index::{ShardWrite, send_rounds, write_round};
-use super::job::JobState;
+use super::global_index::global_index_table;
 use super::read::QueryExecution;
+use super::state::JobState;
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Table};
@@ -22,13 +17,11 @@ use crate::limits;
 use crate::parse::ast::Ident;
 use crate::parse::statement::AlterTableAction;
 use crate::plan::{Expr, ExprRewriter};
-use crate::shard::{ShardRequest, ShardingRule};
+use crate::shard::{SchemaOp, ShardingRule};
 use crate::value::{Row, Value};
 use alloc::format;
 use alloc::rc::Rc;
-use alloc::vec;
 use alloc::vec::Vec;
-use core::ops::Range;
 
 #[derive(Clone, Debug)]
 pub(super) struct PendingAlter {
@@ -128,16 +121,13 @@ impl Gateway {
     }
 
     pub(super) fn plan_alter_table(
-        &self,
+        &mut self,
         name: &Ident,
         alteration: &AlterTableAction,
     ) -> SqlResult<JobState> {
         let old = self.resolve_table(name)?;
         let (mut new, mut catalog) = ((*old).clone(), self.catalog.clone());
         match alteration {
-            AlterTableAction::Shard(shard_by) => {
-                new.sharding = self.resolve_sharding(&new, Some(shard_by))?;
-            }
             AlterTableAction::DropColumn(column) => drop_column(&mut catalog, &mut new, column)?,
             AlterTableAction::Add(additions) => {
                 new.columns = self.bind_columns(new.columns, additions)?;
@@ -149,13 +139,7 @@ impl Gateway {
                 for (names, primary) in &additions.unique_constraints {
                     self.add_unique_constraint(&mut new, additions, names, *primary)?;
                 }
-                let is_empty = self
-                    .row_counts(&new.name)
-                    .is_none_or(|counts| counts.iter().all(|it| *it == 0));
-                if !additions.foreign_keys.is_empty() && !is_empty {
-                    let message = "adding a foreign key to a non-empty table is not supported";
-                    return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
-                }
+
                 let foreign_keys = self.bind_foreign_keys(&new, additions)?;
                 new.foreign_keys.extend(foreign_keys);
                 new = Rc::unwrap_or_clone(self.with_checks(new, additions)?);
@@ -163,7 +147,7 @@ impl Gateway {
         }
         for position in 0..new.indexes.len() {
             new.indexes[position].backing_table =
-                self.global_index_table(&new, &new.indexes[position]);
+                global_index_table(&catalog.layout, &new, &new.indexes[position]);
         }
         let new = Rc::new(new);
         catalog.tables.insert(new.name.clone(), Rc::clone(&new));
@@ -181,6 +165,13 @@ impl Gateway {
                     .hint("drop that view first"));
             }
         }
+        if let Some(values) = self.unconstrained_defaults(&old, &new) {
+            self.catalog = catalog;
+            return Ok(self.change_schema(
+                self.schema_ops([SchemaOp::AddColumns(new, values)]),
+                "ALTER TABLE",
+            ));
+        }
         let read = self.plan_full_scan(&old)?;
         Ok(JobState::Read(
             read.into(),
@@ -188,80 +179,67 @@ impl Gateway {
         ))
     }
 
-    fn shards_holding(&self, table: &Table, row: &Row) -> Range<usize> {
-        let shard = self.shard_of(table, row);
-        if table.sharding.rule == ShardingRule::Reference {
-            0..self.settings.shards
-        } else {
-            shard..shard + 1
-        }
-    }
-
-    /// Validates all rows against the new definition, then rewrites or moves them. If only the
-    /// sharding changes, the rows are checked only for uniqueness in local indexes.
+    /// Validates all rows against the new definition, and rewrites them if the columns change.
     pub(super) fn alter_table(
         &mut self,
         alter_table: PendingAlter,
         mut rows: Vec<Row>,
     ) -> SqlResult<JobState> {
-        let PendingAlter { old, new, catalog } = alter_table;
-        let rewrites_table = old.columns.len() != new.columns.len();
+        let PendingAlter { old, mut new, mut catalog } = alter_table;
+        if new.foreign_keys.len() > old.foreign_keys.len() && !rows.is_empty() {
+            return Err(SqlError::new(
+                SqlState::FeatureNotSupported,
+                "adding a foreign key to a non-empty table is not supported",
+            ));
+        }
         // For each column of `new`: its position in `old`, and the default to use if it was added.
         let sources: Vec<_> =
             new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
-        let mut shard_writes = vec![ShardWrite::default(); self.settings.shards];
-        let mut rows_per_shard = vec![0; self.settings.shards];
         for row in &mut rows {
-            // A rewrite drops the old table, so no shard keeps the row.
-            let old_shards = if rewrites_table { 0..0 } else { self.shards_holding(&old, row) };
-            if rewrites_table {
-                let values = sources.iter().map(|(position, default)| {
-                    position.map_or(*default, |position| &row[position])
-                });
-                let values: Vec<Value> = values.chain(row.last()).cloned().collect();
-                *row = self.coerce_and_validate(&new, values)?;
-            } else if old.sharding == new.sharding {
-                self.coerce_and_validate(&new, row.to_vec())?;
-            }
-            let new_shards = self.shards_holding(&new, row);
-            for shard in old_shards.clone().filter(|it| !new_shards.contains(it)) {
-                shard_writes[shard].deleted_row_ids.extend(row.last().map(as_row_id));
-            }
-            for shard in new_shards {
-                rows_per_shard[shard] += 1;
-                if !old_shards.contains(&shard) {
-                    shard_writes[shard].inserted.push(Rc::clone(row));
-                }
-            }
+            let values = sources
+                .iter()
+                .map(|(position, default)| position.map_or(*default, |position| &row[position]));
+            *row = new
+                .coerce_and_validate(values.chain(row.last()).cloned().collect(), &self.settings)?;
         }
-        // An asynchronously maintained global index may have admitted duplicates. If it is now
-        // local (has no backing table), a shard would reject them midway through the rewrite.
         for index in new.indexes.iter().filter(|it| it.backing_table.is_none()) {
             new.check_unique(index, &rows)?;
         }
-        let mut rounds: Vec<_> =
-            old.indexes.iter().filter_map(|it| self.drop_global_index(it)).collect();
-        rounds.extend(
-            rewrites_table
-                .then(|| self.requests_for_all_shards(&ShardRequest::DropTable(old.name.clone()))),
-        );
-        rounds.extend([
-            self.requests_for_all_shards(&ShardRequest::DefineTable(Rc::clone(&new))),
-            write_round(&new, shard_writes),
-        ]);
-        rounds.extend(new.indexes.iter().flat_map(|it| self.backfill_rounds(&new, it, &rows)));
-        if new.rowid_alias.is_none() {
-            // The `rowid_alias` column may just have been dropped. An earlier UPDATE of it may have
-            // set a row ID ahead of the table's row ID sequence, which must not reuse that ID.
-            let next_row_id = self.sequences.entry(new.name.clone()).or_default();
-            for row in &rows {
-                *next_row_id = row.last().map_or(0, as_row_id).saturating_add(1).max(*next_row_id);
-            }
+        if old.rowid_alias.is_some() && new.rowid_alias.is_none() {
+            // An UPDATE of the dropped column may have set a row ID ahead of the sequence.
+            let highest = rows.iter().filter_map(|row| row.last()).map(as_row_id).max();
+            Rc::make_mut(&mut new).min_row_id = highest.unwrap_or(0).saturating_add(1);
+            catalog.tables.insert(new.name.clone(), Rc::clone(&new));
         }
-        self.row_counts.insert(new.name.clone(), rows_per_shard);
-        self.statistics.remove(&new.name);
-        self.statistics.entry(new.name.clone()).or_default().observe(&rows);
+        let mut ops = self.schema_ops(old.index_tables().map(|it| SchemaOp::Drop(it.name.clone())));
+        if old.columns.len() == new.columns.len() {
+            ops.push_to_all(&SchemaOp::Define(Rc::clone(&new)));
+        } else {
+            ops.push_to_all(&SchemaOp::Drop(old.name.clone()));
+            ops.load(&new, rows.iter().cloned());
+        }
+        new.indexes.iter().for_each(|index| ops.backfill(&new, index, &rows));
+        // The rebuilt asynchronous indexes get new feeds, without the changes in the old row layout.
+        catalog.feeds.retain(|_, feed| !feed.is_for_index || feed.table != new.name);
         self.catalog = catalog;
-        Ok(send_rounds(rounds, /* command_tag */ "ALTER TABLE"))
+        Ok(self.change_schema(ops, "ALTER TABLE"))
+    }
+
+    /// The values of the added columns, if they are the only change and no row can violate them.
+    fn unconstrained_defaults(&self, old: &Table, new: &Table) -> Option<Vec<Value>> {
+        let constraints = |it: &Table| (it.indexes.len(), it.checks.len(), it.foreign_keys.len());
+        if constraints(old) != constraints(new) || new.has_index_tables() {
+            return None;
+        }
+        let columns = new.columns.get(old.columns.len()..)?.to_vec();
+        let defaults = columns.iter().map(|it| it.default.clone()).collect();
+        let added = Table {
+            columns,
+            indexes: Vec::new(),
+            checks: Vec::new(),
+            rowid_alias: None,
+            ..new.clone()
+        };
+        added.coerce_and_validate(defaults, &self.settings).ok().map(|row| row.to_vec())
     }
 }

@@ -1,26 +1,38 @@
-//! Runs a gateway and its shards in one process, without a network.
-//!
-//! The *gateway* plans SQL and coordinates transactions; the shards store the rows. A *session* is
-//! a client connection, identified by a number.
+//! Runs a gateway, the metadata service and the shards in one process, without a network.
 
-use super::{Gateway, JobStep, Reply, Settings, StatementJob};
-use crate::SqlState;
-use crate::error::{SqlError, SqlResult};
+use super::{Gateway, Job, JobStep, Reply, Responses, Round, Settings};
+use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
 use crate::parse::{parse, statement::Statement};
-use crate::shard::{ShardResponse, ShardStore};
-use alloc::format;
+use crate::shard::ShardStore;
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::rc::Rc;
+use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::BudgetRef;
+use shardlab_base::{BudgetRef, Duration, Time};
 
-/// An in-process database that delivers shard requests synchronously.
+/// Time stands still in process, so the gateway's lease never expires and no drain waits.
+const SERVICE_CONFIG: ServiceConfig =
+    ServiceConfig { gateways: 1, gateway_lease: Duration::ZERO, drain_timeout: Duration::ZERO };
+
+/// An in-process database that delivers requests synchronously. Sessions are identified by number.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(super) gateway: Gateway,
+    service: MetadataService,
     pub(super) shards: Vec<ShardStore>,
-    /// Blocked statements and their sessions, oldest first.
-    waiting: Vec<(u32, StatementJob)>,
+    /// Oldest first.
+    blocked: Vec<(u32, Task)>,
+    /// A shard has applied a command since garbage was last collected.
+    may_have_garbage: bool,
     /// Total rows processed by the shards.
     pub rows_processed: u64,
+}
+
+/// A job, and the round that a shard is holding back, if any.
+#[derive(Clone, Debug)]
+struct Task {
+    job: Job,
+    round: Option<Round>,
 }
 
 /// The result of running a statement as far as possible.
@@ -35,22 +47,42 @@ impl Cluster {
     /// Creates an empty cluster of at least one shard.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let settings = Settings { shards: settings.shards.max(1), ..settings };
-        let shards = (0..settings.shards)
-            .map(|_| ShardStore::new(settings.dialect, settings.work_limit))
-            .collect();
-        Self::from_parts(Gateway::new(settings), shards)
+        let shards = settings.shards.max(1);
+        let gateway = Gateway::new(
+            Settings { shards, ..settings },
+            /* index */ 0,
+            /* incarnation */ 0,
+        );
+        Self::from_parts(
+            gateway,
+            Rc::new(Metadata::new(shards)),
+            vec![ShardStore::default(); shards],
+        )
     }
 
+    /// Continues from copies of a networked cluster's state, as if its controller had failed over.
     #[must_use]
-    pub fn from_parts(gateway: Gateway, shards: Vec<ShardStore>) -> Self {
-        Self { gateway, shards, waiting: Vec::new(), rows_processed: 0 }
+    pub fn from_parts(
+        mut gateway: Gateway,
+        metadata: Rc<Metadata>,
+        shards: Vec<ShardStore>,
+    ) -> Self {
+        let latest = shards.iter().map(ShardStore::closed_timestamp).fold(gateway.now, Ord::max);
+        (gateway.index, gateway.stale_snapshot) = (0, None);
+        let service = MetadataService::new(SERVICE_CONFIG, metadata, latest.term + 1, Time::ZERO);
+        Self {
+            gateway,
+            service,
+            shards,
+            blocked: Vec::new(),
+            may_have_garbage: false,
+            rows_processed: 0,
+        }
     }
 
     /// Makes all nodes report their processed rows to `budget`, which may cancel the statement.
     pub fn set_budget(&mut self, budget: BudgetRef) {
         self.gateway.settings.budget = budget;
-        self.shards.iter_mut().for_each(|store| store.budget = budget);
     }
 
     /// Forces row-at-a-time execution, for differential tests of the vectorized executor.
@@ -63,105 +95,149 @@ impl Cluster {
         &self.gateway
     }
 
-    /// Runs a script, stopping at the first error.
+    #[must_use]
+    pub fn shards(&self) -> &[ShardStore] {
+        &self.shards
+    }
+
+    /// Whether no transaction is open or prepared.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.gateway.sessions.values().all(|it| !it.txn.in_block && it.txn.id.is_none())
+            && self.service.durable().prepared_names().next().is_none()
+            && self.shards.iter().all(|it| it.active_txns().next().is_none())
+    }
+
+    /// Runs a script in session 0, stopping at the first error.
     pub fn run(&mut self, text: &str) -> SqlResult<Vec<Reply>> {
         let statements = parse(text, self.gateway.settings.dialect)?;
-        let mut replies = Vec::with_capacity(statements.len());
-        for (statement, _) in &statements {
-            replies.push(self.run_statement(statement)?);
-        }
-        Ok(replies)
+        statements.into_iter().map(|(statement, _)| self.run_owned(statement)).collect()
     }
 
     /// Runs a statement in session 0. Fails instead of blocking.
     pub fn run_statement(&mut self, statement: &Statement) -> SqlResult<Reply> {
-        match self.start(0, statement) {
-            Progress::Done(reply) => reply,
-            Progress::Blocked => {
-                self.cancel(0);
-                Err(SqlError::new(
-                    SqlState::LockNotAvailable,
-                    "statement would block on another session",
-                ))
-            }
-        }
+        self.run_owned(statement.clone())
+    }
+
+    fn run_owned(&mut self, statement: Statement) -> SqlResult<Reply> {
+        let Progress::Done(reply) = self.start_owned(0, statement) else {
+            self.cancel(0);
+            return Err(SqlError::new(
+                SqlState::LockNotAvailable,
+                "statement would block on another session",
+            ));
+        };
+        reply
     }
 
     /// Starts a statement. The session must not be blocked.
     pub fn start(&mut self, session: u32, statement: &Statement) -> Progress {
-        match StatementJob::for_session(&mut self.gateway, session, statement) {
-            Ok(job) => self.drive(session, job),
-            Err(error) => Progress::Done(Err(error)),
+        self.start_owned(session, statement.clone())
+    }
+
+    fn start_owned(&mut self, session: u32, statement: Statement) -> Progress {
+        let mut task = Task { job: Job::new(session, Rc::new(statement)), round: None };
+        let progress = self.drive(&mut task);
+        if matches!(progress, Progress::Blocked) {
+            self.blocked.push((session, task));
         }
+        self.collect_garbage();
+        progress
     }
 
     /// Retries blocked statements in order and returns the session and result of the first to
     /// finish.
     pub fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)> {
-        for index in 0..self.waiting.len() {
-            let (session, job) = self.waiting.remove(index);
-            match self.drive(session, job) {
-                Progress::Done(reply) => return Some((session, reply)),
-                // `drive` requeued the statement at the back; restore its position.
-                Progress::Blocked => {
-                    if let Some(entry) = self.waiting.pop() {
-                        self.waiting.insert(index, entry);
-                    }
-                }
+        let mut index = 0;
+        while index < self.blocked.len() {
+            let (session, mut task) = self.blocked.remove(index);
+            let is_woken = task.round.as_ref().is_some_and(|round| !self.must_wait(round));
+            if let Progress::Done(reply) = self.drive(&mut task) {
+                return Some((session, reply));
             }
+            self.blocked.insert(index, (session, task));
+            // Before it blocked again, the statement may have released a lock to an earlier one.
+            index = if is_woken { 0 } else { index + 1 };
         }
         None
     }
 
     #[must_use]
     pub fn is_blocked(&self, session: u32) -> bool {
-        self.waiting.iter().any(|(other, _)| *other == session)
+        self.blocked.iter().any(|(other, _)| *other == session)
     }
 
     /// Cancels the session's blocked statement.
     pub fn cancel(&mut self, session: u32) {
-        if let Some(index) = self.waiting.iter().position(|(other, _)| *other == session) {
-            let (_, mut job) = self.waiting.remove(index);
-            job.abort(&mut self.gateway);
+        if let Some(index) = self.blocked.iter().position(|(other, _)| *other == session) {
+            let (_, mut task) = self.blocked.remove(index);
+            task.job.cancel(&mut self.gateway);
+            self.run_background_jobs();
         }
     }
 
-    /// Cancels any blocked statement, then rolls the session's transaction back or marks it failed.
-    pub fn fail_transaction(&mut self, session: u32, roll_back: bool) {
-        self.cancel(session);
-        if roll_back {
-            self.gateway.transactions.abort_session(session);
-        } else {
-            self.gateway.transactions.fail_session(session);
-        }
-    }
-
-    fn drive(&mut self, session: u32, mut job: StatementJob) -> Progress {
-        let mut responses = Vec::new();
+    fn drive(&mut self, task: &mut Task) -> Progress {
         loop {
-            let requests = match job.step(&mut self.gateway, responses) {
-                Ok(JobStep::Send(requests)) => requests,
-                Ok(JobStep::Done(reply)) => return Progress::Done(Ok(reply)),
-                Ok(JobStep::Wait) => {
-                    self.waiting.push((session, job));
-                    return Progress::Blocked;
-                }
-                Err(error) => return Progress::Done(Err(error)),
+            let responses = match &task.round {
+                Some(round) if self.must_wait(round) => return Progress::Blocked,
+                Some(round) => self.deliver(round),
+                None => Responses::default(),
             };
-            responses = requests
-                .iter()
-                .map(|(shard, request)| match self.shards.get_mut(*shard) {
-                    Some(store) => {
-                        let (response, rows_processed) = store.handle_metered(request);
-                        self.rows_processed += rows_processed;
-                        response
-                    }
-                    None => ShardResponse::Failed(SqlError::new(
-                        SqlState::InternalError,
-                        format!("shard {shard} does not exist"),
-                    )),
-                })
-                .collect();
+            task.round = None;
+            let step = task.job.step(&mut self.gateway, responses);
+            self.run_background_jobs();
+            match step {
+                Ok(JobStep::Send(round)) => task.round = Some(round),
+                Ok(JobStep::Sleep) => return Progress::Blocked,
+                Ok(JobStep::Done(reply)) => return Progress::Done(Ok(reply)),
+                Err(error) => return Progress::Done(Err(error)),
+            }
+        }
+    }
+
+    fn run_background_jobs(&mut self) {
+        while let Some(job) = self.gateway.take_background_job() {
+            self.drive(&mut Task { job, round: None });
+        }
+    }
+
+    fn must_wait(&self, round: &Round) -> bool {
+        round.shards.iter().any(|(shard, request)| {
+            self.shards.get(*shard).is_some_and(|it| it.must_wait(&round.context, request))
+        })
+    }
+
+    fn deliver(&mut self, round: &Round) -> Responses {
+        let metadata =
+            round.metadata.iter().map(|it| self.service.handle(it, Time::ZERO)).collect();
+        self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
+        let mut shards = Vec::with_capacity(round.shards.len());
+        for (shard, request) in &round.shards {
+            let store = &mut self.shards[*shard];
+            let (response, rows_processed) = if request.is_read() {
+                store.read(&round.context, request)
+            } else {
+                self.may_have_garbage = true;
+                store.close(self.service.clock());
+                let (response, effects) = store.apply(&round.context, request);
+                (response, effects.rows_processed)
+            };
+            self.rows_processed += rows_processed;
+            shards.push(response);
+        }
+        Responses { shards, metadata }
+    }
+
+    fn collect_garbage(&mut self) {
+        if !core::mem::take(&mut self.may_have_garbage) {
+            return;
+        }
+        self.gateway.observe(&self.service.handle(&MetadataRequest::Timestamp, Time::ZERO));
+        self.service
+            .handle(&MetadataRequest::Heartbeat(Rc::new(self.gateway.report())), Time::ZERO);
+        let horizon = self.service.gc_horizon(Time::ZERO);
+        for store in self.shards.iter_mut().filter(|it| it.has_garbage(&horizon)) {
+            store.collect_garbage(&horizon);
         }
     }
 }

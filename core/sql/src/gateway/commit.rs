@@ -1,126 +1,230 @@
-//! The two-phase commit coordinator. A transaction commits only after every shard it wrote to has
-//! prepared.
+//! Atomic commit, after Percolator (Peng and Dabek, 2010).
 //!
-//! PREPARE TRANSACTION stops between the phases. The transaction keeps its locks under a global
-//! identifier, and any session may finish it.
+//! A transaction commits when its primary shard applies `Commit`. If it wrote to other shards too,
+//! all prepare first, and the oracle issues the commit timestamp afterwards. The other participants
+//! learn the outcome in the background, from this gateway or from any that reads the record.
 
-use super::Gateway;
-use super::ddl::command_complete;
-use super::job::{JobState, StatementTxn};
-use super::reply::Reply;
-use super::transaction::DeferredEffects;
-use crate::SqlState;
-use crate::error::{SqlError, SqlResult};
-use crate::shard::{ShardRequest, TxnId};
-use alloc::format;
+use super::state::{JobState, ShardRequests};
+use super::transaction::{Transaction, TxnStatus};
+use super::{CommitInfo, Gateway, Responses};
+use crate::SqlResult;
+use crate::metadata::{MetadataRequest, MetadataResponse, Participants, PreparedTxn};
+use crate::shard::{ShardRequest, ShardResponse};
+use crate::txn::{Outcome, Timestamp, TxnRef, protocol_error};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
-use alloc::vec::Vec;
+
+#[derive(Clone, Debug)]
+pub(super) enum CommitPhase {
+    Start,
+    Prepared,
+    AwaitTimestamp {
+        one_phase: bool,
+    },
+    /// PREPARE TRANSACTION with this global identifier.
+    Register(String),
+    /// The session is done with the transaction, and no shard needs to be told.
+    Detach,
+    /// COMMIT PREPARED or ROLLBACK PREPARED awaits the transaction's state.
+    Attach {
+        commit: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Cleanup {
+    /// Awaiting the outcome from the record.
+    Resolving,
+    /// All participants have applied a two-phase commit, so its record can go.
+    Settled,
+}
+
+/// The requests that end a transaction on its participants, other than `except`.
+fn finish_requests(txn: &Transaction, outcome: Outcome, except: Option<usize>) -> ShardRequests {
+    let shards = txn.participants.all.iter().filter(|shard| Some(**shard) != except);
+    shards.map(|shard| (*shard, ShardRequest::Finish(outcome))).collect()
+}
 
 impl Gateway {
-    /// Starts the prepare phase, unless serializable snapshot isolation (`ssi`) rejects the
-    /// transaction. A transaction without writes commits immediately.
-    pub(super) fn begin_commit(&mut self, txn_id: TxnId, reply: Reply) -> SqlResult<JobState> {
-        self.transactions.ssi.check_serializable(txn_id)?;
-        let requests = self.prepare_requests(txn_id);
-        if requests.is_empty() {
-            self.transactions.commit_read_only(txn_id);
-            return Ok(JobState::Done(reply));
-        }
-        Ok(JobState::Send { requests, next: JobState::DecideCommit(reply).into() })
-    }
-
-    pub(super) fn prepare_requests(&self, txn_id: TxnId) -> Vec<(usize, ShardRequest)> {
-        let Some(txn) = self.transactions.open.get(&txn_id) else { return Vec::new() };
-        let request = |shard: usize| {
-            (shard, ShardRequest::Prepare { txn_id, write_ids: txn.write_ids[shard].clone() })
-        };
-        txn.participants().into_iter().map(request).collect()
-    }
-
-    /// Completes PREPARE TRANSACTION: the transaction leaves its session and can no longer fail.
-    pub(super) fn detach_prepared(&mut self, name: String) -> SqlResult<JobState> {
-        let (txn_id, transactions) = (self.current_txn.unwrap_or_default(), &mut self.transactions);
-        if transactions.open.values().any(|it| it.prepared_name.as_ref() == Some(&name)) {
-            return Err(SqlError::new(
-                SqlState::DuplicateObject,
-                format!("transaction identifier \"{name}\" is already in use"),
-            ));
-        }
-        transactions.ssi.prepare(txn_id)?;
-        transactions.txn_by_session.retain(|_, txn| *txn != txn_id);
-        if let Some(txn) = transactions.open.get_mut(&txn_id) {
-            (txn.prepared_name, txn.snapshot) = (Some(name), None);
-        }
-        Ok(command_complete("PREPARE TRANSACTION"))
-    }
-
-    /// Starts COMMIT PREPARED or ROLLBACK PREPARED. The decision is final and must reach every
-    /// participant.
-    pub(super) fn finish_prepared(
+    pub(super) fn advance_commit(
         &mut self,
-        name: &str,
-        is_commit: bool,
-    ) -> SqlResult<(JobState, Option<StatementTxn>)> {
-        let mut open = self.transactions.open.iter_mut();
-        let found = open
-            .find(|(_, it)| it.prepared_name.as_deref() == Some(name) && !it.is_finishing_prepared);
-        let Some((&txn_id, txn)) = found else {
-            return Err(SqlError::new(
-                SqlState::UndefinedObject,
-                format!("prepared transaction with identifier \"{name}\" does not exist"),
-            ));
-        };
-        txn.is_finishing_prepared = true;
-        let state = if is_commit {
-            JobState::DecideCommit(Reply {
-                command_tag: "COMMIT PREPARED".into(),
-                ..Reply::default()
-            })
-        } else {
-            // A shard discards the write intents that a prepare request does not list, so an empty
-            // list rolls the transaction back.
-            let request = |shard| (shard, ShardRequest::Prepare { txn_id, write_ids: Vec::new() });
-            JobState::Send {
-                requests: txn.participants().into_iter().map(request).collect(),
-                next: JobState::RolledBack.into(),
+        phase: CommitPhase,
+        next: JobState,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let (id, txn) = (self.txn_id(), &mut self.session.txn);
+        if let TxnStatus::Committed(timestamp) = txn.status {
+            self.finish_commit(timestamp);
+            return Ok(next);
+        }
+        let then = |phase, next| JobState::Commit(phase, Box::new(next));
+        Ok(match (phase, txn.primary) {
+            (CommitPhase::Start, None) if txn.is_certified => JobState::ask(
+                MetadataRequest::CommitSerializable(id),
+                then(CommitPhase::Detach, next),
+            ),
+            (CommitPhase::Start | CommitPhase::AwaitTimestamp { .. }, None)
+            | (CommitPhase::Detach, _) => {
+                *txn = Transaction::default();
+                next
             }
-        };
-        // Like an autocommit transaction, this one ends with the current statement.
-        Ok((state, Some(StatementTxn { txn_id, autocommit: true })))
+            // A one-phase commit chooses its own timestamp, which the SSI certifier could not order.
+            (CommitPhase::Start, Some(primary))
+                if !txn.is_certified
+                    && txn.participants.written.iter().all(|it| *it == primary) =>
+            {
+                JobState::ask(
+                    MetadataRequest::Timestamp,
+                    then(CommitPhase::AwaitTimestamp { one_phase: true }, next),
+                )
+            }
+            (CommitPhase::Start, Some(_)) => {
+                let requests =
+                    txn.participants.written.iter().map(|shard| (*shard, ShardRequest::Prepare));
+                JobState::send(requests.collect(), then(CommitPhase::Prepared, next))
+            }
+            (CommitPhase::Prepared, _) => {
+                let request = if txn.is_certified {
+                    MetadataRequest::CommitSerializable(id)
+                } else {
+                    MetadataRequest::Timestamp
+                };
+                JobState::ask(request, then(CommitPhase::AwaitTimestamp { one_phase: false }, next))
+            }
+            (CommitPhase::AwaitTimestamp { one_phase }, Some(primary)) => {
+                let forget = self.settled_commits.remove(&primary).unwrap_or_default();
+                let request =
+                    ShardRequest::Commit { timestamp: input.timestamp()?, one_phase, forget };
+                JobState::send(vec![(primary, request)], JobState::commit(next))
+            }
+            (CommitPhase::Register(name), _) => {
+                txn.status = TxnStatus::Registering;
+                let (participants, is_serializable) = (txn.participants.clone(), txn.is_certified);
+                let txn = Rc::new(PreparedTxn {
+                    context: self.txn_context(),
+                    participants,
+                    is_serializable,
+                });
+                JobState::ask(
+                    MetadataRequest::RegisterPrepared { name, txn },
+                    then(CommitPhase::Detach, next),
+                )
+            }
+            (CommitPhase::Attach { commit }, _) => {
+                let Some(MetadataResponse::Prepared(prepared)) = input.answer() else {
+                    return Err(protocol_error());
+                };
+                self.finish_prepared(prepared, commit, next)
+            }
+        })
     }
 
-    /// Records the commit decision and returns the second-phase requests.
-    pub(super) fn decide_commit(&mut self) -> SqlResult<Vec<(usize, ShardRequest)>> {
-        let Some(txn_id) = self.current_txn else { return Ok(Vec::new()) };
-        self.transactions.ssi.check_serializable(txn_id)?;
-        let txn = self.transactions.open.get(&txn_id);
-        let shards = txn.map(super::transaction::Transaction::participants).unwrap_or_default();
-        Ok(self.transactions.decide_commit(txn_id, &shards))
+    fn finish_prepared(
+        &mut self,
+        prepared: &PreparedTxn,
+        commit: bool,
+        next: JobState,
+    ) -> JobState {
+        let context = &prepared.context;
+        self.session.txn = Transaction {
+            id: Some(context.txn.id),
+            status: if commit { TxnStatus::Decided } else { TxnStatus::Running },
+            is_certified: prepared.is_serializable,
+            snapshot: context.snapshot,
+            conflict_snapshot: context.conflict_snapshot,
+            schema_version: context.schema_version,
+            primary: context.txn.primary,
+            participants: prepared.participants.clone(),
+            last_seq: context.seq,
+            rolled_back: context.rolled_back.clone(),
+            ..Transaction::default()
+        };
+        let forget = JobState::ask(MetadataRequest::ForgetPrepared(context.txn.id), next);
+        if commit {
+            return JobState::commit(forget);
+        }
+        self.abort_txn();
+        forget
     }
 
-    /// Makes the commit visible and releases its locks, once all participants have acknowledged.
-    pub(super) fn finish_commit(&mut self) {
-        let Some(txn_id) = self.current_txn.take() else { return };
-        for DeferredEffects { table, row_count_deltas, index_deltas, .. } in
-            self.transactions.finish_commit(txn_id)
-        {
-            self.enqueue_index_deltas(index_deltas);
-            let shard_row_counts =
-                self.row_counts.entry(table).or_insert_with(|| vec![0; row_count_deltas.len()]);
-            for (row_count, delta) in shard_row_counts.iter_mut().zip(row_count_deltas) {
-                *row_count = row_count.saturating_add_signed(delta);
-            }
+    pub(super) fn finish_commit(&mut self, timestamp: Timestamp) {
+        let session = &mut *self.session;
+        let txn = core::mem::take(&mut session.txn);
+        session.last_commit = session.last_commit.max(timestamp);
+        session.trace.txn = txn.id;
+        session.trace.commit = Some(CommitInfo {
+            timestamp,
+            shards: txn.participants.written.iter().copied().collect(),
+        });
+        let requests = finish_requests(&txn, Outcome::Committed(timestamp), txn.primary);
+        if !requests.is_empty() || txn.is_certified {
+            self.spawn(txn, JobState::send(requests, JobState::Cleanup(Cleanup::Settled)));
         }
     }
 
-    /// Aborts an autocommit transaction. An explicit one is marked as failed and rolled back to its
-    /// last savepoint.
-    pub(super) fn fail_statement(&mut self, txn: StatementTxn) {
-        if txn.autocommit {
-            self.transactions.abort(txn.txn_id);
-        } else {
-            self.transactions.fail(txn.txn_id);
+    /// Ends the session's transaction, and rolls it back in the background unless it has committed.
+    pub(super) fn abort_txn(&mut self) {
+        let mut txn = core::mem::take(&mut self.session.txn);
+        let Some(id) = txn.id.filter(|_| txn.status != TxnStatus::Decided) else { return };
+        let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
+        txn.notifications =
+            is_known_to_service.then_some(MetadataRequest::Abort(id)).into_iter().collect();
+        if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
+            self.resolve(txn);
+        } else if is_known_to_service || !txn.participants.all.is_empty() {
+            let requests = finish_requests(&txn, Outcome::Aborted, None);
+            self.spawn(txn, JobState::send(requests, JobState::Exit));
+        }
+    }
+
+    /// Queues a background job that ends another gateway's abandoned transaction on `shard`.
+    pub fn resolve_abandoned(&mut self, shard: usize, txn: &TxnRef) {
+        let ignores_record = self.settings.bugs.abort_without_record;
+        self.resolve(Transaction {
+            id: Some(txn.id),
+            primary: if ignores_record { Some(shard) } else { txn.primary },
+            is_schema_change: txn.primary.is_none(),
+            participants: Participants { all: [shard].into(), ..Participants::default() },
+            ..Transaction::default()
+        });
+    }
+
+    /// Aborts the transaction at its record unless it has committed there, and spreads the outcome.
+    fn resolve(&mut self, txn: Transaction) {
+        let next = JobState::Cleanup(Cleanup::Resolving);
+        let state = match txn.primary {
+            Some(primary) => {
+                JobState::send(vec![(primary, ShardRequest::Finish(Outcome::Aborted))], next)
+            }
+            None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next),
+        };
+        self.spawn(txn, state);
+    }
+
+    pub(super) fn advance_cleanup(
+        &mut self,
+        cleanup: Cleanup,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let txn = &self.session.txn;
+        match cleanup {
+            Cleanup::Resolving => {
+                let outcome = match (txn.primary, input.answer()) {
+                    (None, Some(MetadataResponse::Outcome(outcome))) => Some(*outcome),
+                    _ => input.shards.first().and_then(ShardResponse::outcome),
+                };
+                let requests =
+                    finish_requests(txn, outcome.ok_or_else(protocol_error)?, txn.primary);
+                Ok(JobState::send(requests, JobState::Exit))
+            }
+            Cleanup::Settled => {
+                if let Some(primary) = txn.primary {
+                    self.settled_commits.entry(primary).or_default().extend(txn.id);
+                }
+                Ok(JobState::Exit)
+            }
         }
     }
 }

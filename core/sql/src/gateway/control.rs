@@ -1,23 +1,23 @@
 //! Transaction control statements, and planning of `SELECT ... FOR UPDATE` and `FOR SHARE`.
-//!
-//! The gateway is the node that coordinates statements. A `JobState` is the next step of a running
-//! statement, and a `Continuation` says what to do with the rows that it reads.
 
 use super::Gateway;
+use super::commit::CommitPhase;
 use super::ddl::command_complete;
 use super::dml::Continuation;
-use super::job::{JobState, StatementTxn};
 use super::row_locks::RowLockTarget;
-use super::transaction::TXN_ABORTED_MESSAGE;
+use super::state::JobState;
+use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::error::{SqlError, SqlResult};
+use crate::metadata::MetadataRequest;
 use crate::parse::ast::{
-    self, Expr, ExprKind, Ident, LockStrength, LockWaitPolicy, LockingClause, Query, QueryTerm,
+    self, Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm,
     SelectItem, TableRefKind,
 };
-use crate::parse::statement::{Statement, TransactionControl};
-use crate::shard::TxnId;
+use crate::parse::statement::{Statement, TransactionControl, TransactionModes};
+use alloc::rc::Rc;
+
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -36,134 +36,89 @@ pub(super) struct LockingSelect {
 }
 
 impl Gateway {
-    /// Starts a transaction control statement. Also returns the transaction that it commits or
-    /// prepares, if any.
     pub(super) fn run_transaction_control(
         &mut self,
-        session: u32,
         control: &TransactionControl,
-    ) -> SqlResult<(JobState, Option<StatementTxn>)> {
-        let shards = self.settings.shards;
-        let open_txn_id = self.transactions.txn_by_session.get(&session).copied();
-        let txn = open_txn_id.and_then(|txn_id| self.transactions.open.get_mut(&txn_id));
-        let failed = txn.as_ref().is_some_and(|txn| txn.failed);
-        let allowed_after_failure = matches!(
-            control,
-            TransactionControl::Commit
-                | TransactionControl::Rollback
-                | TransactionControl::RollbackTo(_)
-                | TransactionControl::Prepare(_)
-        );
-        if failed && !allowed_after_failure {
-            return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
-        }
-        let state = match (control, open_txn_id) {
-            (TransactionControl::Begin(modes), None) => {
-                let txn_id = self.transactions.begin(*modes, shards);
-                self.transactions.txn_by_session.insert(session, txn_id);
-                command_complete("BEGIN")
+    ) -> SqlResult<JobState> {
+        use TransactionControl as Control;
+        let txn = &mut self.session.txn;
+        let (in_block, failed) = (txn.in_block, txn.status == TxnStatus::Failed);
+        let then = |phase, tag| JobState::Commit(phase, command_complete(tag).into());
+        let tag = match control {
+            Control::Commit if !failed => {
+                txn.in_block = false;
+                self.session.trace.txn = txn.id;
+                return Ok(then(CommitPhase::Start, "COMMIT"));
             }
-            // PostgreSQL only warns in these two cases.
-            (TransactionControl::Begin(_), Some(_)) => command_complete("BEGIN"),
-            (TransactionControl::Set(_), None) => command_complete("SET"),
-            (TransactionControl::Set(modes), Some(_)) => {
-                if let Some(txn) = txn {
-                    let enables_writes =
-                        modes.read_only == Some(false) && txn.modes.read_only == Some(true);
-                    // These modes cannot change once the first query has taken a snapshot.
-                    let restricted_modes = [
-                        (modes.level.is_some(), "ISOLATION LEVEL"),
-                        (modes.deferrable.is_some(), "DEFERRABLE"),
-                        (enables_writes, "READ WRITE"),
-                    ];
-                    if let Some((_, keyword)) = restricted_modes
-                        .iter()
-                        .find(|(is_set, _)| *is_set && txn.snapshot.is_some())
-                    {
-                        txn.failed = true;
-                        let message =
-                            format!("SET TRANSACTION {keyword} must be called before any query");
-                        return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
-                    }
-                    txn.modes.deferrable = modes.deferrable.or(txn.modes.deferrable);
-                    txn.modes.level = modes.level.or(txn.modes.level);
-                    txn.modes.read_only = modes.read_only.or(txn.modes.read_only);
-                }
-                command_complete("SET")
+            Control::Prepare(name) if in_block && !failed => {
+                txn.in_block = false;
+                return Ok(self.take_snapshot(then(
+                    CommitPhase::Register(name.clone()),
+                    "PREPARE TRANSACTION",
+                )));
             }
-            (TransactionControl::Commit, Some(txn_id)) if !failed => {
-                // The caller performs the commit. Here `autocommit` does not mean an implicit
-                // transaction, only that the transaction ends with this statement.
-                let txn = StatementTxn { txn_id, autocommit: true };
-                return Ok((command_complete("COMMIT"), Some(txn)));
+            Control::Commit | Control::Rollback | Control::Prepare(_) => {
+                self.session.trace.txn = txn.id;
+                self.abort_txn();
+                "ROLLBACK"
             }
-            (TransactionControl::Prepare(name), Some(txn_id)) if !failed => {
-                // Once all participants have prepared, the transaction is detached from its session
-                // and kept under `name`.
-                let state = JobState::Send {
-                    requests: self.prepare_requests(txn_id),
-                    next: JobState::DetachPrepared(name.clone()).into(),
-                };
-                return Ok((state, Some(StatementTxn { txn_id, autocommit: true })));
-            }
-            (TransactionControl::FinishPrepared { gid: name, commit: is_commit }, None) => {
-                return self.finish_prepared(name, *is_commit);
-            }
-            (TransactionControl::FinishPrepared { .. }, Some(txn_id)) => {
-                self.transactions.fail(txn_id);
-                return Err(SqlError::new(
-                    SqlState::ActiveSqlTransaction,
-                    "COMMIT PREPARED and ROLLBACK PREPARED cannot run inside a transaction block",
-                ));
-            }
-            (TransactionControl::Commit, None) => command_complete("COMMIT"),
-            // COMMIT and PREPARE get here only in a failed transaction, which they roll back.
-            (
-                TransactionControl::Commit
-                | TransactionControl::Rollback
-                | TransactionControl::Prepare(_),
-                Some(txn_id),
-            ) => {
-                self.transactions.abort(txn_id);
-                command_complete("ROLLBACK")
-            }
-            (TransactionControl::Rollback | TransactionControl::Prepare(_), None) => {
-                command_complete("ROLLBACK")
-            }
-            (TransactionControl::Savepoint(_), None) => {
-                return Err(no_transaction_error("SAVEPOINT"));
-            }
-            (TransactionControl::Release(_), None) => {
+            Control::Savepoint(_) if !in_block => return Err(no_transaction_error("SAVEPOINT")),
+            Control::Release(_) if !in_block => {
                 return Err(no_transaction_error("RELEASE SAVEPOINT"));
             }
-            (TransactionControl::RollbackTo(_), None) => {
+            Control::RollbackTo(_) if !in_block => {
                 return Err(no_transaction_error("ROLLBACK TO SAVEPOINT"));
             }
-            (TransactionControl::Savepoint(name), Some(txn_id)) => {
-                self.transactions.create_savepoint(txn_id, &name.text);
-                command_complete("SAVEPOINT")
+            Control::RollbackTo(name) => {
+                self.end_savepoint(&name.text, /* roll_back */ true).map(|()| "ROLLBACK")?
             }
-            (TransactionControl::Release(name), Some(txn_id)) => {
-                let roll_back = false;
-                self.transactions.release_or_roll_back_savepoint(txn_id, &name.text, roll_back)?;
-                command_complete("RELEASE")
+            _ if failed => {
+                return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
             }
-            (TransactionControl::RollbackTo(name), Some(txn_id)) => {
-                let roll_back = true;
-                self.transactions.release_or_roll_back_savepoint(txn_id, &name.text, roll_back)?;
-                command_complete("ROLLBACK")
+            // PostgreSQL only warns in these two cases.
+            Control::Begin(_) if in_block => "BEGIN",
+            Control::Set(_) if !in_block => "SET",
+            Control::Begin(modes) => {
+                (txn.in_block, txn.modes) = (true, *modes);
+                "BEGIN"
+            }
+            Control::Set(modes) => set_modes(txn, *modes).map(|()| "SET")?,
+            Control::Savepoint(name) => {
+                txn.savepoints.push((name.text.clone(), txn.last_seq));
+                "SAVEPOINT"
+            }
+            Control::Release(name) => {
+                self.end_savepoint(&name.text, /* roll_back */ false).map(|()| "RELEASE")?
+            }
+            Control::FinishPrepared { .. } if in_block => {
+                return Err(in_transaction_error("COMMIT PREPARED and ROLLBACK PREPARED"));
+            }
+            &Control::FinishPrepared { ref gid, commit } => {
+                txn.status = TxnStatus::Decided;
+                let next = then(
+                    CommitPhase::Attach { commit },
+                    if commit { "COMMIT PREPARED" } else { "ROLLBACK PREPARED" },
+                );
+                return Ok(JobState::ask(
+                    MetadataRequest::DecidePrepared { name: gid.clone(), commit },
+                    next,
+                ));
             }
         };
-        Ok((state, None))
+        Ok(command_complete(tag))
     }
 
     /// Rejects any statement in a failed transaction, and writes in a read-only one.
-    pub(super) fn check_allowed(&self, txn_id: TxnId, statement: &Statement) -> SqlResult<()> {
-        let Some(txn) = self.transactions.open.get(&txn_id) else { return Ok(()) };
-        if txn.failed {
+    pub(super) fn check_allowed(&self, statement: &Statement) -> SqlResult<()> {
+        let txn = &self.session.txn;
+        if txn.status == TxnStatus::Failed {
             return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
         }
         let command = match statement {
+            _ if !txn.in_block => return Ok(()),
+            _ if statement.changes_schema() => return Err(in_transaction_error("DDL")),
+            Statement::RefreshIndex(_) => return Err(in_transaction_error("REFRESH INDEX")),
+            Statement::FetchChanges { .. } => return Err(in_transaction_error("FETCH CHANGES")),
             Statement::Insert(_) => "INSERT",
             Statement::Update(_) => "UPDATE",
             Statement::Delete(_) => "DELETE",
@@ -177,8 +132,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// Appends the row IDs of the locked tables to the select list, and defers OFFSET and LIMIT
-    /// until after locking.
+    /// Appends the shard keys and row IDs of the locked tables to the select list, and defers
+    /// OFFSET and LIMIT until after locking.
     pub(super) fn plan_locking_select(&mut self, query: &Query) -> SqlResult<JobState> {
         let Some(first_clause) = query.locks.first() else {
             return self.plan_query(query, /* explain */ None);
@@ -198,17 +153,21 @@ impl Gateway {
         }
         let (mut select, mut targets, mut wait_policy) =
             (select.clone(), Vec::new(), LockWaitPolicy::Wait);
-        // Each base table's name in the query (its alias, if any) and in the catalog.
+        // Each base table's name in the query (its alias, if any), definition and column aliases.
         let tables = flatten_from(&select.from).into_iter().filter_map(|source| {
             let TableRefKind::Named(table) = &source.kind else { return None };
             let is_cte = query.with.iter().any(|with| with.name.text == table.text);
             let definition = self.catalog.tables.get(&table.text).filter(|_| !is_cte)?;
-            Some((source.alias.clone().unwrap_or_else(|| table.clone()), definition.name.clone()))
+            Some((
+                source.alias.clone().unwrap_or_else(|| table.clone()),
+                definition,
+                &source.column_aliases,
+            ))
         });
-        let tables: Vec<(Ident, String)> = tables.collect();
+        let tables: Vec<_> = tables.collect();
         for lock in &query.locks {
             if let Some(name) = lock.tables.iter().find(|locked_table| {
-                !tables.iter().any(|(alias, _)| alias.text == locked_table.text)
+                !tables.iter().any(|(alias, ..)| alias.text == locked_table.text)
             }) {
                 let message = format!(
                     "relation \"{}\" in locking clause not found in FROM clause",
@@ -220,22 +179,27 @@ impl Gateway {
                 wait_policy = lock.wait_policy;
             }
         }
-        let mut row_id_items = Vec::new();
-        for (name, table) in &tables {
+        let mut hidden = Vec::new();
+        for (name, table, aliases) in &tables {
             let Some(strength) = lock_strength(&query.locks, name) else { continue };
-            let column = Ident { text: "rowid".into(), span: name.span };
-            let kind = ExprKind::Column { table: Some(name.clone()), name: column };
-            // `height` is that of the expression tree, here a single leaf.
-            let row_id = Expr { kind, span: name.span, height: 1 };
-            row_id_items.push(SelectItem::Expr(row_id, /* alias */ None));
+            let first = hidden.len();
+            for position in table.sharding.columns.iter().filter(|_| !table.is_reference()) {
+                hidden.push(hidden_column(
+                    name,
+                    aliases.get(*position).map_or(&table.columns[*position].name, |it| &it.text),
+                ));
+            }
+            // The positions are relative to the hidden columns until the query is bound.
             targets.push(RowLockTarget {
-                table: table.as_str().into(),
-                // Set below, after binding.
-                row_id_position: 0,
+                table: Rc::clone(table),
+                key_positions: (first..hidden.len()).collect(),
+                row_id_position: hidden.len(),
                 strength,
             });
+            hidden.push(hidden_column(name, "rowid"));
         }
-        select.items.append(&mut row_id_items);
+        let hidden_count = hidden.len();
+        select.items.append(&mut hidden);
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let limit = binder.eval_limit(query.limit.as_ref())?;
         let offset = binder.eval_offset(query.offset.as_ref())?.unwrap_or(0);
@@ -247,12 +211,12 @@ impl Gateway {
             ..query.clone()
         };
         let mut bound = binder.bind(&unlimited)?;
-        let output_width = bound.output_names.len() - targets.len();
+        let output_width = bound.output_names.len() - hidden_count;
         bound.output_names.truncate(output_width);
-        targets
-            .iter_mut()
-            .zip(output_width..)
-            .for_each(|(target, position)| target.row_id_position = position);
+        for target in &mut targets {
+            target.row_id_position += output_width;
+            target.key_positions.iter_mut().for_each(|position| *position += output_width);
+        }
         let is_explain = false;
         let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;
         let lock = LockingSelect {
@@ -267,6 +231,37 @@ impl Gateway {
     }
 }
 
+fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
+    let enables_writes = modes.read_only == Some(false) && txn.modes.read_only == Some(true);
+    let restricted = [
+        (modes.level.is_some(), "ISOLATION LEVEL"),
+        (modes.deferrable.is_some(), "DEFERRABLE"),
+        (enables_writes, "READ WRITE"),
+    ];
+    if let Some((_, keyword)) = restricted.iter().find(|(is_set, _)| *is_set && txn.id.is_some()) {
+        let message = format!("SET TRANSACTION {keyword} must be called before any query");
+        return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
+    }
+    txn.modes.deferrable = modes.deferrable.or(txn.modes.deferrable);
+    txn.modes.level = modes.level.or(txn.modes.level);
+    txn.modes.read_only = modes.read_only.or(txn.modes.read_only);
+    Ok(())
+}
+
+fn in_transaction_error(command: &str) -> SqlError {
+    SqlError::new(
+        SqlState::ActiveSqlTransaction,
+        format!("{command} cannot run inside a transaction block"),
+    )
+}
+
+/// A select list item that only locking reads. Its alias cannot clash with a name in ORDER BY.
+fn hidden_column(table: &Ident, column: &str) -> SelectItem {
+    let ident = |text: &str| Ident { text: text.into(), span: table.span };
+    let kind = ExprKind::Column { table: Some(table.clone()), name: ident(column) };
+    SelectItem::Expr(Expr { kind, span: table.span, height: 1 }, Some(ident("")))
+}
+
 fn no_transaction_error(keyword: &str) -> SqlError {
     SqlError::new(
         SqlState::NoActiveSqlTransaction,
@@ -275,7 +270,7 @@ fn no_transaction_error(keyword: &str) -> SqlError {
 }
 
 /// Returns the strongest lock that any locking clause requests on a table.
-fn lock_strength(locks: &[LockingClause], name: &Ident) -> Option<LockStrength> {
+fn lock_strength(locks: &[LockingClause], name: &Ident) -> Option<LockMode> {
     let applies = |lock: &&LockingClause| {
         lock.tables.is_empty()
             || lock.tables.iter().any(|locked_table| locked_table.text == name.text)

@@ -1,7 +1,7 @@
 //! WITH clauses on INSERT, UPDATE and DELETE.
 
 use super::Gateway;
-use super::job::JobState;
+use super::state::JobState;
 use crate::error::SqlResult;
 use crate::parse::ast::Cte;
 

@@ -1,14 +1,11 @@
-//! CREATE, DROP and REINDEX at the gateway, the node that holds the catalog and directs the shards.
+//! Plans CREATE, DROP and REINDEX. `schema_change` makes each take effect atomically.
 //!
-//! Each statement returns a `JobState`, its next step: send requests to shards, run a query whose
-//! rows go to a `Continuation`, or reply. A *round* is a set of requests sent together; rounds run
-//! in sequence. A *local* index covers each shard's own rows, whereas a *global* index is stored in
-//! a separately sharded backing table.
+//! A *local* index covers each shard's own rows, whereas a *global* index is stored in a separately
+//! sharded backing table.
 
 use super::dml::{Continuation, column_position};
-use super::global_index::send_rounds;
-use super::job::JobState;
-use super::write::WriteOptions;
+use super::global_index::global_index_table;
+use super::state::JobState;
 use super::{Gateway, Reply};
 use crate::SqlState;
 use crate::bind::Binder;
@@ -18,17 +15,15 @@ use crate::limits;
 use crate::optimizer::compile_scalar;
 use crate::parse::ast::{Expr, Ident};
 use crate::parse::statement::{
-    CreateIndex, CreateTable, CreateView, DropStatement, IndexScope, ObjectType, Statement,
+    CreateIndex, CreateTable, CreateView, DropStatement, IndexScope, Insert, ObjectType, Statement,
 };
 use crate::partial_index::IndexPredicate;
 use crate::plan::format_expr;
-use crate::shard::{ShardRequest, Sharding, ShardingRule};
+use crate::shard::{SchemaOp, Sharding, ShardingRule};
 use crate::value::{Row, Type, Value};
-use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
 
 pub(super) fn command_complete(tag: &str) -> JobState {
@@ -49,23 +44,17 @@ pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> S
 }
 
 impl Gateway {
-    /// Pairs a copy of the request with every shard index; the caller sends them.
-    pub(super) fn requests_for_all_shards(
-        &self,
-        request: &ShardRequest,
-    ) -> Vec<(usize, ShardRequest)> {
-        (0..self.settings.shards).map(|shard| (shard, request.clone())).collect()
-    }
-
     /// Returns false if the name is free. If it is taken, returns true under IF NOT EXISTS, so that
     /// the caller skips the statement, and fails otherwise.
-    fn check_name_conflict(&self, name: &Ident, if_not_exists: bool) -> SqlResult<bool> {
+    pub(super) fn check_name_conflict(&self, name: &Ident, if_not_exists: bool) -> SqlResult<bool> {
         let object_kind = if self.catalog.tables.contains_key(&name.text) {
             "table"
         } else if self.catalog.views.contains_key(&name.text) {
             "view"
         } else if self.catalog.index(&name.text).is_some_and(|it| it.scope != IndexScope::Local) {
             "global index"
+        } else if self.catalog.feeds.contains_key(&name.text) {
+            "changefeed"
         } else {
             return Ok(false);
         };
@@ -96,7 +85,7 @@ impl Gateway {
         let view =
             View { column_aliases: create.column_aliases.clone(), query: create.query.clone() };
         self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
-        Ok(command_complete("CREATE VIEW"))
+        Ok(self.change_schema(self.schema_ops([]), "CREATE VIEW"))
     }
 
     pub(super) fn create_table(&mut self, create: &CreateTable) -> SqlResult<JobState> {
@@ -104,7 +93,7 @@ impl Gateway {
             return Ok(command_complete("CREATE TABLE"));
         }
         let dialect = self.settings.dialect;
-        let mut source_query = None;
+
         let mut columns = self.bind_columns(Vec::new(), create)?;
         if let Some(query) = &create.query {
             let mut binder = Binder::new(&self.catalog, dialect);
@@ -132,8 +121,6 @@ impl Gateway {
                 );
                 return Err(SqlError::at(SqlState::SyntaxError, create.name.span, message));
             }
-            let is_explain = false;
-            source_query = Some(self.plan_read(bound.plan, &binder.columns, is_explain)?);
         }
         if columns.len() > limits::MAX_COLUMNS {
             let message = format!(
@@ -152,6 +139,8 @@ impl Gateway {
             // This placeholder is replaced below, once the keys are known.
             sharding: Sharding::by_column(/* column */ 0, ShardingRule::Hash),
             rowid_alias: None,
+            min_row_id: 1,
+            created_at: self.txn_id(),
         };
         for (names, primary) in &create.unique_constraints {
             self.add_unique_constraint(&mut table, create, names, *primary)?;
@@ -159,28 +148,20 @@ impl Gateway {
         table.foreign_keys = self.bind_foreign_keys(&table, create)?;
         table.sharding = self.resolve_sharding(&table, create.sharding.as_ref())?;
         let table = self.with_checks(table, create)?;
-        self.row_counts.insert(table.name.clone(), vec![0; self.settings.shards]);
-        // The sequence named after the table generates its row IDs, starting at 1.
-        self.sequences.insert(table.name.clone(), 1);
+
         self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
-        let next_state = match source_query {
+        let next = match &create.query {
             None => command_complete("CREATE TABLE"),
-            Some(read) => {
-                let positions = (0..table.columns.len()).collect();
-                JobState::Read(
-                    read.into(),
-                    Continuation::Insert {
-                        table: Rc::clone(&table),
-                        positions,
-                        options: WriteOptions::default(),
-                    },
-                )
+            // The rows are inserted in a second transaction, so that others need not wait for them.
+            Some(query) => {
+                let insert = Insert {
+                    rows: Some((**query).clone()),
+                    ..Insert::default_values(create.name.clone())
+                };
+                JobState::Start(Rc::new(Statement::Insert(insert)))
             }
         };
-        Ok(JobState::Send {
-            requests: self.requests_for_all_shards(&ShardRequest::DefineTable(table)),
-            next: Box::new(next_state),
-        })
+        Ok(self.change_schema_then(self.schema_ops([SchemaOp::Define(table)]), next))
     }
 
     /// Appends the columns defined by `create`.
@@ -359,7 +340,7 @@ impl Gateway {
                 ));
             }
         }
-        index.backing_table = self.global_index_table(&table, &index);
+        index.backing_table = global_index_table(&self.catalog.layout, &table, &index);
         // The gateway reads the whole table to fill a global index or to check a partial index's
         // predicate. Shards build any other index from their own rows.
         let needs_rows = index.backing_table.is_some() || index.predicate.is_some();
@@ -411,8 +392,7 @@ impl Gateway {
         rows: &[Row],
     ) -> SqlResult<JobState> {
         let index = table.indexes.iter().find(|it| it.name == name);
-        let mut rounds =
-            vec![self.requests_for_all_shards(&ShardRequest::DefineTable(Rc::clone(&table)))];
+        let mut ops = self.schema_ops([SchemaOp::Define(Rc::clone(&table))]);
         if let Some(index) = index.filter(|it| it.backing_table.is_some() || it.predicate.is_some())
         {
             if let Some(partial) = &index.predicate {
@@ -422,12 +402,12 @@ impl Gateway {
                 }
             }
             table.check_unique(index, rows)?;
-            rounds.append(&mut self.backfill_rounds(&table, index, rows));
+            ops.backfill(&table, index, rows);
         } else if let (Some(row), Some(index)) = (rows.first(), index) {
             return Err(table.index_build_violation(index, row));
         }
         self.catalog.tables.insert(table.name.clone(), table);
-        Ok(send_rounds(rounds, "CREATE INDEX"))
+        Ok(self.change_schema(ops, "CREATE INDEX"))
     }
 
     /// Only checks that the relation exists; no index is rebuilt.
@@ -450,20 +430,17 @@ impl Gateway {
             ObjectType::Table => {
                 self.check_not_referenced(&statement.name)?;
                 if let Some(table) = self.catalog.tables.remove(name) {
-                    self.row_counts.remove(name);
-                    self.statistics.remove(name);
-                    // The row ID sequence is keyed by "{table}", and a column's by "{table}\0{column}".
-                    self.sequences.retain(|it, _| it.split('\0').next() != Some(name));
-                    let mut rounds =
-                        vec![self.requests_for_all_shards(&ShardRequest::DropTable(name.clone()))];
-                    rounds.extend(table.indexes.iter().filter_map(|it| self.drop_global_index(it)));
-                    return Ok(send_rounds(rounds, "DROP TABLE"));
+                    let ops = table
+                        .index_tables()
+                        .chain([&table])
+                        .map(|it| SchemaOp::Drop(it.name.clone()));
+                    return Ok(self.change_schema(self.schema_ops(ops), "DROP TABLE"));
                 }
                 ("table", self.catalog.views.contains_key(name).then_some("view"))
             }
             ObjectType::View => {
                 if self.catalog.views.remove(name).is_some() {
-                    return Ok(command_complete("DROP VIEW"));
+                    return Ok(self.change_schema(self.schema_ops([]), "DROP VIEW"));
                 }
                 ("view", self.catalog.tables.contains_key(name).then_some("table"))
             }
@@ -477,17 +454,25 @@ impl Gateway {
                             "cannot drop the index of a primary key",
                         ));
                     }
-                    let dropped = new_table.indexes.iter().filter(|it| it.name == *name);
-                    let mut rounds: Vec<_> =
-                        dropped.filter_map(|it| self.drop_global_index(it)).collect();
+                    let drop = table
+                        .index_tables()
+                        .any(|it| it.name == *name)
+                        .then(|| SchemaOp::Drop(name.clone()));
                     new_table.indexes.retain(|it| it.name != *name);
                     let new_table = Rc::new(new_table);
                     self.catalog.tables.insert(new_table.name.clone(), Rc::clone(&new_table));
-                    rounds
-                        .push(self.requests_for_all_shards(&ShardRequest::DefineTable(new_table)));
-                    return Ok(send_rounds(rounds, "DROP INDEX"));
+                    let ops =
+                        self.schema_ops(drop.into_iter().chain([SchemaOp::Define(new_table)]));
+                    return Ok(self.change_schema(ops, "DROP INDEX"));
                 }
                 ("index", None)
+            }
+            ObjectType::Feed => {
+                if self.catalog.feeds.get(name).is_some_and(|it| !it.is_for_index) {
+                    self.catalog.feeds.remove(name);
+                    return Ok(self.change_schema(self.schema_ops([]), "DROP CHANGEFEED"));
+                }
+                ("changefeed", None)
             }
         };
         if let Some(actual_kind) = actual_kind {
@@ -503,7 +488,7 @@ impl Gateway {
         }
         let state = match statement.object_type {
             ObjectType::Table | ObjectType::View => SqlState::UndefinedTable,
-            ObjectType::Index => SqlState::UndefinedObject,
+            ObjectType::Index | ObjectType::Feed => SqlState::UndefinedObject,
         };
         Err(SqlError::at(
             state,

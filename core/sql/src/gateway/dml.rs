@@ -7,33 +7,29 @@
 
 use super::alter_table::PendingAlter;
 use super::control::LockingSelect;
-use super::job::JobState;
 use super::read::QueryExecution;
 use super::row_locks::{RowLocker, changes_unique_key};
-use super::ssi::predicate_locks;
+use super::sequences::{InsertSource, PendingInsert};
+use super::state::JobState;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Reply, column_defaults};
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::Table;
-use crate::csv;
-use crate::dialect::Dialect;
 use crate::distributed_planner::Planner;
 use crate::error::{SqlError, SqlResult};
-use crate::executor::{Executor, ResourceMeter};
+use crate::metadata::predicate_locks;
 use crate::optimizer::push_down_filters;
 use crate::parse::ast::{Ident, Query, QueryTerm};
-use crate::parse::statement::{CopyData, ExplainOptions, Insert};
+use crate::parse::statement::{ExplainOptions, Insert};
 use crate::plan::{ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
-use crate::value::{Row, Type, Value, apply_numeric_affinity, cast};
+use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::Rng;
-use shardlab_base::hash::StableHasher;
 
 /// The consumer of the rows produced by a read phase.
 #[derive(Clone, Debug)]
@@ -41,7 +37,7 @@ pub(super) enum Continuation {
     /// Return the rows to the client under these column names.
     Return(Vec<String>),
     ExplainAnalyze(ExplainOptions),
-    /// Rewrite or reshard a table, given all its rows.
+    /// Validate or rewrite a table, given all its rows.
     AlterTable(Box<PendingAlter>),
     /// Return the rows of a `SELECT ... FOR UPDATE`, applying OFFSET and LIMIT after locking.
     LockingSelect(Box<LockingSelect>),
@@ -86,13 +82,13 @@ impl Gateway {
         let keep_explain_tree = is_explain || self.settings.keep_explain_trees;
         let mut planner = Planner::new(
             shards,
-            (&self.row_counts, &self.statistics),
+            (&self.estimates.row_counts, &self.estimates.sketches),
             column_info,
             dialect,
             keep_explain_tree,
         );
         (planner.forced_join, planner.rewrites) =
-            (self.current_options().forced_join, self.current_options().rewrites);
+            (self.session.options.forced_join, self.session.options.rewrites);
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings);
         if self.is_serializable() {
@@ -187,14 +183,11 @@ impl Gateway {
         }
         let Some(rows) = &insert.rows else {
             // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
-            let inserted = match &insert.csv {
-                Some(csv) => self.parse_copy_rows(&table, &positions, csv)?,
-                None => vec![self.build_row(&table, &[], &[])?],
-            };
-            let change = RowChanges { inserted, writes_unique_keys: true, ..RowChanges::default() };
-            return Ok(JobState::Write(
-                WriteExecution::new(table, change, options, "INSERT").into(),
-            ));
+            let source = insert
+                .csv
+                .clone()
+                .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
+            return Ok(PendingInsert::start(table, positions, source, options));
         };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         // Leave string literals in VALUES untyped, so that the target columns determine their
@@ -216,28 +209,6 @@ impl Gateway {
         let is_explain = false;
         let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;
         Ok(JobState::Read(read.into(), Continuation::Insert { table, positions, options }))
-    }
-
-    fn parse_copy_rows(
-        &mut self,
-        table: &Table,
-        positions: &[usize],
-        copy_data: &CopyData,
-    ) -> SqlResult<Vec<Row>> {
-        let (mut rows, mut skip_header) = (Vec::new(), copy_data.has_header);
-        csv::read(&copy_data.text, &mut |cells| {
-            if cells.len() != positions.len() {
-                return Err(SqlError::new(
-                    SqlState::BadCopyFileFormat,
-                    format!("expected {} fields, found {}", positions.len(), cells.len()),
-                ));
-            }
-            if !core::mem::take(&mut skip_header) {
-                rows.push(self.build_row(table, positions, cells)?);
-            }
-            Ok(())
-        })?;
-        Ok(rows)
     }
 
     pub(super) fn continue_with_rows(
@@ -285,11 +256,12 @@ impl Gateway {
                 return Ok(JobState::Write(write));
             }
             Continuation::Insert { table, positions, options } => {
-                for row in &rows {
-                    change.inserted.push(self.build_row(&table, &positions, row)?);
-                }
-                change.writes_unique_keys = true;
-                (table, options, "INSERT")
+                return Ok(PendingInsert::start(
+                    table,
+                    positions,
+                    InsertSource::Rows(rows),
+                    options,
+                ));
             }
             Continuation::Update { table, positions, options } => {
                 let width = table.columns.len();
@@ -302,11 +274,15 @@ impl Gateway {
                     change
                         .deleted_locations
                         .push((self.shard_of(&table, row), as_row_id(&row[width])));
-                    let mut new = row[..=width].to_vec();
-                    for (position, value) in positions.iter().zip(&row[width + 1..]) {
-                        new[*position] = value.clone();
-                    }
-                    let new = self.coerce_and_validate(&table, new)?;
+                    let new = table.updated_row(
+                        &row[..=width],
+                        &positions,
+                        &row[width + 1..],
+                        &self.settings,
+                    )?;
+                    // A row that changes shards locks its keys, or a concurrent probe could miss it.
+                    change.writes_unique_keys |=
+                        self.shard_of(&table, &new) != self.shard_of(&table, row);
                     if needs_old_rows {
                         change.before_update.push(row[..=width].into());
                         change.after_update.push(Rc::clone(&new));
@@ -338,133 +314,6 @@ impl Gateway {
 
     pub(super) fn shard_of(&self, table: &Table, row: &[Value]) -> usize {
         table.sharding.shard(row, self.settings.shards)
-    }
-
-    /// Builds a row from the `values` for `positions`, filling in defaults, generated values
-    /// and the row ID.
-    fn build_row(
-        &mut self,
-        table: &Table,
-        positions: &[usize],
-        values: &[Value],
-    ) -> SqlResult<Row> {
-        let mut row: Vec<Value> = table.columns.iter().map(|it| it.default.clone()).collect();
-        for (position, value) in positions.iter().zip(values) {
-            row[*position] = value.clone();
-        }
-        for (position, column) in table.columns.iter().enumerate() {
-            if column.is_identity && row[position].is_null() && table.rowid_alias != Some(position)
-            {
-                // Each identity column has its own sequence. The NUL keeps its name distinct from
-                // the table names, which identify the row ID sequences.
-                let name = format!("{}\0{}", table.name, column.name);
-                let sequence = self.sequences.entry(name.clone()).or_default();
-                *sequence += 1;
-                row[position] = if column.data_type.is_integer() {
-                    Value::Integer(*sequence)
-                } else {
-                    uuid(&name, *sequence)?
-                };
-            }
-        }
-        // The sequence named after the table holds its next row ID.
-        let sequence = self.sequences.entry(table.name.clone()).or_insert(1);
-        let mut row_id = *sequence;
-        // As in SQLite, an INTEGER PRIMARY KEY column may be an alias for the row ID.
-        if let Some(position) = table.rowid_alias {
-            match apply_numeric_affinity(&row[position]) {
-                Value::Null => row[position] = Value::Integer(row_id),
-                Value::Integer(explicit_id) => row_id = explicit_id,
-                _ => {
-                    return Err(SqlError::new(
-                        SqlState::DatatypeMismatch,
-                        format!(
-                            "column \"{}\" requires an integer value",
-                            table.columns[position].name
-                        ),
-                    ));
-                }
-            }
-        }
-        *sequence = (*sequence).max(row_id.saturating_add(1));
-        row.push(Value::Integer(row_id));
-        self.coerce_and_validate(table, row)
-    }
-
-    /// Coerces values to the column types and enforces NOT NULL and CHECK. The last value is the
-    /// row ID.
-    pub(super) fn coerce_and_validate(&self, table: &Table, mut row: Vec<Value>) -> SqlResult<Row> {
-        let dialect = self.settings.dialect;
-        for (value, column) in row.iter_mut().zip(&table.columns) {
-            if value.is_null() {
-                if column.not_null {
-                    let message = format!(
-                        "null value in column \"{}\" of relation \"{}\" violates not-null constraint",
-                        column.name, table.name
-                    );
-                    return Err(SqlError::new(SqlState::NotNullViolation, message));
-                }
-                continue;
-            }
-            *value = if dialect.is_sqlite() {
-                apply_sqlite_affinity(value, column.data_type)
-            } else {
-                let coerced = cast(value, column.data_type, dialect);
-                coerced.map_err(|it| it.with_context(&column.name))?
-            };
-        }
-        if let (Some(position), Some(last)) = (table.rowid_alias, row.len().checked_sub(1)) {
-            row[last] = row[position].clone();
-        }
-        // `work_limit` caps the rows processed; `budget` lets the host cancel a slow statement.
-        let meter = ResourceMeter::new(self.settings.work_limit).with_budget(self.settings.budget);
-        let executor =
-            Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
-        for (check_text, check) in &table.checks {
-            if executor.evaluate_predicate(check, &row)? == Some(false) {
-                return Err(SqlError::new(
-                    SqlState::CheckViolation,
-                    format!(
-                        "new row for relation \"{}\" violates check constraint: {check_text}",
-                        table.name
-                    ),
-                ));
-            }
-        }
-        // Evaluate partial index predicates only to raise their errors before anything is written.
-        for partial in table.indexes.iter().filter_map(|it| it.predicate.as_ref()) {
-            partial.matches_row(&row)?;
-        }
-        Ok(row.into())
-    }
-}
-
-/// Generates a deterministic version 4 UUID.
-fn uuid(sequence_name: &str, sequence_value: i64) -> SqlResult<Value> {
-    let mut rng = Rng::derive(StableHasher::of(&Value::text(sequence_name)), sequence_value as u64);
-    // Set the version and variant bits (RFC 9562).
-    let (high, low) = (rng.next_u64() & !0xf000 | 0x4000, rng.next_u64() >> 2 | 1 << 63);
-    cast(&Value::text(&format!("{high:016x}{low:016x}")), Type::Uuid, Dialect::Postgres)
-}
-
-/// Applies SQLite's type affinity. Text becomes a number only if all of it is numeric, and a real
-/// becomes an integer only if that is exact. Conversions to REAL and TEXT may round.
-fn apply_sqlite_affinity(value: &Value, data_type: Type) -> Value {
-    match (data_type, value) {
-        (Type::Any, _) => value.clone(),
-        (Type::Text, Value::Integer(_) | Value::Real(_)) => {
-            Value::Text(value.to_text(Dialect::Sqlite).into())
-        }
-        (Type::Text, _) => value.clone(),
-        (Type::Real, _) => match apply_numeric_affinity(value) {
-            Value::Integer(number) => Value::Real(number as f64),
-            other => other,
-        },
-        (_, Value::Real(number)) => {
-            let integer = *number as i64;
-            if integer as f64 == *number { Value::Integer(integer) } else { value.clone() }
-        }
-        _ => apply_numeric_affinity(value),
     }
 }
 

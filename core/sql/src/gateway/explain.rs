@@ -60,13 +60,13 @@ impl QueryExecution {
         Some(sums)
     }
 
-    /// Appends actual row counts to each stage's text. Shards are shown by host: shard 0 is `n1`.
+    /// Appends actual row counts to each stage's text.
     fn annotate(&self, node: &mut ExplainNode) {
         if let Some(shard_stats) = self.stats_for(node) {
             node.text +=
                 &format!("; actual: {} rows", shard_stats.iter().map(|it| it.rows).sum::<u64>());
             for stats in shard_stats {
-                node.text += &format!(", {} from n{}", stats.rows, stats.shard + 1);
+                node.text += &format!(", {} from s{}", stats.rows, stats.shard);
             }
         }
         node.children.iter_mut().for_each(|it| self.annotate(it));
@@ -74,7 +74,7 @@ impl QueryExecution {
 
     fn nodes_to_json(&self, nodes: &[ExplainNode]) -> String {
         let shard = |StageStats { shard, rows, bytes, .. }: &StageStats| {
-            format!(r#"{{"shard":"n{}","rows":{rows},"bytes":{bytes}}}"#, shard + 1)
+            format!(r#"{{"shard":"s{shard}","rows":{rows},"bytes":{bytes}}}"#)
         };
         let mut objects = Vec::new();
         for node in nodes {

@@ -11,7 +11,7 @@ use crate::error::{Span, SqlError, SqlResult};
 use crate::executor::KeyInterner;
 use crate::operator::{BinaryOp, Comparison};
 use crate::parse::ast::{
-    Expr, ExprKind, Ident, LockStrength, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
+    Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
     SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
 use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
@@ -31,7 +31,7 @@ pub(super) struct ForeignKeyAction {
 
 impl Catalog {
     /// Returns the foreign keys that reference `table`, with their child tables.
-    fn referencing<'c>(
+    pub(super) fn referencing<'c>(
         &'c self,
         table: &'c str,
     ) -> impl Iterator<Item = (&'c Rc<Table>, &'c ForeignKeyConstraint)> {
@@ -108,7 +108,7 @@ fn select_for_key_share(
         windows: Vec::new(),
         span,
     };
-    let (strength, wait_policy) = (LockStrength::KeyShare, LockWaitPolicy::Wait);
+    let (strength, wait_policy) = (LockMode::KeyShare, LockWaitPolicy::Wait);
     Statement::Query(Query {
         with: Vec::new(),
         first: QueryTerm::Select(select.into()),
@@ -153,18 +153,6 @@ fn distinct_keys<'r>(
 }
 
 impl Gateway {
-    /// Whether the statement writes to either side of a foreign key, and so needs a transaction.
-    #[must_use]
-    pub fn involves_foreign_keys(&self, statement: &Statement) -> bool {
-        let table = match statement {
-            Statement::Insert(insert) => &insert.table,
-            Statement::Update(update) => &update.table,
-            Statement::Delete(delete) => &delete.table,
-            _ => return false,
-        };
-        self.catalog.has_foreign_key_links(&table.text)
-    }
-
     /// Returns the checks and cascades that `change` requires, first with `table` as the child and
     /// then as the parent. `command` names the statement that made the change, such as `DELETE`.
     pub(super) fn foreign_key_actions(

@@ -1,446 +1,406 @@
-//! Statement execution as a state machine without I/O: each step consumes shard responses and
-//! yields the next round of requests.
-//!
-//! Jobs run on the `Gateway`, the node that plans statements and coordinates transactions. A
-//! statement *scatters* if it reads from all shards; `check_scatter` rejects such a statement
-//! after `SET scatter = off`.
+//! Runs a statement or a background task as a state machine without I/O.
 
-use super::ddl::command_complete;
 use super::dml::Continuation;
 use super::foreign_keys::ForeignKeyAction;
 use super::read::{QueryExecution, QueryStep};
-use super::row_locks::{LockProgress, RowLocker};
-use super::write::{WriteExecution, WriteStep};
-use super::{Gateway, Reply, Traffic};
-use crate::SqlState;
+use super::state::{JobState, ShardRequests};
+use super::transaction::{Session, Transaction, TxnStatus};
+use super::{Gateway, Reply, ReshardProgress, Traffic, TxnTrace};
 use crate::distributed_planner::ExplainNode;
-use crate::error::{SqlError, SqlResult};
-use crate::parse::statement::{Statement, TransactionModes};
-use crate::shard::{RecheckRows, ShardRequest, ShardResponse, TxnId};
+use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
+use crate::parse::statement::Statement;
+use crate::shard::{ShardRequest, ShardResponse};
+use crate::txn::{Outcome, Timestamp, TxnContext, protocol_error, restart_error};
+use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
-use alloc::string::String;
+use alloc::rc::Rc;
+use alloc::vec;
 use alloc::vec::Vec;
+use smallvec::SmallVec;
 
-/// A running statement.
 #[derive(Clone, Debug)]
-pub struct StatementJob {
+pub struct Job {
     state: JobState,
-    /// Counters of the network traffic that the statement has caused.
-    traffic: Traffic,
-    session: u32,
-    txn: Option<StatementTxn>,
-    /// Under READ COMMITTED, the concurrently updated rows that the statement reads again at their
-    /// latest version, to check whether they still match.
-    recheck_rows: RecheckRows,
+    owner: Owner,
+    /// The statement, while it may still have to be repeated at a fresh snapshot.
+    stale_retry: Option<Rc<Statement>>,
+    /// The destination of each outstanding shard request.
+    awaited_shards: SmallVec<[usize; 2]>,
     /// Checks and cascades still to run.
     foreign_key_actions: Vec<ForeignKeyAction>,
     /// The row count that the running foreign key check must return, and the error if it does not.
     row_count_check: Option<(usize, SqlError)>,
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
+    traffic: Traffic,
+    rows_processed: u64,
+    plan: Option<Rc<ExplainNode>>,
+    progress: Option<ReshardProgress>,
+    trace: TxnTrace,
 }
 
-/// The transaction of a statement.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct StatementTxn {
-    pub(super) txn_id: TxnId,
-    /// The transaction ends with this statement.
-    pub(super) autocommit: bool,
+#[derive(Clone, Debug)]
+enum Owner {
+    Client(u32),
+    /// A background job has a private copy of the transaction.
+    Background(Box<Session>),
 }
 
 /// The action that a job needs from its driver.
 #[derive(Clone, Debug)]
 pub enum JobStep {
-    /// Send each request to the shard with that index, and pass the responses to `step` in order.
-    Send(Vec<(usize, ShardRequest)>),
-    /// Blocked on another transaction. Call `step` without responses whenever a transaction ends.
-    Wait,
+    Send(Round),
+    /// Call `step` without responses after a short delay.
+    Sleep,
     Done(Reply),
 }
 
+/// Requests that may be sent in parallel and retransmitted.
 #[derive(Clone, Debug)]
-pub(super) enum JobState {
-    /// A running query, and the consumer of its rows.
-    Read(Box<QueryExecution>, Continuation),
-    LockRows(Box<RowLocker>),
-    Write(Box<WriteExecution>),
-    /// DDL waiting until no transaction is open.
-    AwaitIdle(Box<Statement>),
-    /// All participants have prepared; the commit decision is next.
-    DecideCommit(Reply),
-    /// All participants have prepared for PREPARE TRANSACTION with this identifier. Detaching the
-    /// transaction from its session is next.
-    DetachPrepared(String),
-    /// All participants have acknowledged ROLLBACK PREPARED.
-    RolledBack,
-    /// All participants have acknowledged the commit.
-    Committed(Reply),
-    /// Send the requests, and enter the inner state once they are acknowledged.
-    Send {
-        requests: Vec<(usize, ShardRequest)>,
-        next: Box<Self>,
-    },
-    AwaitAcks(Box<Self>),
-    Done(Reply),
+pub struct Round {
+    /// Applies to all shard requests.
+    pub context: TxnContext,
+    pub shards: Vec<(usize, ShardRequest)>,
+    /// To be handled in order.
+    pub metadata: Vec<MetadataRequest>,
 }
 
-impl StatementJob {
-    /// Starts a statement in session 0.
-    pub fn new(gateway: &mut Gateway, statement: &Statement) -> SqlResult<Self> {
-        Self::for_session(gateway, 0, statement)
+/// One response for each request of a round, in the same order.
+#[derive(Clone, Debug, Default)]
+pub struct Responses {
+    pub shards: Vec<ShardResponse>,
+    pub metadata: Vec<MetadataReply>,
+}
+
+impl Responses {
+    /// The response to `JobState::Ask`.
+    pub(super) fn answer(&self) -> Option<&MetadataResponse> {
+        self.metadata.last()?.response.as_ref().ok()
     }
 
-    pub fn for_session(
-        gateway: &mut Gateway,
-        session: u32,
-        statement: &Statement,
-    ) -> SqlResult<Self> {
-        gateway.session = session;
-        let mut job = Self::begin(gateway, session, statement)?;
-        job.traffic.scatters = gateway.scatters(&job.state);
-        Ok(job)
+    pub(super) fn must_retry(&self) -> bool {
+        matches!(self.answer(), Some(MetadataResponse::RetryLater))
     }
 
-    fn begin(gateway: &mut Gateway, session: u32, statement: &Statement) -> SqlResult<Self> {
-        let job = |state, txn| Self {
-            session,
+    pub(super) fn timestamp(&self) -> SqlResult<Timestamp> {
+        match self.answer() {
+            Some(MetadataResponse::Timestamp(timestamp)) => Ok(*timestamp),
+            _ => Err(protocol_error()),
+        }
+    }
+}
+
+impl Job {
+    /// Starts a statement. A session runs one at a time.
+    #[must_use]
+    pub fn new(session: u32, statement: Rc<Statement>) -> Self {
+        Self {
+            stale_retry: Some(Rc::clone(&statement)),
+            ..Self::in_state(Owner::Client(session), JobState::Start(statement))
+        }
+    }
+
+    fn in_state(owner: Owner, state: JobState) -> Self {
+        Self {
             state,
-            traffic: Traffic::default(),
-            txn,
-            recheck_rows: None,
+            owner,
+            stale_retry: None,
+            awaited_shards: SmallVec::new(),
             foreign_key_actions: Vec::new(),
             row_count_check: None,
             pending_reply: None,
-        };
-        if let Statement::Transaction(control) = statement {
-            let (state, txn) = gateway.run_transaction_control(session, control)?;
-            return Ok(job(state, txn));
-        }
-        let open_txn_id = gateway.transactions.txn_by_session.get(&session).copied();
-        // If no session has an open transaction, there are no locks or snapshots to respect. The
-        // statement then runs without a transaction, unless a foreign key check may have to undo
-        // it.
-        if open_txn_id.is_none()
-            && gateway.transactions.is_idle()
-            && !gateway.involves_foreign_keys(statement)
-        {
-            let state = gateway.plan_statement(statement)?;
-            return Ok(job(gateway.check_scatter(state)?, None));
-        }
-        let txn = match open_txn_id {
-            Some(txn_id) => StatementTxn { txn_id, autocommit: false },
-            None if is_ddl(statement) => {
-                return Ok(job(JobState::AwaitIdle(Box::new(statement.clone())), None));
-            }
-            None => {
-                let txn_id = gateway
-                    .transactions
-                    .begin(TransactionModes::default(), gateway.settings.shards);
-                StatementTxn { txn_id, autocommit: true }
-            }
-        };
-        let planned = gateway.check_allowed(txn.txn_id, statement).and_then(|()| {
-            if is_ddl(statement) {
-                let message = "DDL cannot run inside a transaction block";
-                return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
-            }
-            gateway.transactions.begin_statement(txn.txn_id);
-            gateway.current_txn = Some(txn.txn_id);
-            let mut planned =
-                gateway.plan_statement(statement).and_then(|it| gateway.check_scatter(it));
-            gateway.current_txn = None;
-            if let Ok(JobState::Read(read, _)) = &mut planned {
-                let predicate_locks = core::mem::take(&mut read.predicate_locks);
-                gateway.transactions.ssi.record_reads(txn.txn_id, predicate_locks)?;
-            }
-            planned
-        });
-        match planned {
-            Ok(state) => Ok(job(with_row_locks(state), Some(txn))),
-            Err(error) => {
-                gateway.fail_statement(txn);
-                Err(error)
-            }
+            traffic: Traffic::default(),
+            rows_processed: 0,
+            plan: None,
+            progress: None,
+            trace: TxnTrace::default(),
         }
     }
 
-    /// Cancels the statement, with the same effect on its transaction as an error.
-    pub fn abort(&mut self, gateway: &mut Gateway) {
-        if let Some(txn) = self.txn.take() {
-            gateway.fail_statement(txn);
-        }
-    }
-
+    /// The statement's plan, if `Settings::keep_explain_trees` is set.
     #[must_use]
-    pub fn transaction(&self) -> Option<TxnId> {
-        self.txn.map(|txn| txn.txn_id)
+    pub fn plan(&self) -> Option<&Rc<ExplainNode>> {
+        self.plan.as_ref()
     }
 
-    /// Whether the transaction's outcome is decided. If so, the job must be driven to completion.
+    /// Complete once the statement has ended.
     #[must_use]
-    pub fn is_decided(&self) -> bool {
-        matches!(&self.state, JobState::AwaitAcks(next) if matches!(**next, JobState::Committed(_) | JobState::RolledBack))
+    pub fn trace(&self) -> &TxnTrace {
+        &self.trace
     }
 
-    /// The EXPLAIN tree of the running query. Empty unless the gateway records plans for display.
+    /// The progress of a resharding statement.
     #[must_use]
-    pub fn explain_tree(&self) -> Option<&ExplainNode> {
-        if let JobState::Read(read, _) = &self.state { Some(read.explain_tree()) } else { None }
+    pub fn progress(&self) -> Option<ReshardProgress> {
+        self.progress
     }
 
-    /// For each request of the last round, the index of the plan stage (a fragment that runs on
-    /// shards) that issued it. Empty for writes.
+    /// The number of rows that the gateway itself has processed since the last call.
+    pub fn take_rows_processed(&mut self) -> u64 {
+        core::mem::take(&mut self.rows_processed)
+    }
+
+    /// The plan stage that issued each shard request of the last round; empty if none did.
     #[must_use]
     pub fn request_stages(&self) -> Vec<usize> {
         match &self.state {
-            // ON CONFLICT and RETURNING queries are not part of the displayed plan.
+            // ON CONFLICT, RETURNING and foreign key queries are not part of the displayed plan.
             JobState::Read(_, Continuation::Write(_)) => Vec::new(),
+            _ if self.pending_reply.is_some() => Vec::new(),
             JobState::Read(read, _) => read.outstanding_stages(),
+            JobState::Pushdown(_) => vec![0; self.awaited_shards.len()],
             _ => Vec::new(),
         }
     }
 
+    /// Gives up on a statement. Returns true if it may have committed, or may yet commit.
+    pub fn cancel(&mut self, gateway: &mut Gateway) -> bool {
+        let Owner::Client(session) = self.owner else { return false };
+        gateway.with_session(session, |gateway| {
+            self.trace = core::mem::take(&mut gateway.session.trace);
+            let txn = &mut gateway.session.txn;
+            let is_in_doubt = !matches!(txn.status, TxnStatus::Running | TxnStatus::Failed);
+            if txn.status == TxnStatus::Registering {
+                // Unless the registration arrived, the shards will find the transaction abandoned.
+                *txn = Transaction::default();
+            }
+            gateway.fail_statement();
+            is_in_doubt || self.trace.commit.is_some()
+        })
+    }
+
     /// Advances with the responses to the last round, which are empty on the first call.
-    pub fn step(
+    pub fn step(&mut self, gateway: &mut Gateway, responses: Responses) -> SqlResult<JobStep> {
+        match &mut self.owner {
+            Owner::Client(session) => {
+                gateway.with_session(*session, |gateway| self.step_statement(gateway, responses))
+            }
+            Owner::Background(session) => {
+                let outer = core::mem::replace(&mut gateway.session, core::mem::take(session));
+                let step = self
+                    .absorb(gateway, &responses)
+                    .and_then(|()| self.advance(gateway, responses));
+                self.owner = Owner::Background(core::mem::replace(&mut gateway.session, outer));
+                step
+            }
+        }
+    }
+
+    fn step_statement(
         &mut self,
         gateway: &mut Gateway,
-        responses: Vec<ShardResponse>,
+        responses: Responses,
     ) -> SqlResult<JobStep> {
-        self.traffic.record_responses(&responses);
-        (gateway.current_txn, gateway.session) = (self.transaction(), self.session);
-        let step = self.advance(gateway, responses);
-        gateway.current_txn = None;
-        if step.is_err() {
-            self.abort(gateway);
+        let step = self
+            .absorb(gateway, &responses)
+            .and_then(|()| gateway.check_schema_version())
+            .and_then(|()| self.advance(gateway, responses));
+        if let Err(error) = &step {
+            let is_too_stale =
+                gateway.session.txn.is_stale_read && error.state == SqlState::SerializationFailure;
+            gateway.fail_statement();
+            if let Some(statement) = self.stale_retry.take().filter(|_| is_too_stale) {
+                self.state = JobState::Start(statement);
+                return self.step_statement(gateway, Responses::default());
+            }
+        }
+        if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
+            self.trace = core::mem::take(&mut gateway.session.trace);
         }
         step
     }
 
-    fn advance(
+    /// Handles what all responses have in common, and fails on the first error among them.
+    fn absorb(&mut self, gateway: &mut Gateway, responses: &Responses) -> SqlResult<()> {
+        self.traffic.record_responses(&responses.shards);
+        for reply in &responses.metadata {
+            gateway.observe(reply);
+            reply.response.as_ref().map_err(Clone::clone)?;
+        }
+        for (shard, response) in self.awaited_shards.drain(..).zip(&responses.shards) {
+            match response {
+                ShardResponse::Failed(error) => return Err(error.clone()),
+                ShardResponse::Receipt(receipt) => {
+                    Rc::make_mut(&mut gateway.estimates).record_counts(shard, &receipt.row_counts)
+                }
+                _ => {}
+            }
+            let txn = &mut gateway.session.txn;
+            match response.outcome() {
+                Some(Outcome::Committed(timestamp)) => txn.status = TxnStatus::Committed(timestamp),
+                _ if txn.status == TxnStatus::InDoubt => txn.status = TxnStatus::Running,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn advance(&mut self, gateway: &mut Gateway, mut responses: Responses) -> SqlResult<JobStep> {
+        loop {
+            let input = core::mem::take(&mut responses);
+            let has_notifications = !gateway.session.txn.notifications.is_empty();
+            self.state = match core::mem::take(&mut self.state) {
+                JobState::Send(requests, next) if requests.is_empty() && !has_notifications => {
+                    *next
+                }
+                JobState::Send(requests, next) => return Ok(self.send(gateway, requests, *next)),
+                JobState::Ask(request, next) => {
+                    gateway.session.txn.notifications.push(request);
+                    return Ok(self.send(gateway, Vec::new(), *next));
+                }
+                JobState::Sleep(next) => {
+                    self.state = *next;
+                    return Ok(JobStep::Sleep);
+                }
+                JobState::Start(statement) => {
+                    gateway.start_statement(statement, self.stale_retry.is_some())?
+                }
+                JobState::Snapshot(phase, next) => {
+                    gateway.advance_snapshot(phase, *next, &input)?
+                }
+                JobState::Plan(statement) => self.plan_statement(gateway, &statement)?,
+                JobState::Read(read, next) => self.advance_read(gateway, read, next, input)?,
+                JobState::Insert(insert) => insert.advance(gateway, &input)?,
+                JobState::LockRows(locker) => locker.advance(gateway, input.shards)?,
+                JobState::LockWait(wait, next) => wait.advance(gateway, *next, input.shards),
+                JobState::Write(write) => {
+                    write.advance(gateway, input.shards, &mut self.foreign_key_actions)?
+                }
+                JobState::Pushdown(pushdown) => pushdown.advance(gateway, input.shards),
+                JobState::Feed(feed) => feed.advance(gateway, input)?,
+                JobState::Schema(phase) => gateway.advance_schema_change(phase, &input)?,
+                JobState::Reshard(reshard) => {
+                    reshard.advance(gateway, input, self.progress.get_or_insert_default())?
+                }
+                JobState::Commit(phase, next) => gateway.advance_commit(phase, *next, &input)?,
+                JobState::Cleanup(cleanup) => gateway.advance_cleanup(cleanup, &input)?,
+                done @ JobState::Done(_) if has_notifications => JobState::send(Vec::new(), done),
+                JobState::Done(reply) => match self.after_result(gateway, reply)? {
+                    JobState::Done(reply) => {
+                        return Ok(JobStep::Done(Reply { traffic: self.traffic, ..reply }));
+                    }
+                    next => next,
+                },
+                JobState::Exit => return Ok(JobStep::Done(Reply::default())),
+            };
+        }
+    }
+
+    fn send(
         &mut self,
         gateway: &mut Gateway,
-        mut responses: Vec<ShardResponse>,
-    ) -> SqlResult<JobStep> {
-        // A DEFERRABLE transaction waits for a snapshot that is free of serialization anomalies.
-        if gateway.current_txn.is_some_and(|txn| gateway.transactions.awaits_safe_snapshot(txn)) {
-            return Ok(JobStep::Wait);
+        mut shards: ShardRequests,
+        next: JobState,
+    ) -> JobStep {
+        let txn = &mut gateway.session.txn;
+        for (shard, request) in &mut shards {
+            if matches!(request, ShardRequest::Run { any_shard: true, .. }) {
+                // Prefer a shard on which the transaction already depends.
+                *shard =
+                    txn.primary.unwrap_or(txn.snapshot.tick as usize % gateway.settings.shards);
+            }
         }
-        loop {
-            let received = core::mem::take(&mut responses);
-            let state = core::mem::replace(&mut self.state, JobState::Done(Reply::default()));
-            let requests = match state {
-                JobState::Read(mut read, next) => match read.advance(received)? {
-                    QueryStep::Send(requests) => {
-                        self.state = JobState::Read(read, next);
-                        requests
-                    }
-                    QueryStep::Rows(rows) => {
-                        self.recheck_rows = None;
-                        self.state = match next {
-                            Continuation::ExplainAnalyze(explain) => JobState::Done(
-                                read.explain_output(explain, Some((rows.len(), &self.traffic))),
-                            ),
-                            next => gateway.continue_with_rows(next, rows)?,
-                        };
-                        continue;
-                    }
-                },
-                JobState::LockRows(mut locker) => {
-                    match locker.acquire_locks(gateway, gateway.current_txn.unwrap_or_default())? {
-                        LockProgress::Blocked => {
-                            self.state = JobState::LockRows(locker);
-                            return Ok(JobStep::Wait);
-                        }
-                        LockProgress::Recheck(recheck_rows) => {
-                            // A row may have changed shards; reread its global index entries too.
-                            self.recheck_rows = gateway.include_index_entries(recheck_rows);
-                            self.state = JobState::Read(
-                                locker.recheck_query(),
-                                Continuation::LockRows(locker),
-                            );
-                        }
-                        LockProgress::Done(rows) => {
-                            self.state = gateway.continue_with_rows(locker.continuation, rows)?;
-                        }
-                    }
-                    continue;
-                }
-                JobState::Write(mut write) => match write.advance(gateway, received)? {
-                    WriteStep::Send(requests) => {
-                        self.state = JobState::Write(write);
-                        requests
-                    }
-                    WriteStep::Wait => {
-                        self.state = JobState::Write(write);
-                        return Ok(JobStep::Wait);
-                    }
-                    WriteStep::Read(read) => {
-                        self.state = JobState::Read(read, Continuation::Write(write));
-                        continue;
-                    }
-                    WriteStep::Done => {
-                        self.foreign_key_actions.append(&mut write.foreign_key_actions);
-                        self.state = JobState::Done(write.reply());
-                        continue;
-                    }
-                },
-                JobState::AwaitIdle(statement) => {
-                    if !gateway.transactions.is_idle() {
-                        self.state = JobState::AwaitIdle(statement);
-                        return Ok(JobStep::Wait);
-                    }
-                    self.state = gateway.plan_statement(&statement)?;
-                    continue;
-                }
-                JobState::Send { requests, next } => {
-                    self.state = JobState::AwaitAcks(next);
-                    requests
-                }
-                // Ignore errors: a shard that has already discarded the transaction rejects the
-                // request.
-                JobState::AwaitAcks(next) if matches!(*next, JobState::RolledBack) => {
-                    self.state = *next;
-                    continue;
-                }
-                JobState::RolledBack => {
-                    self.abort(gateway);
-                    self.state = command_complete("ROLLBACK PREPARED");
-                    continue;
-                }
-                JobState::DetachPrepared(name) => {
-                    self.state = gateway.detach_prepared(name)?;
-                    self.txn = None;
-                    continue;
-                }
-                JobState::AwaitAcks(next) => {
-                    for response in received {
-                        if let ShardResponse::Failed(error) = response {
-                            return Err(error);
-                        }
-                    }
-                    self.state = *next;
-                    continue;
-                }
-                JobState::DecideCommit(reply) => {
-                    let requests = gateway.decide_commit()?;
-                    self.state =
-                        JobState::Send { requests, next: JobState::Committed(reply).into() };
-                    continue;
-                }
-                JobState::Committed(reply) => {
-                    gateway.finish_commit();
-                    self.txn = None;
-                    self.state = JobState::Done(reply);
-                    continue;
-                }
-                JobState::Done(reply) => {
-                    // The statement or one of its foreign key actions has finished. Verify that
-                    // action's row count, start the next one, and commit after the last.
-                    if let Some((_, error)) =
-                        self.row_count_check.take().filter(|(count, _)| *count != reply.rows.len())
-                    {
-                        return Err(error);
-                    }
-                    let reply = self.pending_reply.take().unwrap_or(reply);
-                    if let (Some(action), Some(txn)) = (self.foreign_key_actions.pop(), self.txn) {
-                        (self.pending_reply, self.row_count_check) =
-                            (Some(reply), action.row_count_check);
-                        // A check that requires rows is looking for the referenced parent rows.
-                        // Above READ COMMITTED, it reads the transaction's snapshot; all other
-                        // actions read the latest one.
-                        let checks_parent =
-                            self.row_count_check.as_ref().is_some_and(|(count, _)| *count > 0);
-                        gateway.transactions.use_foreign_key_snapshot(txn.txn_id, checks_parent);
-                        self.state = with_row_locks(gateway.plan_statement(&action.statement)?);
-                        continue;
-                    }
-                    if let Some(txn) = self.txn.filter(|txn| txn.autocommit) {
-                        self.state = gateway.begin_commit(txn.txn_id, reply)?;
-                        if matches!(self.state, JobState::Done(_)) {
-                            self.txn = None;
-                        }
-                        continue;
-                    }
-                    return Ok(JobStep::Done(Reply { traffic: self.traffic, ..reply }));
-                }
+        txn.enlist(&shards);
+        let metadata = core::mem::take(&mut txn.notifications);
+        self.state = next;
+        self.awaited_shards = shards.iter().map(|(shard, _)| *shard).collect();
+        self.traffic.record_requests(&shards);
+        JobStep::Send(Round { context: gateway.txn_context(), shards, metadata })
+    }
+
+    fn plan_statement(
+        &mut self,
+        gateway: &mut Gateway,
+        statement: &Statement,
+    ) -> SqlResult<JobState> {
+        let is_foreign_key_action = self.pending_reply.is_some();
+        if !is_foreign_key_action {
+            let Session { txn, trace, .. } = &mut *gateway.session;
+            *trace = TxnTrace {
+                txn: txn.id,
+                snapshot: Some(txn.snapshot),
+                had_writes: !txn.participants.written.is_empty(),
+                commit: None,
             };
-            let requests = match gateway.current_txn {
-                Some(txn) => gateway.transactions.attach_context(txn, &self.recheck_rows, requests),
-                None => requests,
-            };
-            self.traffic.record_requests(&requests);
-            return Ok(JobStep::Send(requests));
         }
+        let (mut read, next) = match gateway.plan_statement(statement)? {
+            JobState::Read(read, next) => (read, next),
+            state => return Ok(state),
+        };
+        if !is_foreign_key_action {
+            self.traffic.scatters = gateway.check_scatter(&read)?;
+            self.plan =
+                gateway.settings.keep_explain_trees.then(|| Rc::new(read.explain_tree().clone()));
+            gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
+        }
+        Ok(gateway.push_down_or_lock(read, next))
+    }
+
+    fn advance_read(
+        &mut self,
+        gateway: &mut Gateway,
+        mut read: Box<QueryExecution>,
+        next: Continuation,
+        input: Responses,
+    ) -> SqlResult<JobState> {
+        let step = read.advance(input.shards);
+        self.rows_processed += read.rows_processed.take();
+        match (step?, next) {
+            (QueryStep::Send(requests), next) => {
+                Ok(JobState::send(requests, JobState::Read(read, next)))
+            }
+            (QueryStep::Rows(rows), Continuation::ExplainAnalyze(explain)) => {
+                Ok(JobState::Done(read.explain_output(explain, Some((rows.len(), &self.traffic)))))
+            }
+            (QueryStep::Rows(rows), next) => {
+                gateway.session.txn.recheck_rows.clear();
+                gateway.continue_with_rows(next, rows)
+            }
+        }
+    }
+
+    /// Follows the statement, or one of its foreign key actions, with the next action or the commit.
+    fn after_result(&mut self, gateway: &mut Gateway, reply: Reply) -> SqlResult<JobState> {
+        if let Some((_, error)) =
+            self.row_count_check.take().filter(|(count, _)| *count != reply.rows.len())
+        {
+            return Err(error);
+        }
+        let reply = self.pending_reply.take().unwrap_or(reply);
+        if let Some(ForeignKeyAction { statement, row_count_check }) =
+            self.foreign_key_actions.pop()
+        {
+            let checks_parent = row_count_check.as_ref().is_some_and(|(count, _)| *count > 0);
+            (self.pending_reply, self.row_count_check) = (Some(reply), row_count_check);
+            return Ok(gateway
+                .take_foreign_key_snapshot(checks_parent, JobState::Plan(Rc::new(statement))));
+        }
+        let txn = &gateway.session.txn;
+        let autocommits = !txn.in_block && (txn.id.is_some() || txn.is_stale_read);
+        Ok(if autocommits {
+            JobState::commit(JobState::Done(reply))
+        } else {
+            JobState::Done(reply)
+        })
     }
 }
 
-/// Adds a locking phase after the read if the statement needs one.
-fn with_row_locks(state: JobState) -> JobState {
-    let JobState::Read(read, next) = state else { return state };
-    let next = match RowLocker::for_continuation(next, &read) {
-        Ok(locker) => Continuation::LockRows(Box::new(locker)),
-        // The continuation needs no row locks and is handed back unchanged.
-        Err(next) => next,
-    };
-    JobState::Read(read, next)
-}
-
-fn is_ddl(statement: &Statement) -> bool {
-    matches!(
-        statement,
-        Statement::CreateTable(_)
-            | Statement::CreateIndex(_)
-            | Statement::CreateView(_)
-            | Statement::Drop(_)
-            | Statement::AlterTable(..)
-            | Statement::RefreshIndex(_)
-    )
-}
-
 impl Gateway {
-    fn plan_statement(&mut self, statement: &Statement) -> SqlResult<JobState> {
-        match statement {
-            Statement::Query(query) => self.plan_query(query, /* explain */ None),
-            Statement::Explain(explain, statement) => match &**statement {
-                Statement::Query(query) => self.plan_query(query, Some(*explain)),
-                _ if explain.analyze => Err(SqlError::new(
-                    SqlState::FeatureNotSupported,
-                    "EXPLAIN ANALYZE supports only queries",
-                )),
-                Statement::Update(update) => self
-                    .with_ctes(&update.with, |gateway| gateway.plan_update(update, Some(*explain))),
-                Statement::Delete(delete) => self
-                    .with_ctes(&delete.with, |gateway| gateway.plan_delete(delete, Some(*explain))),
-                _ => Err(SqlError::new(
-                    SqlState::FeatureNotSupported,
-                    "EXPLAIN supports only queries, UPDATE and DELETE",
-                )),
-            },
-            Statement::CreateTable(create) => self.create_table(create),
-            Statement::CreateIndex(create) => self.create_index(create),
-            Statement::CreateView(create) => self.create_view(create),
-            Statement::Drop(drop) => self.drop_object(drop),
-            Statement::Insert(insert) => {
-                self.with_ctes(&insert.with, |gateway| gateway.plan_insert(insert))
-            }
-            Statement::Update(update) => {
-                self.with_ctes(&update.with, |gateway| {
-                    gateway.plan_update(update, /* explain */ None)
-                })
-            }
-            Statement::Delete(delete) => {
-                self.with_ctes(&delete.with, |gateway| {
-                    gateway.plan_delete(delete, /* explain */ None)
-                })
-            }
-            Statement::Reindex(name) => self.reindex(name.as_ref()),
-            Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
-            Statement::RefreshIndex(name) => self.refresh_index(name),
-            Statement::Set { name, value } => self.set_option(name, value.as_ref()),
-            Statement::Transaction(_) => Err(SqlError::new(
-                SqlState::InternalError,
-                "transaction control statements cannot be planned",
-            )),
+    /// Queues a background job on behalf of `txn`.
+    pub(super) fn spawn(&mut self, txn: Transaction, state: JobState) {
+        let session =
+            Session { client: Rc::clone(&self.session.client), txn, ..Session::default() };
+        self.background_jobs.push_back(Job::in_state(Owner::Background(Box::new(session)), state));
+    }
+
+    /// A schema change waits for open transactions, unless their gateway's lease has expired.
+    fn check_schema_version(&self) -> SqlResult<()> {
+        let txn = &self.session.txn;
+        let is_running =
+            txn.status == TxnStatus::Running && (txn.id.is_some() || txn.is_stale_read);
+        match is_running && txn.schema_version != self.catalog.version {
+            true => Err(restart_error("the schema changed")),
+            false => Ok(()),
         }
     }
 }

@@ -1,11 +1,10 @@
-//! The gateway (coordinator): owns the catalog, plans statements and runs them as rounds of shard
-//! requests. It does no I/O: its caller delivers the requests. `Cluster` is such a caller, which
-//! holds all shards in memory.
+//! The gateway: plans statements and coordinates transactions, in rounds of requests to the shards
+//! and the metadata service. It does no I/O, and has no state that must survive a crash.
 //!
-//! While no transaction is open, statements that involve no foreign keys bypass the transaction
-//! layer. Otherwise every statement runs in an explicit or autocommit transaction.
+//! `Cluster` drives one gateway in process. The SQL lab drives many over the simulated network.
 
 mod alter_table;
+mod change_feed;
 mod cluster;
 mod column_defaults;
 mod commit;
@@ -18,73 +17,159 @@ mod foreign_keys;
 mod global_index;
 mod job;
 mod key_locks;
-mod lock;
+mod lock_wait;
 mod on_conflict;
 mod options;
 mod plan_cache;
 mod prepared;
+mod pushdown;
 mod read;
 mod recursion;
 mod reply;
+mod reshard;
 mod row_locks;
+mod schema_change;
+mod sequences;
 mod settings;
 mod sharding;
-mod ssi;
+mod snapshot;
+mod state;
 mod transaction;
 mod update_delete;
 mod write;
 
 pub use cluster::{Cluster, Progress};
-pub use job::{JobStep, StatementJob};
+pub use job::{Job, JobStep, Responses, Round};
 pub use options::SCATTER_DISABLED_MESSAGE;
 pub use prepared::PreparedQuery;
 pub use reply::{Reply, Traffic};
+pub use reshard::{ReshardPhase, ReshardProgress};
 pub use settings::{DefaultSharding, Settings};
-pub use transaction::TransactionManager;
+pub use transaction::{CommitInfo, TxnTrace};
 
-use super::catalog::Catalog;
-use super::statistics::Statistics;
-use crate::shard::TxnId;
-use alloc::collections::BTreeMap;
-use alloc::string::String;
+use crate::catalog::Catalog;
+use crate::metadata::{
+    GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, SequenceId,
+};
+use crate::statistics::Estimates;
+use crate::txn::{LiveTxns, Timestamp, TxnId};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::ops::Range;
+use transaction::Session;
 
-/// Coordinator state shared by all sessions.
 #[derive(Clone, Debug, Default)]
 pub struct Gateway {
+    /// `settings.shards` follows the catalog.
     pub settings: Settings,
+    /// If set, autocommit queries read this earlier snapshot, which followers can serve.
+    pub stale_snapshot: Option<Timestamp>,
+    index: usize,
+    report_seq: (u64, u64),
+    /// The latest timestamp received from the oracle.
+    now: Timestamp,
+    committed_catalog: Rc<Catalog>,
+    /// A copy of `committed_catalog` that planning may modify within one step.
     catalog: Catalog,
-    /// Row counts by table and shard.
-    row_counts: BTreeMap<String, Vec<u64>>,
-    statistics: BTreeMap<String, Statistics>,
-    /// The next row ID of each table, and the last value of each generated column. The key of a
-    /// column is `"{table}\0{column}"`.
-    sequences: BTreeMap<String, i64>,
+    estimates: Rc<Estimates>,
+    /// The unused part of this gateway's block of each sequence.
+    sequences: BTreeMap<SequenceId, Range<i64>>,
     plan_cache: Vec<plan_cache::CachedPlan>,
-    pub transactions: TransactionManager,
-    /// The transaction of the executing statement.
-    current_txn: Option<TxnId>,
-    /// The session of the executing statement.
-    session: u32,
-    options_by_session: BTreeMap<u32, options::SessionOptions>,
-    /// Committed changes not yet applied to asynchronous global indexes, by index name.
-    async_index_outbox: BTreeMap<String, global_index::IndexDelta>,
+    /// The session of the executing job.
+    session: Box<Session>,
+    sessions: BTreeMap<u32, Box<Session>>,
+    background_jobs: VecDeque<Job>,
+    /// By primary shard, the commits that all participants have applied.
+    settled_commits: BTreeMap<usize, Vec<TxnId>>,
 }
 
 impl Gateway {
+    /// Starts gateway number `index`. `incarnation` must grow with each restart.
     #[must_use]
-    pub fn new(settings: Settings) -> Self {
-        Self { settings, ..Self::default() }
+    pub fn new(settings: Settings, index: usize, incarnation: u64) -> Self {
+        let catalog = Catalog::new(settings.shards);
+        let committed_catalog = Rc::new(catalog.clone());
+        Self {
+            settings,
+            index,
+            report_seq: (incarnation, 0),
+            catalog,
+            committed_catalog,
+            ..Self::default()
+        }
     }
 
     #[must_use]
-    pub fn catalog(&self) -> &Catalog {
-        &self.catalog
+    pub fn catalog(&self) -> &Rc<Catalog> {
+        &self.committed_catalog
     }
 
-    /// Returns the table's row count on each shard.
+    /// The table's last known row count on each shard.
     #[must_use]
     pub fn row_counts(&self, table: &str) -> Option<&[u64]> {
-        self.row_counts.iter().find(|(name, _)| name.as_str() == table).map(|(_, sizes)| &**sizes)
+        self.estimates.row_counts.get(table).map(Vec::as_slice)
+    }
+
+    /// Takes a job that releases locks or completes a commit. The caller must run it, but may give
+    /// up on an unreachable shard, which later reports the transaction as abandoned.
+    pub fn take_background_job(&mut self) -> Option<Job> {
+        self.background_jobs.pop_front()
+    }
+
+    /// Learns the time and the catalog from a reply of the metadata service.
+    pub fn observe(&mut self, reply: &MetadataReply) {
+        self.observe_timestamp(reply.now);
+        if reply.catalog.version > self.catalog.version {
+            Rc::make_mut(&mut self.estimates).change_catalog(&self.catalog, &reply.catalog);
+            self.committed_catalog = Rc::clone(&reply.catalog);
+            self.catalog = (*reply.catalog).clone();
+            self.settings.shards = reply.catalog.layout.shard_count();
+            self.plan_cache.clear();
+            self.sequences.retain(|(table, _), _| {
+                reply.catalog.tables.values().any(|it| it.created_at == *table)
+            });
+        }
+        if let Ok(MetadataResponse::Gossip { estimates, .. }) = &reply.response
+            && estimates.schema_version == self.catalog.version
+        {
+            Estimates::merge(&mut self.estimates, estimates);
+        }
+    }
+
+    pub fn observe_timestamp(&mut self, timestamp: Timestamp) {
+        self.now = self.now.max(timestamp);
+    }
+
+    /// Reports the running transactions, and shares the planner's statistics with other gateways.
+    pub fn heartbeat(&mut self) -> MetadataRequest {
+        let estimates = Some(Rc::clone(&self.estimates));
+        MetadataRequest::Heartbeat(Rc::new(GatewayReport { estimates, ..self.report() }))
+    }
+
+    fn report(&mut self) -> GatewayReport {
+        self.report_seq.1 += 1;
+        let txns = self.sessions.values().chain([&self.session]).map(|session| &session.txn);
+        let live = LiveTxns {
+            unreported_from: txns
+                .clone()
+                .filter_map(|txn| txn.begins_after)
+                .fold(self.now, Ord::min)
+                .successor(),
+            reported: txns.clone().filter_map(|txn| txn.id).collect(),
+        };
+        let stale_snapshot = txns
+            .filter(|txn| txn.is_stale_read)
+            .map(|txn| txn.snapshot)
+            .chain(self.stale_snapshot)
+            .min();
+        GatewayReport {
+            gateway: self.index,
+            seq: self.report_seq,
+            live,
+            stale_snapshot,
+            estimates: None,
+        }
     }
 }

@@ -8,7 +8,7 @@
 
 use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
-use super::write::{Probe, WriteExecution, WritePhase, WriteStep};
+use super::write::{Probe, WriteExecution, WritePhase};
 use super::{Gateway, column_defaults};
 use crate::SqlState;
 use crate::bind::{Binder, RowProjection};
@@ -18,7 +18,7 @@ use crate::executor::KeyInterner;
 use crate::parse::ast::Ident;
 use crate::parse::statement::{self, ConflictTarget};
 use crate::partial_index::IndexPredicate;
-use crate::shard::ShardResponse;
+use crate::shard::ProbedRow;
 use crate::value::{Row, Value};
 use alloc::format;
 use alloc::rc::Rc;
@@ -152,26 +152,16 @@ impl WriteExecution {
         &mut self,
         gateway: &Gateway,
         probes: &[Probe],
-        responses: Vec<ShardResponse>,
-    ) -> SqlResult<Option<WriteStep>> {
+        found: Vec<Vec<ProbedRow>>,
+    ) -> SqlResult<Option<QueryExecution>> {
         let Some(on_conflict) = self.options.on_conflict.clone() else { return Ok(None) };
         let table = Rc::clone(&self.table);
         let mut existing_keys: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
         // For each index, the (shard, row) of every key in `existing_keys`, by key ID.
         let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
-        for (Probe { shard, index_position }, response) in probes.iter().zip(responses) {
-            let rows = match response {
-                ShardResponse::Rows(rows) => rows,
-                ShardResponse::Failed(error) => return Err(error),
-                ShardResponse::Done | ShardResponse::PartialAggregates(_) => {
-                    return Err(SqlError::new(
-                        SqlState::InternalError,
-                        "unexpected shard response to an index probe",
-                    ));
-                }
-            };
-            for row in rows {
+        for (Probe { shard, index_position }, rows) in probes.iter().zip(found) {
+            for ProbedRow { row, .. } in rows {
                 let (_, is_new) = existing_keys[*index_position]
                     .intern(&table.indexes[*index_position].key(&row));
                 if is_new {
@@ -212,7 +202,7 @@ impl WriteExecution {
         };
         let pairs: Vec<Row> = conflicts.iter().map(pair).collect();
         self.phase = WritePhase::EvalOnConflict(conflicts);
-        Ok(Some(WriteStep::Read(gateway.plan_projection(projection, &pairs)?.into())))
+        gateway.plan_projection(projection, &pairs).map(Some)
     }
 
     /// Inserts, skips or updates for each new row in order. `evaluated` holds the SET values and
@@ -273,14 +263,11 @@ impl WriteExecution {
                     {
                         continue;
                     }
-                    let mut updated_row = old.to_vec();
-                    for (position, value) in positions.iter().zip(evaluated) {
-                        updated_row[*position] = value.clone();
-                    }
+
                     updated_row_ids.intern(&row_id_of(old));
                     self.changes.before_update.push(Rc::clone(old));
                     self.changes.deleted_locations.push((*shard, old.last().map_or(0, as_row_id)));
-                    let new = gateway.coerce_and_validate(&table, updated_row)?;
+                    let new = table.updated_row(old, positions, evaluated, &gateway.settings)?;
                     self.changes.after_update.push(Rc::clone(&new));
                     new
                 }

@@ -9,8 +9,8 @@
 
 use super::Gateway;
 use super::dml::Continuation;
-use super::job::JobState;
 use super::read::QueryExecution;
+use super::state::JobState;
 use crate::catalog::Table;
 use crate::distributed_planner::{DistributedPlan, StageKind};
 use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
@@ -123,7 +123,7 @@ impl CachedPlan {
     /// Substitutes the parameter. `None` if the plan is not a simple index lookup.
     fn rebind(&mut self, parameter: i32, shard_count: usize) -> Option<()> {
         let [stage] = &mut self.plan.stages[..] else { return None };
-        let StageKind::Remote { physical_plan: fragment, shards: target_shards, exchanges } =
+        let StageKind::Remote { physical_plan: fragment, shards: target_shards, exchanges, .. } =
             &mut stage.kind
         else {
             return None;
@@ -204,7 +204,7 @@ impl Gateway {
         let cached = self.plan_cache.iter_mut().find(|it| it.cache_key == cache_key)?;
         let is_schema_unchanged = Rc::ptr_eq(table, &cached.table);
         // The planner prefers a sequential scan once the table is small.
-        let rows: u64 = self.row_counts.get(&lookup.table.text)?.iter().sum();
+        let rows: u64 = self.estimates.row_counts.get(&lookup.table.text)?.iter().sum();
         if !is_schema_unchanged || rows <= crate::distributed_planner::SEQ_SCAN_MAX_ROWS {
             return None;
         }

@@ -87,15 +87,17 @@ impl Cluster {
         Ok(PreparedQuery { text: text.into(), fast_path })
     }
 
-    /// Runs a prepared query. Falls back to the planner if a transaction is open, a session option
-    /// is set or the schema has changed.
+    /// Runs a prepared query. Falls back to the planner inside a transaction block, if scatter is
+    /// off, or if the schema has changed.
     pub fn execute(&mut self, prepared: &PreparedQuery, parameter: i64) -> SqlResult<Vec<Row>> {
         let (gateway, value) = (&self.gateway, Value::Integer(parameter));
         let fast_path = prepared.fast_path.as_ref().filter(|fast_path| {
             let table = gateway.catalog.tables.get(&fast_path.table.name);
             table.is_some_and(|it| Rc::ptr_eq(it, &fast_path.table))
-                && gateway.transactions.is_idle()
-                && gateway.options_by_session.is_empty()
+                && gateway
+                    .sessions
+                    .get(&0)
+                    .is_none_or(|it| !it.txn.in_block && !it.options.rejects_scatter)
         });
         let Some(FastPath { table, index_position, is_shard_key, projection }) = fast_path else {
             let replies = self.run(&prepared.text.replace("$1", &parameter.to_string()))?;
@@ -105,15 +107,22 @@ impl Cluster {
             // Every shard has a full copy of a reference table.
             ShardingRule::Reference => &self.shards[..1],
             rule if *is_shard_key => core::slice::from_ref(
-                &self.shards[rule.shard(core::slice::from_ref(&value), self.shards.len())],
+                &self.shards[rule.shard(core::slice::from_ref(&value), gateway.settings.shards)],
             ),
-            _ => &self.shards[..],
+            _ => &self.shards[..gateway.settings.shards],
         };
         let mut rows = Vec::new();
         for store in stores {
-            store.look_up_in_index(&table.name, *index_position, &value, &mut |row| {
+            let (partition, key) =
+                (store.require_partition(&table.name)?, core::slice::from_ref(&value));
+            for (_, row) in partition.index_range(
+                *index_position,
+                key,
+                /* low */ None,
+                /* high */ None,
+            )? {
                 rows.push(projection.iter().map(|position| row[*position].clone()).collect());
-            })?;
+            }
         }
         Ok(rows)
     }

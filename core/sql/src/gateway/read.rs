@@ -8,16 +8,16 @@
 use super::Settings;
 use super::explain::StageStats;
 use super::recursion::RecursionState;
-use super::ssi::PredicateLock;
-use crate::SqlState;
 use crate::distributed_planner::{DistributedPlan, Exchange, ExplainNode, Stage, StageKind};
-use crate::error::{SqlError, SqlResult};
-use crate::executor::{Executor, PhysicalPlan, ResourceMeter, StageOutput};
+use crate::error::SqlResult;
+use crate::executor::{Executor, PhysicalPlan, StageOutput};
+use crate::metadata::PredicateLock;
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::value::Row;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::ops::Range;
 use smallvec::SmallVec;
 
@@ -38,6 +38,8 @@ pub(super) struct QueryExecution {
     /// Stack of running recursive CTEs, each with the index of its `Iterate` stage.
     recursions: Vec<(usize, RecursionState)>,
     settings: Settings,
+    /// Rows processed at the gateway that have not been charged yet.
+    pub(super) rows_processed: Cell<u64>,
     /// Collected only under SERIALIZABLE.
     pub(super) predicate_locks: Vec<PredicateLock>,
 }
@@ -59,6 +61,7 @@ impl QueryExecution {
             stage_stats: None,
             recursions: Vec::new(),
             settings,
+            rows_processed: Cell::new(0),
             predicate_locks: Vec::new(),
         }
     }
@@ -167,7 +170,9 @@ impl QueryExecution {
                 outer: None,
                 meter: &meter,
             };
+            let before = meter.rows_processed();
             new_rows = executor.collect_rows(fragment)?;
+            self.rows_processed.update(|rows| rows + meter.rows_processed() - before);
             recursion.add_iteration(&mut new_rows, *union_all, &meter)?;
         }
         if new_rows.is_empty() || limit_reached(recursion) {
@@ -191,8 +196,8 @@ impl QueryExecution {
                 stage_stats.push(StageStats {
                     stage,
                     shard,
-                    rows: response.row_count(),
-                    bytes: response.bytes(),
+                    rows: response.size().rows,
+                    bytes: response.size().bytes,
                 });
             }
         }
@@ -209,13 +214,7 @@ impl QueryExecution {
                     }
                     Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
                     Some(ShardResponse::PartialAggregates(block)) => partial_aggregates.push(block),
-                    Some(ShardResponse::Failed(error)) => return Err(error),
-                    Some(ShardResponse::Done) | None => {
-                        return Err(SqlError::new(
-                            SqlState::InternalError,
-                            "expected rows in the shard response",
-                        ));
-                    }
+                    _ => return Err(crate::txn::protocol_error()),
                 }
             }
             self.stage_outputs[stage_index] = Some(Rc::new(
@@ -229,7 +228,8 @@ impl QueryExecution {
         let mut requests = Vec::new();
         for stage_index in self.pending_stages.clone() {
             let stage = &self.distributed_plan.stages[stage_index];
-            let StageKind::Remote { physical_plan: fragment, shards, exchanges } = &stage.kind
+            let StageKind::Remote { physical_plan: fragment, shards, exchanges, any_shard } =
+                &stage.kind
             else {
                 continue;
             };
@@ -258,6 +258,7 @@ impl QueryExecution {
                     ShardRequest::Run {
                         fragment: Rc::clone(fragment),
                         inputs: shard_inputs.collect(),
+                        any_shard: *any_shard,
                     },
                 ));
             }
@@ -281,14 +282,13 @@ impl QueryExecution {
     }
 
     fn run_locally(&self, fragment: &PhysicalPlan) -> SqlResult<Vec<Row>> {
-        let meter = ResourceMeter::new(self.settings.work_limit).with_budget(self.settings.budget);
+        let meter = self.settings.meter();
         let executor = Executor {
-            dialect: self.settings.dialect,
-            store: None,
             stage_outputs: &self.stage_outputs,
-            outer: None,
-            meter: &meter,
+            ..Executor::scalar(self.settings.dialect, &meter)
         };
-        executor.collect_rows(fragment)
+        let rows = executor.collect_rows(fragment);
+        self.rows_processed.update(|total| total + meter.rows_processed());
+        rows
     }
 }

@@ -1,6 +1,6 @@
 //! Statement results and network statistics.
 
-use crate::shard::{ShardRequest, ShardResponse};
+use crate::shard::{ShardRequest, ShardResponse, WireSize};
 use crate::value::Row;
 use alloc::format;
 use alloc::string::String;
@@ -17,7 +17,7 @@ pub struct Reply {
     pub traffic: Traffic,
 }
 
-/// Network traffic between the gateway and the shards for one statement.
+/// Network traffic between the gateway and the shards for one statement, up to its commit point.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Sequential round trips.
@@ -28,21 +28,26 @@ pub struct Traffic {
     pub bytes: u64,
     /// Whether the plan reads from every shard of a multi-shard cluster.
     pub scatters: bool,
+    /// Whether the commit had a prepare phase.
+    pub two_phase: bool,
 }
 
 impl Traffic {
     /// Counts one round of requests, each paired with its shard index.
     pub fn record_requests(&mut self, requests: &[(usize, ShardRequest)]) {
-        self.rounds += 1;
-        self.messages += requests.len() as u64;
-        self.rows += requests.iter().map(|(_, it)| it.row_count()).sum::<u64>();
-        self.bytes += requests.iter().map(|(_, it)| it.bytes()).sum::<u64>();
+        self.rounds += u64::from(!requests.is_empty());
+        self.two_phase |= matches!(requests.first(), Some((_, ShardRequest::Prepare)));
+        requests.iter().for_each(|(_, request)| self.record_message(request.size()));
     }
 
     pub fn record_responses(&mut self, responses: &[ShardResponse]) {
-        self.messages += responses.len() as u64;
-        self.rows += responses.iter().map(ShardResponse::row_count).sum::<u64>();
-        self.bytes += responses.iter().map(ShardResponse::bytes).sum::<u64>();
+        responses.iter().for_each(|response| self.record_message(response.size()));
+    }
+
+    fn record_message(&mut self, size: WireSize) {
+        self.messages += 1;
+        self.rows += size.rows;
+        self.bytes += size.bytes;
     }
 
     #[must_use]

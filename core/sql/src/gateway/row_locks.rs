@@ -6,36 +6,34 @@
 
 use super::Gateway;
 use super::dml::{Continuation, as_row_id};
-use super::lock::LockTarget;
+use super::lock_wait::{BatchedLock, LockBatch};
 use super::read::QueryExecution;
+use super::state::JobState;
 use crate::SqlState;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
-use crate::parse::ast::{LockStrength, LockWaitPolicy};
-use crate::parse::statement::IsolationLevel;
-use crate::shard::{RecheckRows, TxnId};
+use crate::parse::ast::{LockMode, LockWaitPolicy};
+use crate::shard::{ConcurrentChange, LockStatus, LockTarget, ShardResponse};
+use crate::txn::RecheckRows;
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
+type RowLock = BatchedLock<(usize, usize)>;
+
 /// A table whose rows are locked.
 #[derive(Clone, Debug)]
 pub(super) struct RowLockTarget {
-    pub(super) table: Rc<str>,
+    pub(super) table: Rc<Table>,
+    /// Indexes of the shard key columns within each row that the statement read.
+    pub(super) key_positions: Vec<usize>,
     /// Index of this table's row ID within each row that the statement read.
     pub(super) row_id_position: usize,
-    pub(super) strength: LockStrength,
-}
-
-/// The kind of statement that takes the locks.
-#[derive(Clone, Debug)]
-enum LockPurpose {
-    Select,
-    Delete,
-    Update { table: Rc<Table>, assigned_columns: Vec<usize> },
+    pub(super) strength: LockMode,
 }
 
 /// Resumable state of locking the rows that a statement has read.
@@ -46,7 +44,12 @@ pub(super) struct RowLocker {
     recheck_query: Box<QueryExecution>,
     targets: Vec<RowLockTarget>,
     wait_policy: LockWaitPolicy,
-    purpose: LockPurpose,
+    /// The outstanding locks, each with the index of its row and of its target.
+    batch: LockBatch<(usize, usize)>,
+    /// The index of the first row after the batch.
+    batch_end: usize,
+    /// The new shards of rows that concurrent updates have moved.
+    moved: BTreeMap<LockTarget, usize>,
     /// Locking stops after this many rows: LIMIT plus OFFSET.
     limit: Option<u64>,
     /// Lock in row ID order, so that behavior does not depend on row placement.
@@ -62,13 +65,6 @@ pub(super) struct RowLocker {
     pending_rechecks: Vec<(usize, Vec<i64>)>,
 }
 
-pub(super) enum LockProgress {
-    Blocked,
-    /// Rerun the query against the latest versions of these rows.
-    Recheck(RecheckRows),
-    Done(Vec<Row>),
-}
-
 /// Whether an UPDATE changes a column of a unique index. `row` holds the old values, the row ID and
 /// then a new value for each column in `assigned_columns`.
 pub(super) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row: &[Value]) -> bool {
@@ -80,67 +76,45 @@ pub(super) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row:
     })
 }
 
-impl RowLocker {
-    /// Wraps a continuation that needs row locks; returns any other unchanged as `Err`.
-    pub(super) fn for_continuation(
-        continuation: Continuation,
-        read: &QueryExecution,
-    ) -> Result<Self, Continuation> {
-        let target = |table: &Table, row_id_position: usize, strength| RowLockTarget {
-            table: table.name.as_str().into(),
-            row_id_position,
-            strength,
+/// Runs `read`, and locks its rows if `continuation` needs that.
+pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuation) -> JobState {
+    // The row ID follows the columns that were read: all of them, or only the shard key.
+    let target = |table: &Rc<Table>, has_full_rows: bool, strength| {
+        let key = &table.sharding.columns;
+        let (key_positions, row_id_position) = if has_full_rows {
+            (key.clone(), table.columns.len())
+        } else {
+            ((0..key.len()).collect(), key.len())
         };
-        let (targets, wait_policy, purpose, limit, sort_by_row_id) = match &continuation {
-            Continuation::Update { table, positions, .. } => {
-                let target = target(table, table.columns.len(), LockStrength::NoKeyUpdate);
-                let purpose = LockPurpose::Update {
-                    table: Rc::clone(table),
-                    assigned_columns: positions.clone(),
-                };
-                let (limit, sort_by_row_id) = (None, true);
-                (vec![target], LockWaitPolicy::Wait, purpose, limit, sort_by_row_id)
-            }
-            Continuation::Delete(table, options) => {
-                // The row ID follows the columns that were read: all of them, or the shard key.
-                let position = if options.reads_full_rows {
-                    table.columns.len()
-                } else {
-                    table.sharding.columns.len()
-                };
-                let target = target(table, position, LockStrength::Update);
-                let (limit, sort_by_row_id) = (None, true);
-                (vec![target], LockWaitPolicy::Wait, LockPurpose::Delete, limit, sort_by_row_id)
-            }
-            Continuation::LockingSelect(lock) => {
-                let limit = lock.limit.map(|limit| limit.saturating_add(lock.offset));
-                (
-                    lock.targets.clone(),
-                    lock.wait_policy,
-                    LockPurpose::Select,
-                    limit,
-                    lock.sort_by_row_id,
-                )
-            }
-            _ => return Err(continuation),
-        };
-        let recheck_query = Box::new(read.clone());
-        let (rows, locked, pending_rechecks) = (Vec::new(), Vec::new(), Vec::new());
-        Ok(Self {
-            continuation,
-            recheck_query,
-            targets,
-            wait_policy,
-            purpose,
-            limit,
-            sort_by_row_id,
-            rows,
-            next: 0,
-            locked,
-            pending_rechecks,
-        })
-    }
+        vec![RowLockTarget { table: Rc::clone(table), key_positions, row_id_position, strength }]
+    };
+    let (targets, select) = match &continuation {
+        Continuation::Update { table, .. } => (target(table, true, LockMode::NoKeyUpdate), None),
+        Continuation::Delete(table, options) => {
+            (target(table, options.reads_full_rows, LockMode::Update), None)
+        }
+        Continuation::LockingSelect(select) => (select.targets.clone(), Some(select)),
+        _ => return JobState::Read(read, continuation),
+    };
+    let locker = RowLocker {
+        recheck_query: read.clone(),
+        targets,
+        wait_policy: select.map_or(LockWaitPolicy::Wait, |it| it.wait_policy),
+        limit: select.and_then(|it| Some(it.limit?.saturating_add(it.offset))),
+        sort_by_row_id: select.is_none_or(|it| it.sort_by_row_id),
+        continuation,
+        batch: LockBatch::default(),
+        batch_end: 0,
+        moved: BTreeMap::new(),
+        rows: Vec::new(),
+        next: 0,
+        locked: Vec::new(),
+        pending_rechecks: Vec::new(),
+    };
+    JobState::Read(read, Continuation::LockRows(Box::new(locker)))
+}
 
+impl RowLocker {
     fn row_ids(&self, row: &Row) -> Vec<i64> {
         self.targets.iter().map(|it| as_row_id(&row[it.row_id_position])).collect()
     }
@@ -167,133 +141,149 @@ impl RowLocker {
         self.pending_rechecks.clear();
     }
 
-    pub(super) fn recheck_query(&self) -> Box<QueryExecution> {
-        self.recheck_query.clone()
-    }
-
-    /// The IDs of the rows that await a recheck, grouped by table.
+    /// The IDs of the rows that await a recheck, by table. Global indexes are included, because
+    /// only a moved row's latest entry points to its new shard.
     fn recheck_rows(&self) -> RecheckRows {
-        let rows = |(target_index, target): (usize, &RowLockTarget)| {
-            let row_ids =
-                self.pending_rechecks.iter().map(|(_, row_ids)| row_ids[target_index]).collect();
-            (Rc::clone(&target.table), row_ids)
-        };
-        Some(self.targets.iter().enumerate().map(rows).collect())
+        let mut rows = RecheckRows::new();
+        for (position, target) in self.targets.iter().enumerate() {
+            let row_ids: Vec<i64> =
+                self.pending_rechecks.iter().map(|(_, row_ids)| row_ids[position]).collect();
+            let tables = target.table.index_tables().chain([&target.table]);
+            rows.extend(tables.map(|table| (table.name.as_str().into(), row_ids.clone())));
+        }
+        rows
     }
 
-    /// Locks rows in order until done, blocked or in need of a recheck.
-    pub(super) fn acquire_locks(
-        &mut self,
+    pub(super) fn advance(
+        mut self: Box<Self>,
         gateway: &mut Gateway,
-        txn_id: TxnId,
-    ) -> SqlResult<LockProgress> {
-        'rows: while let Some(row) = self.rows.get(self.next) {
-            let count = || self.locked.iter().map(Vec::len).sum::<usize>() as u64;
-            if self.limit.is_some_and(|limit| count() >= limit) {
-                break;
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<JobState> {
+        if let Some((lock, status)) = self.accept_locks(gateway, responses)? {
+            self.batch_end = self.next;
+            if let Some(ConcurrentChange::Moved(shard)) =
+                status.change.filter(|_| status.blockers.is_empty())
+            {
+                gateway.roll_back_after(lock.request.seq - 1);
+                self.moved.insert(lock.request.target, shard);
+                return Ok(JobState::LockRows(self));
             }
-            // Whether a table row behind this result row was changed or deleted since the snapshot.
-            let (mut changed, mut deleted) = (false, false);
-            for target in &self.targets {
-                // The row ID is NULL on the unmatched side of an outer join.
-                let Value::Integer(row_id) = row[target.row_id_position] else { continue };
-                let key_update = match &self.purpose {
-                    LockPurpose::Update { table, assigned_columns } => {
-                        changes_unique_key(table, assigned_columns, row)
-                    }
-                    LockPurpose::Select | LockPurpose::Delete => false,
-                };
-                let modifies_row = !matches!(self.purpose, LockPurpose::Select);
-                let strength = if key_update { LockStrength::Update } else { target.strength };
-                let lock_target = LockTarget::Row { table: Rc::clone(&target.table), row_id };
-                // Above READ COMMITTED, fail without waiting if the row has already changed.
-                if let Some(is_deleted) =
-                    gateway.transactions.changed_since_snapshot(txn_id, &target.table, row_id)
-                {
-                    gateway.transactions.check_concurrent_update(txn_id, is_deleted)?;
-                }
-                let locks = &mut gateway.transactions.locks;
-                if let Err(blockers) =
-                    locks.try_acquire(txn_id, lock_target, strength, modifies_row)
-                {
-                    match self.wait_policy {
-                        LockWaitPolicy::Wait => {
-                            gateway.record_lock_wait(txn_id, blockers)?;
-                            return Ok(LockProgress::Blocked);
-                        }
-                        LockWaitPolicy::NoWait => {
-                            let table = &target.table;
-                            return Err(SqlError::new(
-                                SqlState::LockNotAvailable,
-                                format!("could not obtain lock on row in relation \"{table}\""),
-                            ));
-                        }
-                        LockWaitPolicy::SkipLocked => {
-                            self.next += 1;
-                            continue 'rows;
-                        }
-                    }
-                }
-                // With the lock held, note whether READ COMMITTED must recheck or drop the row.
-                if let Some(is_deleted) =
-                    gateway.transactions.changed_since_snapshot(txn_id, &target.table, row_id)
-                {
-                    gateway.transactions.check_concurrent_update(txn_id, is_deleted)?;
-                    (changed, deleted) = (true, deleted || is_deleted);
-                }
-            }
-            gateway.transactions.locks.stop_waiting(txn_id);
-            self.next += 1;
-            if deleted {
-                continue;
-            }
-            if !changed {
-                self.locked.push(vec![Rc::clone(row)]);
-                continue;
-            }
-            let row_ids = self.row_ids(row);
-            if !self.pending_rechecks.iter().any(|(_, changed_ids)| *changed_ids == row_ids) {
-                self.pending_rechecks.push((self.locked.len(), row_ids));
-                self.locked.push(Vec::new());
-            }
-            // Recheck now, to avoid locking more rows than LIMIT needs.
-            if self.limit.is_some() {
-                break;
-            }
+            gateway.roll_back_after(lock.request.seq);
+            return Ok(gateway.wait_for_lock(
+                lock.shard,
+                status.blockers,
+                JobState::LockRows(self),
+            ));
         }
-        if !self.pending_rechecks.is_empty() {
-            return Ok(LockProgress::Recheck(self.recheck_rows()));
+        // With LIMIT, recheck before going on, to avoid locking more rows than it needs.
+        if !self.pending_rechecks.is_empty()
+            && (self.limit.is_some() || self.next == self.rows.len())
+        {
+            gateway.session.txn.recheck_rows = self.recheck_rows();
+            return Ok(JobState::Read(self.recheck_query.clone(), Continuation::LockRows(self)));
         }
-        Ok(LockProgress::Done(core::mem::take(&mut self.locked).into_iter().flatten().collect()))
-    }
-}
-
-impl super::TransactionManager {
-    /// Handles a row changed since the snapshot: a serialization failure at any level above READ
-    /// COMMITTED.
-    pub(super) fn check_concurrent_update(&self, txn_id: TxnId, is_deleted: bool) -> SqlResult<()> {
-        if self.open.get(&txn_id).is_none_or(|txn| txn.level() == IsolationLevel::ReadCommitted) {
-            return Ok(());
+        let locked = self.locked.iter().map(Vec::len).sum::<usize>() as u64;
+        let wanted = self.limit.unwrap_or(u64::MAX).saturating_sub(locked);
+        self.batch_end = self.next + wanted.min((self.rows.len() - self.next) as u64) as usize;
+        if self.batch_end == self.next {
+            return gateway.continue_with_rows(
+                self.continuation,
+                self.locked.into_iter().flatten().collect(),
+            );
         }
-        let operation = if is_deleted { "delete" } else { "update" };
-        Err(SqlError::new(
-            SqlState::SerializationFailure,
-            format!("could not serialize access due to concurrent {operation}"),
+        self.fill_batch(gateway);
+        Ok(JobState::send(
+            self.batch.requests(self.wait_policy == LockWaitPolicy::Wait),
+            JobState::LockRows(self),
         ))
     }
-}
 
-impl Gateway {
-    /// Records a lock wait, or fails if it would deadlock.
-    pub(super) fn record_lock_wait(
+    fn fill_batch(&mut self, gateway: &mut Gateway) {
+        for (row_index, row) in self.rows[..self.batch_end].iter().enumerate().skip(self.next) {
+            let changes_key = self.changes_key(gateway, row);
+            for (target_index, RowLockTarget { table, key_positions, row_id_position, strength }) in
+                self.targets.iter().enumerate()
+            {
+                // The row ID is NULL on the unmatched side of an outer join.
+                let Value::Integer(row_id) = row[*row_id_position] else { continue };
+                let target = LockTarget::Row { row_id, table: table.name.as_str().into() };
+                let key: Vec<Value> =
+                    key_positions.iter().map(|position| row[*position].clone()).collect();
+                let shard =
+                    self.moved.get(&target).copied().unwrap_or_else(|| {
+                        table.sharding.rule.shard(&key, gateway.settings.shards)
+                    });
+                let mode = if changes_key { LockMode::Update } else { *strength };
+                self.batch.push(gateway, (row_index, target_index), (shard, target), mode);
+            }
+        }
+    }
+
+    /// Locks do not follow a row to another shard, so changing the shard key counts as a key update,
+    /// as moving a row between partitions does in PostgreSQL.
+    fn changes_key(&self, gateway: &Gateway, row: &Row) -> bool {
+        let Continuation::Update { table, positions, .. } = &self.continuation else {
+            return false;
+        };
+        let mut assignments = positions.iter().zip(&row[table.columns.len() + 1..]);
+        let may_move = gateway.settings.shards > 1
+            && !table.is_reference()
+            && assignments.any(|(column, new)| {
+                table.sharding.columns.contains(column) && row[*column] != *new
+            });
+        may_move || changes_unique_key(table, positions, row)
+    }
+
+    /// Processes the batch in order. Stops at a lock that is blocked or whose row has moved.
+    fn accept_locks(
         &mut self,
-        txn_id: TxnId,
-        blockers: Vec<TxnId>,
-    ) -> SqlResult<()> {
-        if self.transactions.locks.try_wait(txn_id, blockers) {
-            Ok(())
-        } else {
-            Err(SqlError::new(SqlState::DeadlockDetected, "deadlock detected"))
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<Option<(RowLock, LockStatus)>> {
+        let mut statuses = core::mem::take(&mut self.batch).statuses(responses).peekable();
+        while self.next < self.batch_end {
+            let (mut is_changed, mut is_deleted, mut is_skipped) = (false, false, false);
+            while let Some((lock, status)) =
+                statuses.next_if(|(BatchedLock { purpose: (row, _), .. }, _)| *row == self.next)
+            {
+                let is_blocked = !status.blockers.is_empty();
+                match (status.change, self.wait_policy) {
+                    _ if is_skipped => gateway.roll_back([lock.request.seq]),
+                    (Some(change), _) if !gateway.session.txn.is_read_committed() => {
+                        return Err(change.error());
+                    }
+                    (_, LockWaitPolicy::SkipLocked) if is_blocked => is_skipped = true,
+                    (_, LockWaitPolicy::NoWait) if is_blocked => {
+                        let (_, target) = lock.purpose;
+                        let message = format!(
+                            "could not obtain lock on row in relation \"{}\"",
+                            self.targets[target].table.name
+                        );
+                        return Err(SqlError::new(SqlState::LockNotAvailable, message));
+                    }
+                    _ if is_blocked => return Ok(Some((lock, status))),
+                    (Some(ConcurrentChange::Moved(_)), _) => return Ok(Some((lock, status))),
+                    (Some(ConcurrentChange::Deleted), _) => is_deleted = true,
+                    (change, _) => is_changed |= change.is_some(),
+                }
+            }
+            if !is_deleted && !is_skipped {
+                self.keep_next_row(is_changed);
+            }
+            self.next += 1;
+        }
+        Ok(None)
+    }
+
+    fn keep_next_row(&mut self, needs_recheck: bool) {
+        let row = &self.rows[self.next];
+        if !needs_recheck {
+            return self.locked.push(vec![Rc::clone(row)]);
+        }
+        let row_ids = self.row_ids(row);
+        if !self.pending_rechecks.iter().any(|(_, changed_ids)| *changed_ids == row_ids) {
+            self.pending_rechecks.push((self.locked.len(), row_ids));
+            self.locked.push(Vec::new());
         }
     }
 }

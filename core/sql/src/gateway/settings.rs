@@ -1,6 +1,8 @@
 //! Gateway configuration.
 
+use crate::bugs::PlantedBugs;
 use crate::dialect::Dialect;
+use crate::executor::ResourceMeter;
 use crate::limits;
 use shardlab_base::BudgetRef;
 
@@ -15,6 +17,13 @@ pub struct Settings {
     pub keep_explain_trees: bool,
     /// An optional callback that is told of a statement's progress and may cancel the statement.
     pub budget: BudgetRef,
+    pub bugs: PlantedBugs,
+}
+
+impl Settings {
+    pub(crate) fn meter(&self) -> ResourceMeter {
+        ResourceMeter::new(self.work_limit).with_budget(self.budget)
+    }
 }
 
 /// The sharding of tables created without SHARD BY.
@@ -44,6 +53,7 @@ impl Default for Settings {
             work_limit: limits::DEFAULT_WORK_LIMIT,
             keep_explain_trees: false,
             budget: None,
+            bugs: PlantedBugs::default(),
         }
     }
 }

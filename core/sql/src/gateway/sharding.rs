@@ -30,22 +30,28 @@ impl Gateway {
         table: &Table,
         clause: Option<&ShardBy>,
     ) -> SqlResult<Sharding> {
-        if let Some(clause) = clause {
-            return self.bind_shard_by(table, clause);
-        }
+        let sharding = match clause {
+            Some(clause) => self.bind_shard_by(table, clause)?,
+            None => self.default_sharding(table),
+        };
+        Ok(Sharding { rule: self.catalog.layout.apply(&sharding.rule), ..sharding })
+    }
+
+    fn default_sharding(&self, table: &Table) -> Sharding {
         let primary = table.indexes.iter().find(|it| it.primary);
         // A table without a primary key is sharded by its first column.
         let key_column = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
         let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
         // The range bounds and list values are arbitrary; they spread small test data over shards.
-        Ok(match self.settings.default_sharding {
+        match self.settings.default_sharding {
             DefaultSharding::HashPrimaryKey => Sharding::by_column(key_column, ShardingRule::Hash),
             DefaultSharding::HashLastColumn => {
                 Sharding::by_column(table.columns.len() - 1, ShardingRule::Hash)
             }
-            DefaultSharding::Ring => {
-                Sharding::by_column(key_column, ShardingRule::ring(self.settings.shards))
-            }
+            DefaultSharding::Ring => Sharding::by_column(
+                key_column,
+                ShardingRule::ring(self.catalog.layout.initial_shards),
+            ),
             DefaultSharding::Range => {
                 // A bound has one value per key column, so each number becomes its own list.
                 let bounds = [3, 10, 40, 75, 110, 150, 200, 500, 5_000, 50_000]
@@ -65,7 +71,7 @@ impl Gateway {
             DefaultSharding::Reference => {
                 Sharding::by_column(/* unused column */ 0, ShardingRule::Reference)
             }
-        })
+        }
     }
 
     fn bind_shard_by(&self, table: &Table, clause: &ShardBy) -> SqlResult<Sharding> {
@@ -126,7 +132,7 @@ impl Gateway {
                 ));
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
-            (ShardMethod::Ring, _) => ShardingRule::ring(self.settings.shards),
+            (ShardMethod::Ring, _) => ShardingRule::ring(self.catalog.layout.initial_shards),
             (ShardMethod::VendorHash(keyword), [data_type]) => {
                 let vendor = parse_choice(keyword, &VendorHash::ALL)?;
                 let Some(data_type) = vendor.key_type(*data_type) else {
@@ -175,7 +181,7 @@ impl Gateway {
                         colocated_table.name
                     ));
                 }
-                rule.clone()
+                rule.declared().clone()
             }
         };
         Ok(Sharding { columns, rule })

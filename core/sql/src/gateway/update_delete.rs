@@ -1,7 +1,7 @@
 //! Planning of UPDATE and DELETE: builds the query that finds the target rows and their new values.
 
 use super::dml::{Continuation, column_position, with_filter};
-use super::job::JobState;
+use super::state::JobState;
 use super::write::WriteOptions;
 use super::{Gateway, column_defaults};
 use crate::SqlState;

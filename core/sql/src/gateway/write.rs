@@ -1,26 +1,31 @@
-//! The write phase of INSERT, UPDATE and DELETE. If several shards are involved, unique keys are
-//! probed before anything is written, so that a violation leaves all shards unchanged.
+//! The write phase of INSERT, UPDATE and DELETE.
 //!
-//! The gateway is the node that coordinates statements. A global index is stored in a separately
-//! sharded `backing_table`. *Arbiters* are the unique indexes that an ON CONFLICT clause targets.
+//! If every unique index is local to a shard, the rows are first sent optimistically, for the shards
+//! to check. Otherwise, or after a conflict, the gateway locks and probes the keys (`key_locks`).
+//! *Arbiters* are the unique indexes that an ON CONFLICT clause targets.
 
+use super::dml::{Continuation, as_row_id};
 use super::foreign_keys::ForeignKeyAction;
-use super::global_index::{AsyncIndexDeltas, RequestRound, ShardWrite, index_delta, write_round};
-use super::key_locks::KeyPosition;
+use super::global_index::WriteSet;
+use super::key_locks::{KeyPosition, TentativeLocks};
+use super::lock_wait::LockBatch;
 use super::on_conflict::{BoundOnConflict, RowConflict};
-use super::read::QueryExecution;
+use super::state::{JobState, ShardRequests};
 use super::{Gateway, Reply};
 use crate::SqlState;
 use crate::bind::RowProjection;
 use crate::catalog::{Index, Table};
 use crate::error::{SqlError, SqlResult};
 use crate::executor::KeyInterner;
-use crate::parse::statement::{ConflictResolution, IndexScope};
-use crate::shard::{ShardRequest, ShardResponse, ShardingRule, TxnId};
+use crate::parse::statement::ConflictResolution;
+use crate::shard::{ProbedRow, RowWrite, ShardRequest, ShardResponse};
+use crate::txn::protocol_error;
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -56,14 +61,10 @@ pub(super) struct WriteOptions {
     pub(super) reads_full_rows: bool,
 }
 
-pub(super) enum WriteStep {
-    /// Send each request to the shard that it is paired with.
-    Send(Vec<(usize, ShardRequest)>),
-    /// Run this query and pass its result to `accept_rows`.
-    Read(Box<QueryExecution>),
-    /// Blocked on a lock.
-    Wait,
-    Done,
+impl WriteOptions {
+    pub(super) fn returned_columns(&self) -> Vec<String> {
+        self.returning.as_ref().map_or_else(Vec::new, |it| it.output_names.clone())
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -77,12 +78,9 @@ pub(super) struct WriteExecution {
     pub(super) phase: WritePhase,
     /// The result of RETURNING.
     returned: Vec<Row>,
-    pub(super) foreign_key_actions: Vec<ForeignKeyAction>,
-    /// Locks are numbered as they are acquired. This write's locks start at this number, so it can
-    /// release them and keep the transaction's earlier ones. Zero until it locks a key.
-    pub(super) first_lock_sequence: u64,
-    /// Unique keys of new rows that this write could not lock, each with the blocking transactions.
-    pub(super) contended_keys: Vec<(KeyPosition, Vec<TxnId>)>,
+    pub(super) locks: TentativeLocks,
+    /// Leave the uniqueness checks to the shards.
+    is_optimistic: bool,
 }
 
 /// An outstanding lookup of the new rows' keys in one index on one shard.
@@ -96,21 +94,18 @@ pub(super) struct Probe {
 #[derive(Clone, Debug)]
 pub(super) enum WritePhase {
     Begin,
-    /// Awaiting ON CONFLICT probes.
-    ProbeArbiters(Vec<Probe>),
+    LockKeys(LockBatch<KeyPosition>),
+    Probe(Vec<Probe>),
+    /// Awaiting the locks that the probes showed to be necessary.
+    LockConflicts(LockBatch<KeyPosition>),
     /// Evaluating DO UPDATE.
     EvalOnConflict(Vec<RowConflict>),
     EvalReturning,
-    /// Awaiting uniqueness probes.
-    ProbeUnique(Vec<Probe>),
-    /// Awaiting the shards' acknowledgements of the writes.
+    /// Awaiting the shards' acknowledgements.
     Apply {
-        /// The change in the table's row count on each shard.
-        row_count_deltas: Vec<i64>,
-        /// Unsent writes to synchronous global indexes, one round of requests per index.
-        index_rounds: Vec<RequestRound>,
-        /// Changes to asynchronous global indexes, which are queued at commit.
-        async_index_deltas: AsyncIndexDeltas,
+        /// The transaction's last sequence number before the write.
+        start_seq: u32,
+        actions: Vec<ForeignKeyAction>,
     },
 }
 
@@ -122,6 +117,8 @@ impl WriteExecution {
         command: &'static str,
     ) -> Self {
         let affected_rows = changes.inserted.len().max(changes.deleted_locations.len());
+        let is_optimistic =
+            options.on_conflict.is_none() && options.default_resolution == ConflictResolution::Fail;
         Self {
             table,
             changes,
@@ -130,131 +127,117 @@ impl WriteExecution {
             affected_rows,
             phase: WritePhase::Begin,
             returned: Vec::new(),
-            foreign_key_actions: Vec::new(),
-            first_lock_sequence: 0,
-            contended_keys: Vec::new(),
+            locks: TentativeLocks::default(),
+            is_optimistic,
         }
     }
 
-    pub(super) fn reply(&mut self) -> Reply {
-        let columns =
-            self.options.returning.as_ref().map_or_else(Vec::new, |it| it.output_names.clone());
-        let rows = core::mem::take(&mut self.returned);
-        let command_tag = format!("{} {}", self.command, self.affected_rows);
-        Reply { columns, rows, command_tag, ..Reply::default() }
-    }
-
-    /// Advances with the shards' responses to the last *round*: the requests of one `Send` step.
+    /// On completion, adds the foreign key checks and cascades that must follow to `actions`.
     pub(super) fn advance(
-        &mut self,
+        mut self: Box<Self>,
         gateway: &mut Gateway,
         responses: Vec<ShardResponse>,
-    ) -> SqlResult<WriteStep> {
+        actions: &mut Vec<ForeignKeyAction>,
+    ) -> SqlResult<JobState> {
         match core::mem::replace(&mut self.phase, WritePhase::Begin) {
-            WritePhase::Begin => {
-                if self.changes.inserted.is_empty() && self.changes.deleted_locations.is_empty() {
-                    return Ok(WriteStep::Done);
-                }
-                let RowChanges { deleted_locations, inserted, before_update, deleted_rows, .. } =
-                    &self.changes;
-                let lacks_before_images =
-                    deleted_locations.len() > before_update.len().max(deleted_rows.len());
-                // Serializable snapshot isolation matches these rows against concurrent reads.
-                gateway.track_ssi_writes(
-                    &self.table.name,
-                    &[inserted, before_update, deleted_rows],
-                    lacks_before_images,
-                )?;
-                self.lock_unique_keys(gateway);
-                if let Some(on_conflict) = &self.options.on_conflict {
-                    let arbiters = on_conflict.arbiters.clone();
-                    let (requests, probes) = self.probe_requests(gateway, &arbiters);
-                    self.phase = WritePhase::ProbeArbiters(probes);
-                    if requests.is_empty() {
-                        return self.advance(gateway, Vec::new());
-                    }
-                    return Ok(WriteStep::Send(requests));
-                }
-                if self.can_skip_probes(gateway) {
-                    return self.begin_apply(gateway);
-                }
-                let unique = self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
-                let unique: Vec<usize> = unique.map(|(index_position, _)| index_position).collect();
-                let (requests, probes) = self.probe_requests(gateway, &unique);
-                if requests.is_empty() {
-                    return self.begin_apply(gateway);
-                }
-                self.phase = WritePhase::ProbeUnique(probes);
-                Ok(WriteStep::Send(requests))
+            WritePhase::Begin => self.begin(gateway),
+            WritePhase::LockKeys(batch) => {
+                self.accept_key_locks(batch, responses);
+                let arbiters = self.options.on_conflict.as_ref().map(|it| it.arbiters.clone());
+                let (requests, probes) = self.probe_requests(
+                    gateway,
+                    &arbiters.unwrap_or_else(|| self.unique_indexes().collect()),
+                );
+                Ok(self.send(requests, WritePhase::Probe(probes)))
             }
-            WritePhase::ProbeUnique(probes) => {
-                // Another transaction may hold a probed key. The write then restarts after waiting.
-                if !self.can_proceed_after_probes(gateway, &probes, &responses)? {
-                    return Ok(WriteStep::Wait);
-                }
-                self.resolve_conflicts(&probes, responses)?;
-                self.unlock_keys_of_skipped_rows(gateway);
-                self.begin_apply(gateway)
+            WritePhase::Probe(probes) => self.after_probes(gateway, &probes, responses),
+            WritePhase::LockConflicts(batch) => {
+                Ok(self.restart_after_locks(gateway, batch, responses))
             }
-            WritePhase::ProbeArbiters(probes) => {
-                if !self.can_proceed_after_probes(gateway, &probes, &responses)? {
-                    return Ok(WriteStep::Wait);
-                }
-                match self.match_conflicts(gateway, &probes, responses)? {
-                    Some(step) => Ok(step),
-                    // The ON CONFLICT clause is applied and removed; restart as a plain write.
-                    None => self.advance(gateway, Vec::new()),
-                }
+            WritePhase::EvalOnConflict(_) => Err(protocol_error()),
+            WritePhase::EvalReturning => Ok(self.apply(gateway)),
+            WritePhase::Apply { start_seq, .. }
+                if responses.iter().any(|it| matches!(it, ShardResponse::Conflict)) =>
+            {
+                gateway.roll_back_after(start_seq);
+                self.is_optimistic = false;
+                self.begin(gateway)
             }
-            WritePhase::EvalOnConflict(_) => Err(SqlError::new(
-                SqlState::InternalError,
-                "write resumed before ON CONFLICT DO UPDATE was evaluated",
-            )),
-            WritePhase::EvalReturning => Ok(WriteStep::Send(self.write_requests(gateway))),
-            WritePhase::Apply {
-                row_count_deltas,
-                index_rounds: mut rounds,
-                async_index_deltas,
-            } => {
-                for response in responses {
-                    if let ShardResponse::Failed(error) = response {
-                        return Err(error);
-                    }
-                }
-                if let Some(requests) = rounds.pop() {
-                    self.phase = WritePhase::Apply {
-                        row_count_deltas,
-                        index_rounds: rounds,
-                        async_index_deltas,
-                    };
-                    return Ok(WriteStep::Send(requests));
-                }
-                if let Some(txn) = gateway.current_transaction_mut() {
-                    txn.defer_effects(
-                        self.table.name.clone(),
-                        row_count_deltas,
-                        async_index_deltas,
-                    );
-                    return Ok(WriteStep::Done);
-                }
-                gateway.enqueue_index_deltas(async_index_deltas);
-                let row_counts = gateway
-                    .row_counts
+            WritePhase::Apply { actions: mut new_actions, .. } => {
+                actions.append(&mut new_actions);
+                let sketches = &mut Rc::make_mut(&mut gateway.estimates).sketches;
+                sketches
                     .entry(self.table.name.clone())
-                    .or_insert_with(|| vec![0; row_count_deltas.len()]);
-                for (row_count, row_count_delta) in row_counts.iter_mut().zip(row_count_deltas) {
-                    *row_count = row_count.saturating_add_signed(row_count_delta);
-                }
-                Ok(WriteStep::Done)
+                    .or_default()
+                    .observe(&self.changes.inserted);
+                let command_tag = format!("{} {}", self.command, self.affected_rows);
+                Ok(JobState::Done(Reply {
+                    columns: self.options.returned_columns(),
+                    rows: self.returned,
+                    command_tag,
+                    ..Reply::default()
+                }))
             }
         }
+    }
+
+    fn send(mut self: Box<Self>, requests: ShardRequests, phase: WritePhase) -> JobState {
+        self.phase = phase;
+        JobState::send(requests, JobState::Write(self))
+    }
+
+    fn begin(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
+        let RowChanges { deleted_locations, inserted, before_update, deleted_rows, .. } =
+            &self.changes;
+        if inserted.is_empty() && deleted_locations.is_empty() {
+            return Ok(self.apply(gateway));
+        }
+        let lacks_before_images =
+            deleted_locations.len() > before_update.len().max(deleted_rows.len());
+        let images = inserted.iter().chain(before_update).chain(deleted_rows).map(Some);
+        gateway
+            .session
+            .txn
+            .certify_writes(&self.table.name, images.chain(lacks_before_images.then_some(None)));
+        self.is_optimistic &= self.has_only_local_keys(gateway);
+        if self.is_optimistic || !self.changes.writes_unique_keys {
+            return self.begin_apply(gateway);
+        }
+        let batch = self.missing_key_locks(gateway);
+        Ok(self.send(batch.requests(/* wait */ false), WritePhase::LockKeys(batch)))
+    }
+
+    fn after_probes(
+        mut self: Box<Self>,
+        gateway: &mut Gateway,
+        probes: &[Probe],
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<JobState> {
+        let found = responses.into_iter().map(|response| match response {
+            ShardResponse::Probed(rows) => Ok(rows),
+            _ => Err(protocol_error()),
+        });
+        let found = found.collect::<SqlResult<Vec<_>>>()?;
+        let batch = self.locks_after_probes(gateway, probes, &found)?;
+        if !batch.is_empty() {
+            return Ok(self.send(batch.requests(/* wait */ true), WritePhase::LockConflicts(batch)));
+        }
+        if self.options.on_conflict.is_none() {
+            self.resolve_conflicts(probes, found)?;
+            return self.begin_apply(gateway);
+        }
+        // Once the ON CONFLICT clause is applied, the write restarts as a plain one.
+        Ok(match self.match_conflicts(gateway, probes, found)? {
+            Some(read) => JobState::Read(read.into(), Continuation::Write(self)),
+            None => JobState::Write(self),
+        })
     }
 
     /// Evaluates RETURNING before writing, so that its subqueries see the old state and an error
     /// changes nothing.
-    fn begin_apply(&mut self, gateway: &mut Gateway) -> SqlResult<WriteStep> {
+    fn begin_apply(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
         let Some(returning) = self.options.returning.clone() else {
-            return Ok(WriteStep::Send(self.write_requests(gateway)));
+            return Ok(self.apply(gateway));
         };
         self.phase = WritePhase::EvalReturning;
         let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.changes;
@@ -270,10 +253,10 @@ impl WriteExecution {
                 gateway.plan_projection(&returning, &joined_rows.collect::<Vec<Row>>())?
             }
         };
-        Ok(WriteStep::Read(projection.into()))
+        Ok(JobState::Read(projection.into(), Continuation::Write(self)))
     }
 
-    /// Accepts the result of a `WriteStep::Read`.
+    /// Accepts the result of the DO UPDATE or RETURNING query.
     pub(super) fn accept_rows(&mut self, gateway: &Gateway, rows: Vec<Row>) -> SqlResult<()> {
         match core::mem::replace(&mut self.phase, WritePhase::EvalReturning) {
             WritePhase::EvalOnConflict(conflicts) => {
@@ -286,43 +269,30 @@ impl WriteExecution {
         }
     }
 
-    /// Whether the table is a reference table, which has a full copy on every shard.
-    fn is_reference(&self) -> bool {
-        self.table.sharding.rule == ShardingRule::Reference
-    }
-
     fn shard(&self, gateway: &Gateway, row: &Row) -> usize {
         gateway.shard_of(&self.table, row)
     }
 
     /// Whether rows with equal keys in the index are on the same shard.
-    fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
+    pub(super) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
-            || self.is_reference()
+            || self.table.is_reference()
             || index.backing_table.is_none()
                 && self.table.sharding.columns.iter().all(|column| index.columns.contains(column))
     }
 
-    /// Whether uniqueness can be left to the checks that shards make as they write. That is unsafe
-    /// if one shard could reject the write after another has applied it.
-    fn can_skip_probes(&self, gateway: &Gateway) -> bool {
-        let unique = self.table.indexes.iter().filter(|it| it.unique);
-        let mut unique = unique.peekable();
-        if self.options.default_resolution != ConflictResolution::Fail {
-            return false;
-        }
-        if gateway.current_txn.is_some() {
-            // Concurrent transactions may be modifying conflicting rows, so new keys must be
-            // probed.
-            return !self.changes.writes_unique_keys;
-        }
-        let inserted = self.changes.inserted.iter().map(|row| self.shard(gateway, row));
-        let mut shards =
-            inserted.chain(self.changes.deleted_locations.iter().map(|(shard, _)| *shard));
-        let first = shards.next();
-        let is_single_shard = self.is_reference() || shards.all(|it| Some(it) == first);
-        unique.peek().is_none()
-            || is_single_shard && unique.all(|it| self.is_shard_local_index(gateway, it))
+    /// The positions of the unique indexes.
+    pub(super) fn unique_indexes(&self) -> impl Iterator<Item = usize> {
+        (0..self.table.indexes.len()).filter(|position| self.table.indexes[*position].unique)
+    }
+
+    fn has_only_local_keys(&self, gateway: &Gateway) -> bool {
+        self.table.indexes.iter().all(|it| !it.unique || self.is_shard_local_index(gateway, it))
+    }
+
+    pub(super) fn modifies_conflicting_rows(&self) -> bool {
+        self.options.default_resolution == ConflictResolution::Replace
+            || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update())
     }
 
     /// Builds lookups of the new rows' keys in `indexes`. Also returns each request's shard and
@@ -336,8 +306,7 @@ impl WriteExecution {
         for index_position in indexes.iter().copied() {
             let index = &self.table.indexes[index_position];
             // A global index entry proves a conflict, but updating or replacing needs the base row.
-            let needs_rows = self.options.default_resolution == ConflictResolution::Replace
-                || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update());
+            let needs_rows = self.modifies_conflicting_rows();
             let index_table = index.backing_table.as_ref().filter(|_| !needs_rows);
             let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
             for row in &self.changes.inserted {
@@ -372,11 +341,7 @@ impl WriteExecution {
 
     /// Fails, skips or replaces on duplicate keys, both against existing rows and among the new
     /// ones.
-    fn resolve_conflicts(
-        &mut self,
-        probes: &[Probe],
-        responses: Vec<ShardResponse>,
-    ) -> SqlResult<()> {
+    fn resolve_conflicts(&mut self, probes: &[Probe], found: Vec<Vec<ProbedRow>>) -> SqlResult<()> {
         let table = Rc::clone(&self.table);
         // A stored row ends with its row ID, after the declared columns.
         let row_id_position = table.columns.len();
@@ -387,18 +352,8 @@ impl WriteExecution {
         for (_, row_id) in &self.changes.deleted_locations {
             deleted_ids.intern(&[Value::Integer(*row_id)]);
         }
-        for (Probe { shard, index_position }, response) in probes.iter().zip(responses) {
-            let rows = match response {
-                ShardResponse::Rows(rows) => rows,
-                ShardResponse::Failed(error) => return Err(error),
-                ShardResponse::Done | ShardResponse::PartialAggregates(_) => {
-                    return Err(SqlError::new(
-                        SqlState::InternalError,
-                        "unexpected shard response to an index probe",
-                    ));
-                }
-            };
-            for row in rows {
+        for (Probe { shard, index_position }, rows) in probes.iter().zip(found) {
+            for ProbedRow { row, .. } in rows {
                 let row_id = &row[row_id_position..=row_id_position];
                 if deleted_ids.find(row_id).is_some() {
                     continue;
@@ -467,54 +422,42 @@ impl WriteExecution {
         Ok(())
     }
 
-    fn write_requests(&mut self, gateway: &mut Gateway) -> Vec<(usize, ShardRequest)> {
-        let shards = gateway.settings.shards;
-        if gateway.current_txn.is_some() && gateway.catalog.has_foreign_key_links(&self.table.name)
-        {
-            self.foreign_key_actions =
-                gateway.foreign_key_actions(&self.table, &self.changes, self.command);
-        }
-        if let Some(txn) = gateway.current_transaction_mut() {
-            // Pair each row ID, which is a row's last value, with whether the row is deleted.
-            let deleted = self.changes.deleted_locations.iter().map(|(_, row_id)| (*row_id, true));
-            let inserted = self.changes.inserted.iter().filter_map(|row| row.last());
-            let inserted = inserted.map(|it| (super::dml::as_row_id(it), false));
-            txn.record_written_rows(&self.table.name, deleted.chain(inserted));
-        }
-        let mut per_shard = vec![ShardWrite::default(); shards];
-        let change = core::mem::take(&mut self.changes);
-        gateway.statistics.entry(self.table.name.clone()).or_default().observe(&change.inserted);
-        let (mut rounds, mut async_index_deltas) = (Vec::new(), Vec::new());
-        for index in &self.table.indexes {
-            let Some(index_table) = &index.backing_table else { continue };
-            let delta = index_delta(&self.table, index, &change);
-            if index.scope == IndexScope::GlobalAsync {
-                async_index_deltas.push((index.name.clone(), delta));
-            } else {
-                rounds.push(gateway.index_write_round(index_table, &delta));
-            }
-        }
-        rounds.retain(|it| !it.is_empty());
-        if self.is_reference() {
-            let deleted_row_ids: Vec<i64> =
-                change.deleted_locations.iter().map(|(_, row_id)| *row_id).collect();
-            per_shard = vec![ShardWrite { deleted_row_ids, inserted: change.inserted }; shards];
-        } else {
-            for (shard, row_id) in change.deleted_locations {
-                per_shard[shard].deleted_row_ids.push(row_id);
-            }
-            for row in change.inserted {
-                per_shard[self.shard(gateway, &row)].inserted.push(row);
-            }
-        }
-        let row_count_deltas = per_shard
-            .iter()
-            .map(|ShardWrite { deleted_row_ids, inserted }| {
-                inserted.len() as i64 - deleted_row_ids.len() as i64
-            })
+    fn apply(mut self: Box<Self>, gateway: &mut Gateway) -> JobState {
+        self.release_unused_locks(gateway);
+        let actions = gateway.foreign_key_actions(&self.table, &self.changes, self.command);
+        gateway.session.txn.has_foreign_key_actions |= !actions.is_empty();
+        let (writes, txn) = (self.write_set(gateway), &gateway.session.txn);
+        // After probing other shards, the commit needs a timestamp later than what the probes saw.
+        let commit = writes.only_shard().is_some_and(|shard| txn.can_commit_with_write(shard))
+            && (self.has_only_local_keys(gateway) || !self.changes.writes_unique_keys);
+        let claim_keys = self.is_optimistic && self.changes.writes_unique_keys;
+        let requests =
+            writes.into_requests(|writes| ShardRequest::Write { writes, claim_keys, commit });
+        self.send(requests, WritePhase::Apply { start_seq: txn.last_seq, actions })
+    }
+
+    fn write_set(&self, gateway: &Gateway) -> WriteSet {
+        let RowChanges { deleted_locations, inserted, .. } = &self.changes;
+        let (table, shards, mut writes) =
+            (&*self.table, gateway.settings.shards, WriteSet::default());
+        let updated = inserted.iter().filter(|_| !deleted_locations.is_empty());
+        let new_shards: BTreeMap<i64, usize> = updated
+            .map(|row| (row.last().map_or(0, as_row_id), self.shard(gateway, row)))
             .collect();
-        self.phase =
-            WritePhase::Apply { row_count_deltas, index_rounds: rounds, async_index_deltas };
-        write_round(&self.table, per_shard)
+        for &(shard, row_id) in deleted_locations {
+            let write = new_shards
+                .get(&row_id)
+                .filter(|new| **new != shard)
+                .map_or(RowWrite::Delete, |new| RowWrite::MoveTo(*new));
+            let holders = if table.is_reference() { 0..shards } else { shard..shard + 1 };
+            holders.for_each(|shard| writes.push(shard, table, row_id, write.clone()));
+        }
+        for row in inserted {
+            table
+                .shards_holding(row, shards)
+                .for_each(|shard| writes.put(shard, table, Rc::clone(row)));
+        }
+        gateway.add_index_writes(table, &self.changes, &mut writes);
+        writes
     }
 }

@@ -174,24 +174,13 @@ pub struct Query {
 #[derive(Clone, Debug, PartialEq)]
 pub struct LockingClause {
     pub span: Span,
-    pub strength: LockStrength,
+    pub strength: LockMode,
     /// The OF list; empty means all tables.
     pub tables: Vec<Ident>,
     pub wait_policy: LockWaitPolicy,
 }
 
-/// PostgreSQL's row lock modes, weakest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LockStrength {
-    /// Blocks only deletes and key updates.
-    KeyShare,
-    /// Blocks all writers.
-    Share,
-    /// Compatible only with `KeyShare`.
-    NoKeyUpdate,
-    /// Conflicts with every mode.
-    Update,
-}
+pub use shardlab_mvcc::LockMode;
 
 /// Behaviour when a row is locked by another transaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

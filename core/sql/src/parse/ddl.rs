@@ -285,7 +285,7 @@ impl Parser<'_> {
     }
 
     /// Parses `SHARD BY … [SUBPARTITION BY … SUBPARTITIONS n]`.
-    fn parse_shard_by(&mut self) -> SqlResult<ShardBy> {
+    pub(super) fn parse_shard_by(&mut self) -> SqlResult<ShardBy> {
         let mut clause = self.parse_shard_level()?;
         if self.at_keyword("subpartition") {
             let inner = self.parse_shard_level()?;
@@ -371,10 +371,8 @@ impl Parser<'_> {
         } else if self.eat_keyword("drop") {
             self.eat_keyword("column");
             AlterTableAction::DropColumn(self.parse_ident("a column")?)
-        } else if self.at_keyword("shard") {
-            AlterTableAction::Shard(self.parse_shard_by()?)
         } else {
-            return Err(self.unexpected("ADD, DROP COLUMN or SHARD BY"));
+            return self.parse_table_resharding(name).map(Statement::Reshard);
         };
         Ok(Statement::AlterTable(name, action))
     }
@@ -387,8 +385,10 @@ impl Parser<'_> {
             ObjectType::View
         } else if self.eat_keyword("index") {
             ObjectType::Index
+        } else if self.eat_keyword("changefeed") {
+            ObjectType::Feed
         } else {
-            return Err(self.unexpected("TABLE, VIEW or INDEX"));
+            return Err(self.unexpected("TABLE, VIEW, INDEX or CHANGEFEED"));
         };
         let if_exists = self.eat_keywords(&["if", "exists"]);
         let name = self.parse_table_name()?;

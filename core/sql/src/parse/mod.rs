@@ -13,6 +13,7 @@ mod lexer;
 mod primary;
 mod query;
 mod requote;
+mod reshard;
 pub mod statement;
 mod transaction;
 mod utility;
@@ -171,6 +172,9 @@ impl<'t> Parser<'t> {
         }
         let word = self.peek_word().to_ascii_lowercase();
         match word.as_str() {
+            "create" if self.eat_keywords(&["create", "changefeed"]) => self.parse_create_feed(),
+            "alter" if self.eat_keywords(&["alter", "cluster"]) => self.parse_alter_cluster(),
+            "fetch" if self.eat_keywords(&["fetch", "changes"]) => self.parse_fetch_changes(),
             "create" => self.parse_create(),
             "drop" => self.parse_drop(),
             "alter" => self.parse_alter_table(),

@@ -2,6 +2,7 @@
 
 use super::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
 use crate::error::Span;
+use crate::txn::Timestamp;
 use crate::value::Type;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -24,6 +25,19 @@ pub enum Statement {
     Reindex(Option<Ident>),
     Transaction(TransactionControl),
     AlterTable(Ident, AlterTableAction),
+    Reshard(ReshardAction),
+    /// ALTER CLUSTER CANCEL RESHARDING.
+    CancelResharding,
+    /// CREATE CHANGEFEED.
+    CreateFeed {
+        name: Ident,
+        table: Ident,
+    },
+    /// FETCH CHANGES. `after` acknowledges the changes up to that timestamp.
+    FetchChanges {
+        feed: Ident,
+        after: Option<Timestamp>,
+    },
     /// Brings an index with `IndexScope::GlobalAsync` up to date.
     RefreshIndex(Ident),
     /// SET of a session option, or RESET if there is no value.
@@ -38,8 +52,37 @@ pub enum AlterTableAction {
     /// ADD COLUMN or ADD CONSTRAINT, represented as a table with only that element.
     Add(Box<CreateTable>),
     DropColumn(Ident),
-    /// SHARD BY: redistributes the table's rows.
-    Shard(ShardBy),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ReshardAction {
+    /// `ALTER TABLE t SHARD BY …`
+    ShardBy(Ident, ShardBy),
+    /// `ALTER TABLE t SPLIT AT (value)`
+    SplitAt(Ident, Expr),
+    /// `ALTER TABLE t ISOLATE TENANT value`
+    IsolateTenant(Ident, Expr),
+    /// `ALTER CLUSTER ADD SHARD`
+    AddShard,
+    /// `ALTER CLUSTER SPLIT SHARD s0`
+    SplitShard(usize),
+}
+
+impl Statement {
+    /// Whether the statement produces a new version of the catalog.
+    #[must_use]
+    pub fn changes_schema(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateTable(_)
+                | Self::CreateIndex(_)
+                | Self::CreateView(_)
+                | Self::CreateFeed { .. }
+                | Self::Drop(_)
+                | Self::AlterTable(..)
+                | Self::Reshard(_)
+        )
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -235,6 +278,7 @@ pub enum ObjectType {
     Table,
     View,
     Index,
+    Feed,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -261,13 +305,19 @@ impl Insert {
     /// Represents COPY as an INSERT. Empty `columns` means all.
     #[must_use]
     pub fn from_copy(table: Ident, columns: Vec<Ident>, csv: CopyData) -> Self {
+        Self { columns, csv: Some(csv), ..Self::default_values(table) }
+    }
+
+    /// `INSERT INTO table DEFAULT VALUES`.
+    #[must_use]
+    pub fn default_values(table: Ident) -> Self {
         Self {
             with: Vec::new(),
             table,
             alias: None,
-            columns,
+            columns: Vec::new(),
             rows: None,
-            csv: Some(csv),
+            csv: None,
             default_resolution: ConflictResolution::Fail,
             on_conflict: None,
             returning: Vec::new(),

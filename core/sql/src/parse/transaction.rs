@@ -1,7 +1,7 @@
 //! Transaction control statements and locking clauses.
 
 use super::Parser;
-use super::ast::{LockStrength, LockWaitPolicy, LockingClause};
+use super::ast::{LockMode, LockWaitPolicy, LockingClause};
 use super::lexer::TokenKind;
 use super::statement::{IsolationLevel, TransactionControl, TransactionModes};
 use crate::error::SqlResult;
@@ -114,13 +114,13 @@ impl Parser<'_> {
         let span = self.peek().span;
         self.expect_keyword("for")?;
         let strength = if self.eat_keyword("update") {
-            LockStrength::Update
+            LockMode::Update
         } else if self.eat_keywords(&["no", "key", "update"]) {
-            LockStrength::NoKeyUpdate
+            LockMode::NoKeyUpdate
         } else if self.eat_keywords(&["key", "share"]) {
-            LockStrength::KeyShare
+            LockMode::KeyShare
         } else if self.eat_keyword("share") {
-            LockStrength::Share
+            LockMode::Share
         } else {
             return Err(self.unexpected("UPDATE or SHARE"));
         };

@@ -64,7 +64,7 @@ impl Chunk {
 
     /// The IDs of the first and last row.
     fn row_id_range(&self) -> (i64, i64) {
-        let row_id = |row: Option<&Row>| row.map_or(0, super::store::row_id);
+        let row_id = |row: Option<&Row>| row.map_or(0, super::partition::row_id);
         (row_id(self.rows.first()), row_id(self.rows.last()))
     }
 }
@@ -84,6 +84,15 @@ impl ChunkCache {
         // Rebuild a partly filled chunk so that it absorbs appended rows.
         if row_id <= chunk.row_id_range().1 || chunk.rows.len() < MAX_CHUNK_ROWS {
             self.chunks.remove(position);
+        }
+    }
+
+    /// Whether `materialize` has nothing to do.
+    pub(super) fn is_materialized(&self, row_count: usize, columns: &[usize]) -> bool {
+        if self.is_complete {
+            self.chunks.iter().all(|it| it.has_columns(columns))
+        } else {
+            row_count < MIN_TABLE_ROWS
         }
     }
 
@@ -113,7 +122,7 @@ impl ChunkCache {
                 .flat_map(|gap_start| rows.range(gap_start..))
                 .map(|(_, row)| row);
             let mut gap = gap.take_while(|row| {
-                row_id_range.is_none_or(|(first, _)| super::store::row_id(row) < first)
+                row_id_range.is_none_or(|(first, _)| super::partition::row_id(row) < first)
             });
             loop {
                 let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).cloned().collect();

@@ -4,21 +4,34 @@
 //! independent of any transport.
 
 mod chunk;
-mod mvcc;
+mod commands;
+mod intents;
+mod layout;
+mod modify;
+mod partition;
 mod read_view;
+mod reads;
+mod relocation;
 mod sharding;
 mod store;
+mod transfer;
 mod vendor_hash;
 mod wire;
 
 pub use chunk::Chunk;
-pub use mvcc::{INTENTS_LOST_MESSAGE, ShardTxn};
+pub use commands::Effects;
+pub use layout::{Layout, Split, SplitRule};
+pub use modify::Modification;
+pub use partition::TablePartition;
 pub use read_view::{ReadView, TableReadView};
+pub use relocation::Relocation;
 pub use sharding::{Sharding, ShardingRule, Subpartitioning};
-pub use store::{ShardStore, TablePartition};
+pub use store::{ShardStore, TxnState};
+pub use transfer::{TransferBatch, TransferCursor};
 pub use vendor_hash::VendorHash;
 pub use wire::{
-    CommitSeq, GcWatermark, RecheckRows, ShardRequest, ShardResponse, Snapshot, TxnContext, TxnId,
+    Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, ProbedRow, Receipt, RowCounts,
+    RowWrite, SchemaOp, ShardRequest, ShardResponse, TableWrite, WireSize,
 };
 
 use super::executor::PhysicalExpr;

@@ -1,7 +1,7 @@
 //! Read views: the latest committed rows, overlaid with older versions and the transaction's own
 //! writes.
 
-use super::store::{TablePartition, row_id};
+use super::partition::{TablePartition, row_id};
 use super::{Chunk, ShardStore};
 use crate::catalog::Table;
 use crate::error::SqlResult;
@@ -10,9 +10,10 @@ use crate::value::{Row, Value};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 /// Versions that replace the latest committed ones, by row ID. `None` hides the row.
-pub(super) type RowOverrides = BTreeMap<i64, Option<Row>>;
+pub(super) type RowOverrides<'r> = BTreeMap<i64, Option<&'r Row>>;
 
 #[derive(Clone, Debug)]
 struct Overlay {
@@ -27,16 +28,18 @@ struct Overlay {
 pub(super) struct Overlays(BTreeMap<String, Overlay>);
 
 impl Overlays {
-    pub(super) fn insert(&mut self, table: &Rc<Table>, overrides: &RowOverrides) {
+    pub(super) fn contains(&self, table: &str) -> bool {
+        self.0.contains_key(table)
+    }
+
+    pub(super) fn insert(&mut self, table: &Rc<Table>, overrides: &RowOverrides<'_>) {
         let mut overlay = Overlay {
             hidden_row_ids: BTreeSet::new(),
             partition: TablePartition::empty(Rc::clone(table)),
         };
         for (row_id, row) in overrides.iter() {
             overlay.hidden_row_ids.insert(*row_id);
-            if let Some(row) = row {
-                overlay.partition.insert_unchecked(row);
-            }
+            overlay.partition.replace(*row_id, *row);
         }
         self.0.insert(table.name.clone(), overlay);
     }
@@ -46,7 +49,7 @@ impl Overlays {
 #[derive(Clone, Copy, Debug)]
 pub struct ReadView<'s> {
     pub(super) store: &'s ShardStore,
-    pub(super) overlays: Option<&'s Overlays>,
+    pub(super) overlays: &'s Overlays,
 }
 
 /// A table as visible to one statement.
@@ -61,9 +64,7 @@ impl<'s> ReadView<'s> {
     #[must_use]
     pub fn table_partition(self, table: &str) -> Option<TableReadView<'s>> {
         let partition = self.store.partition(table)?;
-        let overlays = self.overlays.into_iter().flat_map(|overlays| overlays.0.iter());
-        let mut overlays = overlays.filter(|(name, _)| name.as_str() == table);
-        Some(TableReadView { partition, overlay: overlays.next().map(|(_, overlay)| overlay) })
+        Some(TableReadView { partition, overlay: self.overlays.0.get(table) })
     }
 }
 
@@ -111,15 +112,29 @@ impl<'s> TableReadView<'s> {
 
     /// Visits all rows in row ID order.
     pub fn scan(&self, visit: RowVisitor<'_>) -> SqlResult<RowFlow> {
+        self.scan_from(i64::MIN, visit)
+    }
+
+    pub(super) fn look_up(&self, index: usize, key: &[Value]) -> SqlResult<Vec<Row>> {
+        let mut found = Vec::new();
+        self.scan_index(index, key, /* low */ None, /* high */ None, &mut |row| {
+            found.push(Rc::clone(row));
+            Ok(RowFlow::Continue)
+        })?;
+        Ok(found)
+    }
+
+    pub(super) fn scan_from(&self, row_id: i64, visit: RowVisitor<'_>) -> SqlResult<RowFlow> {
+        let base = self.partition.rows_from(row_id);
         if let Some(overlay) = self.overlay {
             return merge_scan(
-                self.partition.rows_with_ids(),
-                overlay.partition.rows_with_ids(),
+                base,
+                overlay.partition.rows_from(row_id),
                 &overlay.hidden_row_ids,
                 visit,
             );
         }
-        for row in self.partition.rows() {
+        for (_, row) in base {
             if visit(row)? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }

@@ -1,6 +1,6 @@
 //! Row placement by hash, consistent hashing (Karger et al., 1997), range or list.
 
-use super::VendorHash;
+use super::{SplitRule, VendorHash};
 use crate::value::{Type, Value};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -33,6 +33,8 @@ pub enum ShardingRule {
     List(Vec<Vec<Value>>),
     /// In two steps: a partition, then a shard of that partition.
     Subpartitioned(Rc<Subpartitioning>),
+    /// Another rule, after shards were added to the cluster.
+    Split(Rc<SplitRule>),
     /// Every shard has all rows.
     Reference,
 }
@@ -89,7 +91,7 @@ impl Sharding {
     }
 }
 
-fn hash_key(key: &[Value]) -> u64 {
+pub(super) fn hash_key(key: &[Value]) -> u64 {
     let mut hasher = StableHasher::default();
     key.iter().for_each(|value| value.hash(&mut hasher));
     hasher.finish()
@@ -98,6 +100,12 @@ fn hash_key(key: &[Value]) -> u64 {
 const VNODES_PER_SHARD: u64 = 128;
 
 impl ShardingRule {
+    /// The rule as written in SHARD BY, without later splits.
+    #[must_use]
+    pub fn declared(&self) -> &Self {
+        if let Self::Split(split) = self { &split.declared } else { self }
+    }
+
     /// Builds a ring. Adding a shard moves keys only to the new shard.
     #[must_use]
     pub fn ring(shards: usize) -> Self {
@@ -140,6 +148,7 @@ impl ShardingRule {
             Self::List(lists) => {
                 lists.iter().position(|it| it.contains(value)).unwrap_or(lists.len()) % shards
             }
+            Self::Split(split) => split.shard(key),
             Self::Reference => 0,
         }
     }
@@ -154,6 +163,15 @@ impl ShardingRule {
         high_exclusive: bool,
         shards: usize,
     ) -> Vec<usize> {
+        if let Self::Split(split) = self {
+            let initial = split.declared.shards_in_range(
+                low,
+                high,
+                high_exclusive,
+                split.layout.initial_shards,
+            );
+            return split.successors(initial, low.first(), high.first());
+        }
         let Self::Range(bounds) = self else { return (0..shards).collect() };
         let first = bounds.partition_point(|bound| **bound <= *low);
         let last = bounds
@@ -175,6 +193,7 @@ impl ShardingRule {
             Self::Range(_) => "RANGE",
             Self::List(_) => "LIST",
             Self::Subpartitioned(levels) => levels.outer.keyword(),
+            Self::Split(split) => split.declared.keyword(),
             Self::Reference => "REFERENCE",
         }
     }

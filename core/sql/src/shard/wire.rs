@@ -1,123 +1,206 @@
-//! Messages between the gateway and the shards, and their simulated sizes.
+//! Requests from gateways to shards, their responses, and their simulated sizes.
 //!
-//! The gateway plans statements and coordinates transactions. A distributed plan runs in *stages*,
-//! each of which may read the outputs of earlier ones. A *write ID* identifies one `Write` request
-//! within its transaction.
+//! A *read* changes nothing, so one replica can serve it. Every other request is a *command*, which
+//! all replicas apply in log order.
 
+use super::{Modification, Relocation};
 use crate::catalog::Table;
-use crate::error::SqlError;
 use crate::executor::{PhysicalPlan, RowBlock, StageOutput};
+use crate::txn::{Outcome, Timestamp, TxnId, TxnRef};
 use crate::value::{Row, Value};
-use alloc::boxed::Box;
+use crate::{SqlError, SqlState};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-
-/// Identifies a transaction. The gateway assigns IDs in increasing order, starting above zero.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct TxnId(pub u64);
-
-impl TxnId {
-    pub(crate) fn next(self) -> Self {
-        Self(self.0 + 1)
-    }
-}
-
-impl fmt::Display for TxnId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-/// Commit sequence number: a transaction's position in commit order. Zero precedes all commits.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct CommitSeq(pub u64);
-
-impl CommitSeq {
-    pub(crate) const MAX: Self = Self(u64::MAX);
-
-    pub(crate) fn next(self) -> Self {
-        Self(self.0 + 1)
-    }
-
-    pub(crate) fn previous(self) -> Self {
-        Self(self.0 - 1)
-    }
-}
+use shardlab_mvcc::LockMode;
 
 #[derive(Clone, Debug)]
 pub enum ShardRequest {
-    /// Creates a table or updates its definition and indexes.
-    DefineTable(Rc<Table>),
-    DropTable(String),
     /// Executes a plan fragment, given the outputs of earlier stages by stage index.
     Run {
         fragment: Rc<PhysicalPlan>,
         inputs: Vec<(usize, Rc<StageOutput>)>,
+        /// The fragment reads only reference tables, so any shard can run it.
+        any_shard: bool,
     },
-    /// Looks up `keys` in one of the table's indexes; `index` is its position among them.
-    Probe {
-        table: String,
-        index: usize,
-        keys: Vec<Row>,
-    },
-    /// Atomically deletes row IDs and inserts rows. Fails on a local unique violation.
+    /// Looks up the latest committed rows with these keys in the index at position `index`.
+    Probe { table: String, index: usize, keys: Vec<Row> },
+    /// Waits until the transaction is no longer queued behind exactly these blockers.
+    AwaitLock(Vec<TxnRef>),
+    /// Reads the change feed: the commits after `after`, up to the snapshot.
+    Changes { table: String, after: Timestamp },
+    /// Scans one page of a table for the rows that resharding copies.
+    Export { relocation: Rc<Relocation>, from_row_id: i64 },
+    /// Subtracts the checksum of the rows that `shard` imported from that of those it exports.
+    Verify { relocations: Vec<Rc<Relocation>>, shard: usize },
+
+    /// Acquires locks in order. With `wait`, stops at the first conflict and joins its queue.
+    Lock { locks: Vec<LockRequest>, wait: bool },
+    /// Records write intents.
     Write {
-        table: String,
-        deleted_row_ids: Vec<i64>,
-        inserted: Vec<Row>,
+        writes: Vec<TableWrite>,
+        /// Lock and check the new unique keys, which the gateway has not done.
+        claim_keys: bool,
+        /// Commit in one phase if the write succeeds.
+        commit: bool,
     },
-    /// Runs the inner request in a transaction.
-    InTransaction(Rc<TxnContext>, Box<Self>),
-    /// Phase one of two-phase commit. The shard votes yes if it has all the listed writes.
-    Prepare {
-        txn_id: TxnId,
-        write_ids: Vec<u32>,
-    },
-    /// Phase two of two-phase commit: applies the prepared writes.
+    /// Executes an UPDATE or DELETE.
+    Modify(Rc<Modification>),
+    /// Discards the intents and locks that the context lists as rolled back.
+    Release,
+    /// Phase one of two-phase commit. Readers of the intents wait from now on.
+    Prepare,
+    /// Commits at the primary, which is the commit point.
     Commit {
-        txn_id: TxnId,
-        commit_seq: CommitSeq,
-        watermark: GcWatermark,
+        /// Exact after a prepare phase; a lower bound for a one-phase commit.
+        timestamp: Timestamp,
+        one_phase: bool,
+        /// Earlier transactions whose records no participant needs any more.
+        forget: Vec<TxnId>,
+    },
+    /// Ends the transaction with this outcome unless it already has one, and returns the actual one.
+    Finish(Outcome),
+    /// Waits for all other transactions to end, then rejects those that began before the timestamp.
+    Fence(Timestamp),
+    /// Stores copied rows out of sight, until the schema change commits.
+    Import(Vec<TableWrite>),
+    /// Prepares a schema change.
+    StageSchema { version: Timestamp, ops: Vec<SchemaOp> },
+}
+
+/// One step of a schema change on one shard.
+#[derive(Clone, Debug)]
+pub enum SchemaOp {
+    /// Creates a table or updates its definition and indexes.
+    Define(Rc<Table>),
+    Drop(String),
+    Load {
+        table: String,
+        rows: Vec<Row>,
+    },
+    /// Installs a definition with additional columns, and appends these values to each row.
+    AddColumns(Rc<Table>, Vec<Value>),
+    /// Deletes the rows that do not belong on `shard`.
+    Prune {
+        table: String,
+        shard: usize,
+        shard_count: usize,
     },
 }
 
-/// The set of commits visible to a reader.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Snapshot {
-    /// Inclusive upper bound on visible commit sequence numbers.
-    pub last_commit: CommitSeq,
-    /// Commits up to `last_commit` that are nevertheless invisible, because a participating shard
-    /// had not acknowledged them when the MVCC snapshot was taken.
-    pub in_progress: Rc<[CommitSeq]>,
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockTarget {
+    Row {
+        row_id: i64,
+        table: Rc<str>,
+    },
+    /// A key of the unique index at position `index`.
+    Key {
+        key: Vec<Value>,
+        index: usize,
+        table: Rc<str>,
+    },
+    /// The right to apply this change feed to its index.
+    Feed(Rc<str>),
 }
 
-/// Garbage-collection watermarks for transactions and row versions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct GcWatermark {
-    /// All transactions with lower IDs have finished.
-    pub min_active_txn: TxnId,
-    /// Row versions replaced at or before this commit sequence number can be dropped.
-    pub commit_horizon: CommitSeq,
+#[derive(Clone, Debug)]
+pub struct LockRequest {
+    pub target: LockTarget,
+    pub mode: LockMode,
+    /// Each lock has its own sequence number, so that it can be released alone.
+    pub seq: u32,
 }
 
-/// Row IDs by table name. Under READ COMMITTED, a statement rechecks these rows at their latest
-/// committed version.
-pub type RecheckRows = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
-
-/// Transaction state sent with each read or write.
 #[derive(Clone, Debug, Default)]
-pub struct TxnContext {
-    pub txn_id: TxnId,
-    pub snapshot: Snapshot,
-    /// The transaction's writes on this shard that are still in effect; others were rolled back.
-    pub write_ids: Vec<u32>,
-    /// The write ID to give this request if it is a `Write`.
-    pub next_write_id: u32,
-    /// Rows read at their latest committed version, regardless of the snapshot.
-    pub recheck_rows: RecheckRows,
-    pub watermark: GcWatermark,
+pub struct LockStatus {
+    /// Empty if the lock was granted.
+    pub blockers: Vec<TxnRef>,
+    pub change: Option<ConcurrentChange>,
+}
+
+/// The effect on a row of commits that the transaction's snapshot does not see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConcurrentChange {
+    Updated,
+    Deleted,
+    /// An update of the shard key moved the row to this shard.
+    Moved(usize),
+}
+
+impl ConcurrentChange {
+    /// The error that the change causes above READ COMMITTED (first updater wins).
+    pub(crate) fn error(self) -> SqlError {
+        let operation = if self == Self::Deleted { "delete" } else { "update" };
+        let message = format!("could not serialize access due to concurrent {operation}");
+        SqlError::new(SqlState::SerializationFailure, message)
+    }
+}
+
+/// The new state of a row on one shard.
+#[derive(Clone, Debug, PartialEq, Hash)]
+pub enum RowWrite {
+    Put(Row),
+    Delete,
+    /// A deletion with a forwarding address, which lock waiters follow.
+    MoveTo(usize),
+}
+
+impl RowWrite {
+    #[must_use]
+    pub fn row(&self) -> Option<&Row> {
+        if let Self::Put(row) = self { Some(row) } else { None }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct TableWrite {
+    pub table: Rc<str>,
+    /// By row ID. A later entry overrides an earlier one.
+    pub rows: Vec<(i64, RowWrite)>,
+}
+
+/// A committed write to one row: both an undo record and an entry of the change feed.
+#[derive(Clone, Debug, PartialEq, Hash)]
+pub struct Change {
+    /// Position in the order in which the shard applied changes.
+    pub seq: u64,
+    pub timestamp: Timestamp,
+    pub table: Rc<str>,
+    pub row_id: i64,
+    pub before: Option<Row>,
+    pub after: RowWrite,
+}
+
+#[derive(Clone, Debug)]
+pub struct ProbedRow {
+    pub row: Row,
+    /// Another transaction has an uncommitted write to the row.
+    pub has_writer: bool,
+    /// The row was written after the transaction's snapshot.
+    pub is_changed: bool,
+}
+
+/// Table sizes on one shard, for the planner.
+#[derive(Clone, Debug, Default)]
+pub struct RowCounts {
+    /// Grows with each command that the shard applies.
+    pub version: u64,
+    pub tables: Vec<(Rc<str>, u64)>,
+}
+
+/// The response to a command that writes rows or advances a commit.
+#[derive(Clone, Debug, Default)]
+pub struct Receipt {
+    /// Set if the transaction has ended on the shard.
+    pub outcome: Option<Outcome>,
+    pub row_counts: RowCounts,
+    pub modified_rows: usize,
+    /// The result of a pushed-down RETURNING clause.
+    pub returned: Vec<Row>,
+    /// Before and after images, if `Modification::returns_images` is set.
+    pub images: Vec<Row>,
 }
 
 #[derive(Clone, Debug)]
@@ -126,95 +209,130 @@ pub enum ShardResponse {
     Rows(Vec<Row>),
     /// One row per GROUP BY group.
     PartialAggregates(RowBlock),
+    Probed(Vec<ProbedRow>),
+    Changes(Vec<Rc<Change>>),
+    /// Exported rows, and the row ID at which the next page starts.
+    Page {
+        rows: Vec<Row>,
+        scanned: u64,
+        next_row_id: Option<i64>,
+    },
+    Checksum(u64),
+    Locks(Vec<LockStatus>),
+    Receipt(Rc<Receipt>),
+    /// The transaction is queued for a lock behind these transactions.
+    Blocked(Vec<TxnRef>),
+    /// An optimistic write met a lock or a duplicate key. The gateway retries it step by step.
+    Conflict,
     Failed(SqlError),
 }
 
-// Sizes charged by the network model. Messages are never actually serialized.
+// Sizes charged by the network and disk models. Messages are never actually serialized.
 const HEADER_BYTES: u64 = 32;
-
-const TXN_CONTEXT_BYTES: u64 = 36;
 const ROW_HEADER_BYTES: u64 = 4;
-/// A row ID, transaction ID or commit sequence number.
-const ID_BYTES: u64 = 8;
-const WRITE_ID_BYTES: u64 = 4;
-const COMMIT_BYTES: u64 = 32;
+/// A lock, or the identity of a written row.
+pub(super) const ITEM_BYTES: u64 = 16;
 
-fn row_bytes(row: &[Value]) -> u64 {
+pub(super) fn row_bytes(row: &[Value]) -> u64 {
     ROW_HEADER_BYTES + row.iter().map(Value::size_bytes).sum::<u64>()
 }
 
-fn total_row_bytes(rows: &[Row]) -> u64 {
-    rows.iter().map(|row| row_bytes(row)).sum()
+/// The payload of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct WireSize {
+    pub rows: u64,
+    pub bytes: u64,
+}
+
+impl WireSize {
+    fn of<'r, R: AsRef<[Value]> + ?Sized + 'r>(rows: impl IntoIterator<Item = &'r R>) -> Self {
+        rows.into_iter().fold(Self::items(0), |size, row| Self {
+            rows: size.rows + 1,
+            bytes: size.bytes + row_bytes(row.as_ref()),
+        })
+    }
+
+    fn items(count: usize) -> Self {
+        Self { rows: 0, bytes: HEADER_BYTES + ITEM_BYTES * count as u64 }
+    }
+}
+
+impl Change {
+    /// The before and after image, where present.
+    pub fn images(&self) -> impl Iterator<Item = &Row> {
+        self.before.iter().chain(self.after.row())
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        ITEM_BYTES + self.images().map(|row| row_bytes(row)).sum::<u64>()
+    }
+}
+
+impl SchemaOp {
+    pub(super) fn rows(&self) -> &[Row] {
+        if let Self::Load { rows, .. } = self { rows } else { &[] }
+    }
 }
 
 impl ShardRequest {
-    /// The number of rows in the payload.
     #[must_use]
-    pub fn row_count(&self) -> u64 {
+    pub fn is_read(&self) -> bool {
+        matches!(
+            self,
+            Self::Run { .. }
+                | Self::Probe { .. }
+                | Self::AwaitLock(_)
+                | Self::Changes { .. }
+                | Self::Export { .. }
+                | Self::Verify { .. }
+        )
+    }
+
+    /// Whether the command may commit writes that no prepare has announced to readers.
+    #[must_use]
+    pub fn commits_in_one_phase(&self) -> bool {
         match self {
-            Self::Run { inputs, .. } => inputs.iter().map(|(_, it)| it.rows().len() as u64).sum(),
-            Self::Probe { keys: rows, .. } | Self::Write { inserted: rows, .. } => {
-                rows.len() as u64
-            }
-            Self::InTransaction(_, request) => request.row_count(),
-            Self::DefineTable(_)
-            | Self::DropTable(_)
-            | Self::Prepare { .. }
-            | Self::Commit { .. } => 0,
+            Self::Write { commit, .. } | Self::Commit { one_phase: commit, .. } => *commit,
+            Self::Modify(modification) => modification.commit,
+            _ => false,
         }
     }
 
-    /// Simulated wire size, excluding the plan.
+    /// The simulated size, excluding plans.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
-        HEADER_BYTES
-            + match self {
-                Self::Run { inputs, .. } => {
-                    inputs.iter().map(|(_, it)| total_row_bytes(it.rows())).sum()
-                }
-                Self::Probe { keys: rows, .. } => total_row_bytes(rows),
-                Self::Write { deleted_row_ids, inserted: rows, .. } => {
-                    ID_BYTES * deleted_row_ids.len() as u64 + total_row_bytes(rows)
-                }
-                Self::InTransaction(context, request) => {
-                    let in_progress = ID_BYTES * context.snapshot.in_progress.len() as u64;
-                    let recheck_rows = context.recheck_rows.iter().flat_map(|it| it.iter());
-                    let recheck_rows: u64 =
-                        recheck_rows.map(|(_, rows)| ID_BYTES * rows.len() as u64).sum();
-                    return request.bytes()
-                        + TXN_CONTEXT_BYTES
-                        + WRITE_ID_BYTES * context.write_ids.len() as u64
-                        + in_progress
-                        + recheck_rows;
-                }
-                Self::Prepare { write_ids, .. } => {
-                    ID_BYTES + WRITE_ID_BYTES * write_ids.len() as u64
-                }
-                Self::Commit { .. } => COMMIT_BYTES,
-                Self::DefineTable(_) | Self::DropTable(_) => 0,
+    pub fn size(&self) -> WireSize {
+        match self {
+            Self::Run { inputs, .. } => WireSize::of(inputs.iter().flat_map(|(_, it)| it.rows())),
+            Self::Probe { keys, .. } => WireSize::of(keys),
+            Self::Write { writes, .. } | Self::Import(writes) => {
+                let rows = writes.iter().flat_map(|it| &it.rows).map(|(_, write)| write.row());
+                let deletions = rows.clone().filter(Option::is_none).count() as u64;
+                let size = WireSize::of(rows.flatten());
+                WireSize { bytes: size.bytes + ITEM_BYTES * deletions, ..size }
             }
+            Self::StageSchema { ops, .. } => WireSize::of(ops.iter().flat_map(SchemaOp::rows)),
+            Self::Lock { locks, .. } => WireSize::items(locks.len()),
+            _ => WireSize::items(1),
+        }
     }
 }
 
 impl ShardResponse {
-    /// The number of rows in the payload.
     #[must_use]
-    pub fn row_count(&self) -> u64 {
+    pub fn size(&self) -> WireSize {
         match self {
-            Self::Rows(rows) => rows.len() as u64,
-            Self::PartialAggregates(block) => block.rows().len() as u64,
-            Self::Done | Self::Failed(_) => 0,
+            Self::Rows(rows) | Self::Page { rows, .. } => WireSize::of(rows),
+            Self::PartialAggregates(block) => WireSize::of(block.rows()),
+            Self::Probed(rows) => WireSize::of(rows.iter().map(|it| &it.row)),
+            Self::Changes(changes) => WireSize::of(changes.iter().flat_map(|it| it.images())),
+            Self::Receipt(receipt) => WireSize::of(receipt.returned.iter().chain(&receipt.images)),
+            Self::Locks(statuses) => WireSize::items(statuses.len()),
+            _ => WireSize::items(0),
         }
     }
 
-    /// Simulated wire size.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
-        HEADER_BYTES
-            + match self {
-                Self::Rows(rows) => total_row_bytes(rows),
-                Self::PartialAggregates(block) => block.rows().map(row_bytes).sum(),
-                Self::Done | Self::Failed(_) => 0,
-            }
+    pub fn outcome(&self) -> Option<Outcome> {
+        if let Self::Receipt(receipt) = self { receipt.outcome } else { None }
     }
 }

@@ -9,15 +9,15 @@
 //! Unlike PostgreSQL's tuple and page locks, predicate locks here are the scan predicates
 //! themselves. They also match rows that are inserted later, which catches phantoms.
 
-use super::Gateway;
+use super::SerializableMode;
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
-use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
-use crate::limits;
+use crate::executor::{PhysicalExpr, may_satisfy};
+
 use crate::optimizer::compile_scalar;
 use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
-use crate::shard::{CommitSeq, Snapshot, TxnId};
+use crate::txn::{Timestamp, TxnId, restart_error};
 use crate::value::Row;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -28,25 +28,24 @@ const SERIALIZATION_FAILURE: &str =
 
 /// A SIREAD lock on the rows of a table that satisfy all conditions.
 #[derive(Clone, Debug)]
-pub(super) struct PredicateLock {
+pub struct PredicateLock {
     table: Rc<str>,
     conditions: Vec<PhysicalExpr>,
 }
 
 /// A table and a row's before or after image. `None` is an unknown row and matches every predicate.
-type WrittenRow = (Rc<str>, Option<Row>);
+pub type WrittenRow = (Rc<str>, Option<Row>);
 
 #[derive(Clone, Debug, Default)]
 struct SsiTxn {
-    snapshot: Snapshot,
     predicate_locks: Vec<PredicateLock>,
     writes: Vec<WrittenRow>,
     /// Readers that must serialize before this transaction.
     in_conflicts: Vec<TxnId>,
     /// Writers that must serialize after this transaction.
     out_conflicts: Vec<TxnId>,
-    /// Commit sequence number, once committed.
-    commit_seq: Option<CommitSeq>,
+
+    commit_ts: Option<Timestamp>,
     /// Chosen as a victim; fails at its next check.
     doomed: bool,
     /// A prepared transaction cannot be a victim and may commit at any time.
@@ -56,12 +55,26 @@ struct SsiTxn {
 }
 
 /// The rw-conflict graph of active serializable transactions and the committed ones that overlap
-/// them.
+/// them. A transaction's ID is also its snapshot.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SsiTracker(BTreeMap<TxnId, SsiTxn>);
+pub(super) struct SsiTracker {
+    txns: BTreeMap<TxnId, SsiTxn>,
+    deferred: BTreeMap<TxnId, DeferredSnapshot>,
+}
+
+/// A DEFERRABLE transaction's candidate snapshot, which is safe once these writers have ended.
+#[derive(Clone, Debug)]
+struct DeferredSnapshot {
+    snapshot: Timestamp,
+    writers: Vec<TxnId>,
+}
+
+fn unknown_txn() -> SqlError {
+    restart_error("the SSI certifier lost track of it")
+}
 
 /// Returns one lock for each table scan in the plan, including subqueries.
-pub(super) fn predicate_locks(plan: &LogicalPlan) -> Vec<PredicateLock> {
+pub(crate) fn predicate_locks(plan: &LogicalPlan) -> Vec<PredicateLock> {
     let mut locks = Vec::new();
     collect_locks(plan, &mut locks);
     locks
@@ -95,49 +108,54 @@ fn collect_subquery_locks(expr: &PlanExpr, locks: &mut Vec<PredicateLock>) {
 
 impl PredicateLock {
     fn covers(&self, (table, row): &WrittenRow) -> bool {
-        if self.table != *table {
-            return false;
-        }
-        let Some(row) = row else { return true };
-        // The conditions read only `row`, so the executor needs no tables or other query results.
-        let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
-        let dialect = Dialect::Postgres;
-        let executor =
-            Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
-        // Conservatively treat an evaluation error as a match.
-        self.conditions
-            .iter()
-            .all(|it| executor.evaluate_predicate(it, row).map_or(true, |it| it == Some(true)))
+        self.table == *table
+            && row.as_ref().is_none_or(|row| may_satisfy(row, &self.conditions, Dialect::Postgres))
     }
 }
 
 impl SsiTracker {
-    /// Starts tracking a transaction when it takes its snapshot.
-    pub(super) fn register(&mut self, txn_id: TxnId, snapshot: &Snapshot, read_only: bool) {
-        let txn = || SsiTxn { snapshot: snapshot.clone(), read_only, ..SsiTxn::default() };
-        self.0.entry(txn_id).or_insert_with(txn);
+    pub(super) fn register(&mut self, txn_id: TxnId, mode: SerializableMode) {
+        if mode == SerializableMode::Deferrable {
+            self.deferred.insert(
+                txn_id,
+                DeferredSnapshot { snapshot: txn_id, writers: self.active_writers() },
+            );
+        } else {
+            self.txns.insert(
+                txn_id,
+                SsiTxn { read_only: mode == SerializableMode::ReadOnly, ..SsiTxn::default() },
+            );
+        }
+    }
+
+    /// A snapshot on which a DEFERRABLE transaction can neither suffer nor cause a serialization
+    /// failure; `None` if it must keep waiting.
+    pub(super) fn safe_snapshot(&self, txn_id: TxnId) -> SqlResult<Option<Timestamp>> {
+        let deferred = self.deferred.get(&txn_id).ok_or_else(unknown_txn)?;
+        let is_safe = self.active_writers().iter().all(|it| !deferred.writers.contains(it));
+        Ok(is_safe.then_some(deferred.snapshot))
     }
 
     /// Returns the uncommitted transactions that are allowed to write, even if they have not yet.
     pub(super) fn active_writers(&self) -> Vec<TxnId> {
-        self.0
+        self.txns
             .iter()
-            .filter(|(_, it)| it.commit_seq.is_none() && !it.read_only)
+            .filter(|(_, it)| it.commit_ts.is_none() && !it.read_only)
             .map(|(txn_id, _)| *txn_id)
             .collect()
     }
 
-    /// Returns the commit sequence numbers of the transaction's committed out-conflicts.
-    pub(super) fn out_conflict_commits(&self, txn_id: TxnId) -> Vec<CommitSeq> {
-        let out_conflicts = self.0.get(&txn_id).map_or(&[][..], |it| &it.out_conflicts);
-        out_conflicts.iter().filter_map(|it| self.0.get(it)?.commit_seq).collect()
+    /// Returns the commit timestamps of the transaction's committed out-conflicts.
+    pub(super) fn out_conflict_commits(&self, txn_id: TxnId) -> Vec<Timestamp> {
+        let out_conflicts = self.txns.get(&txn_id).map_or(&[][..], |it| &it.out_conflicts);
+        out_conflicts.iter().filter_map(|it| self.txns.get(it)?.commit_ts).collect()
     }
 
     /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
     /// instead.
     pub(super) fn prepare(&mut self, txn_id: TxnId) -> SqlResult<()> {
         self.check_serializable(txn_id)?;
-        if let Some(txn) = self.0.get_mut(&txn_id) {
+        if let Some(txn) = self.txns.get_mut(&txn_id) {
             txn.prepared = true;
         }
         // Check again: now that this transaction cannot be the victim, another may have to be.
@@ -145,21 +163,19 @@ impl SsiTracker {
     }
 
     pub(super) fn is_tracked(&self, txn_id: TxnId) -> bool {
-        self.0.contains_key(&txn_id)
+        self.txns.contains_key(&txn_id)
     }
 
     /// Returns the other transactions that are invisible to this one's snapshot.
     fn concurrent(&self, txn_id: TxnId) -> Vec<TxnId> {
-        let Some(txn) = self.0.get(&txn_id) else { return Vec::new() };
-        let is_concurrent =
-            |it: &SsiTxn| it.commit_seq.is_none_or(|commit| !txn.snapshot.sees(commit));
-        let others = self.0.iter().filter(|(other, it)| **other != txn_id && is_concurrent(it));
+        let is_concurrent = |it: &SsiTxn| it.commit_ts.is_none_or(|commit| commit > txn_id);
+        let others = self.txns.iter().filter(|(other, it)| **other != txn_id && is_concurrent(it));
         others.map(|(other, _)| *other).collect()
     }
 
     fn add_rw_conflict(&mut self, reader: TxnId, writer: TxnId) {
         for (endpoint, other, is_reader) in [(reader, writer, true), (writer, reader, false)] {
-            if let Some(txn) = self.0.get_mut(&endpoint) {
+            if let Some(txn) = self.txns.get_mut(&endpoint) {
                 let list = if is_reader { &mut txn.out_conflicts } else { &mut txn.in_conflicts };
                 if !list.contains(&other) {
                     list.push(other);
@@ -168,32 +184,25 @@ impl SsiTracker {
         }
     }
 
-    pub(super) fn record_reads(
+    pub(super) fn certify(
         &mut self,
         txn_id: TxnId,
-        predicate_locks: Vec<PredicateLock>,
+        reads: &[PredicateLock],
+        writes: &[WrittenRow],
     ) -> SqlResult<()> {
+        let txn = self.txns.get_mut(&txn_id).ok_or_else(unknown_txn)?;
+        txn.predicate_locks.extend_from_slice(reads);
+        txn.writes.extend_from_slice(writes);
+        let overlap = |locks: &[PredicateLock], rows: &[WrittenRow]| {
+            locks.iter().any(|lock| rows.iter().any(|row| lock.covers(row)))
+        };
         for other in self.concurrent(txn_id) {
-            let writes = self.0.get(&other).map_or(&[][..], |it| &it.writes);
-            if writes.iter().any(|row| predicate_locks.iter().any(|lock| lock.covers(row))) {
+            if overlap(reads, &self.txns[&other].writes) {
                 self.add_rw_conflict(txn_id, other);
             }
-        }
-        if let Some(txn) = self.0.get_mut(&txn_id) {
-            txn.predicate_locks.extend(predicate_locks);
-        }
-        self.check_serializable(txn_id)
-    }
-
-    fn record_writes(&mut self, txn_id: TxnId, writes: Vec<WrittenRow>) -> SqlResult<()> {
-        for other in self.concurrent(txn_id) {
-            let predicate_locks = self.0.get(&other).map_or(&[][..], |it| &it.predicate_locks);
-            if predicate_locks.iter().any(|lock| writes.iter().any(|row| lock.covers(row))) {
+            if overlap(&self.txns[&other].predicate_locks, writes) {
                 self.add_rw_conflict(other, txn_id);
             }
-        }
-        if let Some(txn) = self.0.get_mut(&txn_id) {
-            txn.writes.extend(writes);
         }
         self.check_serializable(txn_id)
     }
@@ -201,7 +210,7 @@ impl SsiTracker {
     /// Dooms a victim in every dangerous structure.
     fn doom_victims(&mut self) {
         while let Some(victim) = self.find_victim() {
-            if let Some(txn) = self.0.get_mut(&victim) {
+            if let Some(txn) = self.txns.get_mut(&victim) {
                 txn.doomed = true;
             }
         }
@@ -210,37 +219,38 @@ impl SsiTracker {
     /// Dooms victims, and fails if this transaction is one of them.
     pub(super) fn check_serializable(&mut self, txn_id: TxnId) -> SqlResult<()> {
         self.doom_victims();
-        match self.0.get(&txn_id) {
+        match self.txns.get(&txn_id) {
             Some(txn) if txn.doomed => {
                 Err(SqlError::new(SqlState::SerializationFailure, SERIALIZATION_FAILURE)
                     .hint("the transaction might succeed if retried"))
             }
-            _ => Ok(()),
+            Some(_) => Ok(()),
+            None => Err(unknown_txn()),
         }
     }
 
     /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
     fn find_victim(&self) -> Option<TxnId> {
-        let is_abortable = |it: &SsiTxn| it.commit_seq.is_none() && !it.doomed && !it.prepared;
-        for (pivot_id, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
+        let is_abortable = |it: &SsiTxn| it.commit_ts.is_none() && !it.doomed && !it.prepared;
+        for (pivot_id, pivot) in self.txns.iter().filter(|(_, it)| !it.doomed) {
             for out_id in &pivot.out_conflicts {
-                let Some(out_txn) = self.0.get(out_id).filter(|it| !it.doomed) else { continue };
+                let Some(out_txn) = self.txns.get(out_id).filter(|it| !it.doomed) else { continue };
                 // If `out_txn` is uncommitted, `MAX` orders it after every committed transaction
                 // but ties with the uncommitted ones, which it may still precede.
-                let out_commit = out_txn.commit_seq.unwrap_or(CommitSeq::MAX);
-                if pivot.commit_seq.is_some_and(|it| it < out_commit) {
+                let out_commit = out_txn.commit_ts.unwrap_or(Timestamp::MAX);
+                if pivot.commit_ts.is_some_and(|it| it < out_commit) {
                     continue;
                 }
                 for in_id in &pivot.in_conflicts {
-                    let Some(in_txn) = self.0.get(in_id).filter(|it| !it.doomed) else { continue };
-                    let commits_after_out = in_txn.commit_seq.is_none_or(|it| it >= out_commit);
+                    let Some(in_txn) = self.txns.get(in_id).filter(|it| !it.doomed) else {
+                        continue;
+                    };
+                    let commits_after_out = in_txn.commit_ts.is_none_or(|it| it >= out_commit);
                     // A read-only transaction is safe unless `out_txn` committed before its
                     // snapshot.
                     let committed_without_writes =
-                        in_txn.commit_seq.is_some() && in_txn.writes.is_empty();
-                    if !commits_after_out
-                        || committed_without_writes && !in_txn.snapshot.sees(out_commit)
-                    {
+                        in_txn.commit_ts.is_some() && in_txn.writes.is_empty();
+                    if !commits_after_out || committed_without_writes && out_commit > *in_id {
                         continue;
                     }
                     if is_abortable(out_txn) {
@@ -264,19 +274,38 @@ impl SsiTracker {
         None
     }
 
-    pub(super) fn commit(&mut self, txn_id: TxnId, commit: CommitSeq) {
-        if let Some(txn) = self.0.get_mut(&txn_id) {
-            txn.commit_seq = Some(commit);
-            self.doom_victims();
+    /// Commits at `now`, or returns the timestamp of an earlier attempt.
+    pub(super) fn commit(&mut self, txn_id: TxnId, now: Timestamp) -> SqlResult<Timestamp> {
+        self.check_serializable(txn_id)?;
+        let txn = self.txns.get_mut(&txn_id).ok_or_else(unknown_txn)?;
+        if let Some(timestamp) = txn.commit_ts {
+            return Ok(timestamp);
+        }
+        txn.commit_ts = Some(now);
+        self.doom_victims();
+        // A deferred snapshot is unsafe if it misses this transaction but sees one that must
+        // serialize after it. It then starts over.
+        let (out_commits, writers) = (self.out_conflict_commits(txn_id), self.active_writers());
+        for deferred in self.deferred.values_mut().filter(|it| it.writers.contains(&txn_id)) {
+            if out_commits.iter().any(|commit| *commit <= deferred.snapshot) {
+                *deferred = DeferredSnapshot { snapshot: now, writers: writers.clone() };
+            }
         }
         self.collect_garbage();
+        Ok(now)
+    }
+
+    pub(super) fn abort_unless(&mut self, is_live: impl Fn(TxnId) -> bool) {
+        self.deferred.retain(|id, _| is_live(*id));
+        let ended: Vec<TxnId> = self.txns.keys().copied().filter(|id| !is_live(*id)).collect();
+        ended.into_iter().for_each(|id| self.abort(id));
     }
 
     /// Forgets an uncommitted transaction. Does nothing for a committed one.
     pub(super) fn abort(&mut self, txn_id: TxnId) {
-        if self.0.get(&txn_id).is_some_and(|it| it.commit_seq.is_none()) {
-            self.0.remove(&txn_id);
-            for txn in self.0.values_mut() {
+        if self.txns.get(&txn_id).is_some_and(|it| it.commit_ts.is_none()) {
+            self.txns.remove(&txn_id);
+            for txn in self.txns.values_mut() {
                 txn.in_conflicts.retain(|it| *it != txn_id);
                 txn.out_conflicts.retain(|it| *it != txn_id);
             }
@@ -286,43 +315,18 @@ impl SsiTracker {
 
     /// Drops committed transactions that every active snapshot sees, except as noted below.
     fn collect_garbage(&mut self) {
-        let active_snapshots: Vec<Snapshot> = self
-            .0
-            .values()
-            .filter(|it| it.commit_seq.is_none())
-            .map(|it| it.snapshot.clone())
-            .collect();
-        let is_concurrent = |txn: &SsiTxn| {
-            txn.commit_seq
-                .is_none_or(|commit| !active_snapshots.iter().all(|snapshot| snapshot.sees(commit)))
-        };
+        let oldest_active = self
+            .txns
+            .iter()
+            .find(|(_, it)| it.commit_ts.is_none())
+            .map_or(Timestamp::MAX, |(id, _)| *id);
+        let is_concurrent =
+            |txn: &SsiTxn| txn.commit_ts.is_none_or(|commit| commit > oldest_active);
         // Also keep the writers to which a retained transaction has an out-conflict: a new reader
         // can still make that transaction a pivot, with such a writer as `out`.
-        let concurrent = self.0.values().filter(|it| is_concurrent(it));
+        let concurrent = self.txns.values().filter(|it| is_concurrent(it));
         let out_conflicts: Vec<TxnId> =
             concurrent.flat_map(|it| it.out_conflicts.iter().copied()).collect();
-        self.0.retain(|txn_id, it| is_concurrent(it) || out_conflicts.contains(txn_id));
-    }
-}
-
-impl Gateway {
-    pub(super) fn is_serializable(&self) -> bool {
-        self.current_txn.is_some_and(|txn| self.transactions.ssi.is_tracked(txn))
-    }
-
-    /// Records the before and after images of a write. `has_unknown_rows` means that some images
-    /// are unavailable.
-    pub(super) fn track_ssi_writes(
-        &mut self,
-        table: &str,
-        rows: &[&[Row]],
-        has_unknown_rows: bool,
-    ) -> SqlResult<()> {
-        let Some(txn) = self.current_txn.filter(|_| self.is_serializable()) else { return Ok(()) };
-        let table: Rc<str> = table.into();
-        let rows = rows.iter().copied().flatten().map(|row| Some(Rc::clone(row)));
-        let rows = rows.chain(has_unknown_rows.then_some(None));
-        let writes = rows.map(|row| (Rc::clone(&table), row)).collect();
-        self.transactions.ssi.record_writes(txn, writes)
+        self.txns.retain(|txn_id, it| is_concurrent(it) || out_conflicts.contains(txn_id));
     }
 }

@@ -1,0 +1,14 @@
+//! Planted bugs in the transaction protocol, which a checker must detect.
+
+/// All are off by default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PlantedBugs {
+    /// Reads do not wait for prepared transactions that may commit below their snapshot.
+    pub read_past_prepared: bool,
+    /// An abandoned transaction is rolled back without consulting its record.
+    pub abort_without_record: bool,
+    /// A shard executes a retransmitted command again.
+    pub reapply_retransmissions: bool,
+    /// Resharding omits the changes made between verification and cut-over.
+    pub skip_final_catch_up: bool,
+}

@@ -1,0 +1,105 @@
+//! Type coercion and the constraints that can be checked on a single row.
+
+use crate::catalog::Table;
+use crate::executor::Executor;
+use crate::value::{Row, Type, Value, apply_numeric_affinity, cast};
+use crate::{Dialect, Settings, SqlError, SqlResult, SqlState};
+use alloc::format;
+use alloc::vec::Vec;
+
+impl Table {
+    /// Assigns `values` to the columns of `old` at `positions`, and validates the result.
+    pub(crate) fn updated_row(
+        &self,
+        old: &[Value],
+        positions: &[usize],
+        values: &[Value],
+        settings: &Settings,
+    ) -> SqlResult<Row> {
+        let mut new = old.to_vec();
+        for (position, value) in positions.iter().zip(values) {
+            new[*position] = value.clone();
+        }
+        self.coerce_and_validate(new, settings)
+    }
+
+    pub(crate) fn invalid_row_id(&self, column: usize) -> SqlError {
+        SqlError::new(
+            SqlState::DatatypeMismatch,
+            format!("column \"{}\" requires an integer value", self.columns[column].name),
+        )
+    }
+
+    /// Coerces values to the column types and enforces NOT NULL and CHECK. The last value is the
+    /// row ID.
+    pub(crate) fn coerce_and_validate(
+        &self,
+        mut row: Vec<Value>,
+        settings: &Settings,
+    ) -> SqlResult<Row> {
+        let dialect = settings.dialect;
+        for (value, column) in row.iter_mut().zip(&self.columns) {
+            if value.is_null() {
+                if column.not_null {
+                    let message = format!(
+                        "null value in column \"{}\" of relation \"{}\" violates not-null constraint",
+                        column.name, self.name
+                    );
+                    return Err(SqlError::new(SqlState::NotNullViolation, message));
+                }
+                continue;
+            }
+            *value = if dialect.is_sqlite() {
+                apply_sqlite_affinity(value, column.data_type)
+            } else {
+                let coerced = cast(value, column.data_type, dialect);
+                coerced.map_err(|it| it.with_context(&column.name))?
+            };
+        }
+        if let (Some(position), Some(last)) = (self.rowid_alias, row.len().checked_sub(1)) {
+            if !matches!(row[position], Value::Integer(_)) {
+                return Err(self.invalid_row_id(position));
+            }
+            row[last] = row[position].clone();
+        }
+        let meter = settings.meter();
+        let executor = Executor::scalar(dialect, &meter);
+        for (check_text, check) in &self.checks {
+            if executor.evaluate_predicate(check, &row)? == Some(false) {
+                return Err(SqlError::new(
+                    SqlState::CheckViolation,
+                    format!(
+                        "new row for relation \"{}\" violates check constraint: {check_text}",
+                        self.name
+                    ),
+                ));
+            }
+        }
+        // Evaluate partial index predicates only to raise their errors before anything is written.
+        for partial in self.indexes.iter().filter_map(|it| it.predicate.as_ref()) {
+            partial.matches_row(&row)?;
+        }
+        Ok(row.into())
+    }
+}
+
+/// Applies SQLite's type affinity. Text becomes a number only if all of it is numeric, and a real
+/// becomes an integer only if that is exact. Conversions to REAL and TEXT may round.
+fn apply_sqlite_affinity(value: &Value, data_type: Type) -> Value {
+    match (data_type, value) {
+        (Type::Any, _) => value.clone(),
+        (Type::Text, Value::Integer(_) | Value::Real(_)) => {
+            Value::Text(value.to_text(Dialect::Sqlite).into())
+        }
+        (Type::Text, _) => value.clone(),
+        (Type::Real, _) => match apply_numeric_affinity(value) {
+            Value::Integer(number) => Value::Real(number as f64),
+            other => other,
+        },
+        (_, Value::Real(number)) => {
+            let integer = *number as i64;
+            if integer as f64 == *number { Value::Integer(integer) } else { value.clone() }
+        }
+        _ => apply_numeric_affinity(value),
+    }
+}

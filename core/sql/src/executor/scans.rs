@@ -1,0 +1,113 @@
+//! Finds the rows that a plan may read, for conflict detection.
+
+use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, ResourceMeter, SubPlan};
+use crate::shard::AccessPath;
+use crate::{Dialect, Value, limits};
+
+/// Receives a table name and conditions that all rows read from it satisfy.
+type ScanVisitor<'v> = &'v mut dyn FnMut(&str, &[PhysicalExpr]);
+
+impl PhysicalPlan {
+    /// Visits every table scan, including those in subqueries.
+    pub(crate) fn for_each_scan(&self, visit: ScanVisitor<'_>) {
+        self.visit_scans(&[], visit);
+    }
+
+    fn visit_scans(&self, filter: &[PhysicalExpr], visit: ScanVisitor<'_>) {
+        match self {
+            Self::Scan(table, access) => {
+                visit(table, filter);
+                if let AccessPath::Index { ranges, .. } = access {
+                    visit_exprs(
+                        ranges.iter().flat_map(|it| [&it.prefix, &it.low, &it.high]).flatten(),
+                        visit,
+                    );
+                }
+            }
+            Self::StageOutput(_) => {}
+            Self::Values(rows) => visit_exprs(rows.iter().flatten(), visit),
+            Self::Series(exprs) => visit_exprs(exprs, visit),
+            Self::Probe(probe) => probe.input.for_each_scan(visit),
+            Self::Filter(input, conditions) => {
+                input.visit_scans(conditions, visit);
+                visit_exprs(conditions, visit);
+            }
+            Self::Project(input, exprs) => {
+                input.for_each_scan(visit);
+                visit_exprs(exprs, visit);
+            }
+            Self::Join(join) => {
+                join.left.for_each_scan(visit);
+                join.right.for_each_scan(visit);
+                visit_exprs(
+                    join.keys.iter().flat_map(|(left, right)| [left, right]).chain(&join.residual),
+                    visit,
+                );
+            }
+            Self::Aggregate(aggregate) => {
+                aggregate.input.for_each_scan(visit);
+                visit_exprs(
+                    aggregate.calls.iter().flat_map(aggregate_exprs).chain(&aggregate.keys),
+                    visit,
+                );
+            }
+            Self::Window(input, windows) => {
+                input.for_each_scan(visit);
+                for window in windows {
+                    visit_exprs(
+                        window.aggregate.iter().flat_map(aggregate_exprs).chain(&window.args),
+                        visit,
+                    );
+                    visit_exprs(
+                        window.order_by.iter().map(|(key, ..)| key).chain(&window.partition_by),
+                        visit,
+                    );
+                }
+            }
+            Self::Lateral { input, subquery, .. } => {
+                input.for_each_scan(visit);
+                visit_subquery(subquery, visit);
+            }
+            Self::Sort { input, .. }
+            | Self::Limit { input, .. }
+            | Self::Distinct(input)
+            | Self::DistinctOn(input, _) => input.for_each_scan(visit),
+            Self::Set(_, inputs) => inputs.iter().for_each(|input| input.for_each_scan(visit)),
+        }
+    }
+}
+
+fn aggregate_exprs(call: &PhysicalAggregate) -> impl Iterator<Item = &PhysicalExpr> {
+    [&call.argument, &call.separator, &call.filter].into_iter().flatten()
+}
+
+fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: ScanVisitor<'_>) {
+    for expr in exprs {
+        if let Some(subquery) = expr.subquery() {
+            visit_subquery(subquery, visit);
+        }
+        expr.for_each_child(&mut |child| visit_exprs([child], visit));
+    }
+}
+
+fn visit_subquery(subquery: &SubPlan, visit: ScanVisitor<'_>) {
+    if let SubPlan::Correlated { plan, .. } = subquery {
+        plan.for_each_scan(visit);
+    }
+}
+
+pub(crate) fn has_subquery(expr: &PhysicalExpr) -> bool {
+    let mut found = expr.subquery().is_some();
+    expr.for_each_child(&mut |child| found = found || has_subquery(child));
+    found
+}
+
+/// False only if a condition certainly rejects the row. One that cannot be evaluated from the row
+/// alone, or that raises an error, counts as satisfied.
+pub(crate) fn may_satisfy(row: &[Value], conditions: &[PhysicalExpr], dialect: Dialect) -> bool {
+    let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
+    let executor = Executor::scalar(dialect, &meter);
+    conditions.iter().all(|it| {
+        has_subquery(it) || executor.evaluate_predicate(it, row).map_or(true, |it| it == Some(true))
+    })
+}

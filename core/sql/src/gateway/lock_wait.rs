@@ -1,0 +1,118 @@
+//! Acquiring locks on several shards at once, and waiting for one of them.
+//!
+//! A statement locks in a fixed order, as it would on one node. To save round trips it requests all
+//! locks in parallel, and gives back those that come after the first conflict.
+
+use super::Gateway;
+use super::state::{JobState, ShardRequests};
+use crate::metadata::MetadataRequest;
+use crate::shard::{LockRequest, LockStatus, LockTarget, ShardRequest, ShardResponse};
+use crate::txn::TxnRef;
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_mvcc::LockMode;
+
+/// Lock requests in lock order. `T` tells the caller what each is for.
+#[derive(Clone, Debug)]
+pub(super) struct LockBatch<T>(Vec<BatchedLock<T>>);
+
+#[derive(Clone, Debug)]
+pub(super) struct BatchedLock<T> {
+    pub(super) purpose: T,
+    pub(super) shard: usize,
+    pub(super) request: LockRequest,
+}
+
+impl<T> Default for LockBatch<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<T> LockBatch<T> {
+    pub(super) fn push(
+        &mut self,
+        gateway: &mut Gateway,
+        purpose: T,
+        (shard, target): (usize, LockTarget),
+        mode: LockMode,
+    ) {
+        let request = LockRequest { target, mode, seq: gateway.session.txn.next_seq() };
+        self.0.push(BatchedLock { purpose, shard, request });
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn requests(&self, wait: bool) -> ShardRequests {
+        let mut by_shard: BTreeMap<usize, Vec<LockRequest>> = BTreeMap::new();
+        for lock in &self.0 {
+            by_shard.entry(lock.shard).or_default().push(lock.request.clone());
+        }
+        by_shard
+            .into_iter()
+            .map(|(shard, locks)| (shard, ShardRequest::Lock { locks, wait }))
+            .collect()
+    }
+
+    /// Pairs the locks with their statuses, up to the first that its shard did not attempt.
+    pub(super) fn statuses(
+        self,
+        responses: Vec<ShardResponse>,
+    ) -> impl Iterator<Item = (BatchedLock<T>, LockStatus)> {
+        let shards: BTreeSet<usize> = self.0.iter().map(|lock| lock.shard).collect();
+        let statuses = responses.into_iter().map(|response| match response {
+            ShardResponse::Locks(statuses) => statuses.into_iter(),
+            _ => Vec::new().into_iter(),
+        });
+        let mut by_shard: BTreeMap<usize, _> = shards.into_iter().zip(statuses).collect();
+        self.0.into_iter().map_while(move |lock| {
+            by_shard.get_mut(&lock.shard)?.next().map(|status| (lock, status))
+        })
+    }
+}
+
+/// A transaction in the lock queue of a shard.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LockWait {
+    shard: usize,
+}
+
+impl LockWait {
+    pub(super) fn advance(
+        self,
+        gateway: &mut Gateway,
+        retry: JobState,
+        mut responses: Vec<ShardResponse>,
+    ) -> JobState {
+        if let Some(ShardResponse::Blocked(blockers)) = responses.pop() {
+            return gateway.wait_for_lock(self.shard, blockers, retry);
+        }
+        gateway.session.txn.stop_waiting();
+        retry
+    }
+}
+
+impl Gateway {
+    /// Reports the wait to the deadlock detector, and enters `retry` once the lock is available.
+    pub(super) fn wait_for_lock(
+        &mut self,
+        shard: usize,
+        blockers: Vec<TxnRef>,
+        retry: JobState,
+    ) -> JobState {
+        self.session.txn.is_waiting = true;
+        let report = MetadataRequest::WaitFor {
+            txn: self.txn_id(),
+            blockers: blockers.iter().map(|it| it.id).collect(),
+        };
+        let wait = JobState::LockWait(LockWait { shard }, Box::new(retry));
+        JobState::ask(
+            report,
+            JobState::send(vec![(shard, ShardRequest::AwaitLock(blockers))], wait),
+        )
+    }
+}

@@ -1,0 +1,144 @@
+//! Schema changes: transactions on all shards that commit at the metadata service.
+//!
+//! A change takes the schema lock and is planned. It then drains all other transactions, fences
+//! off stragglers at the shards, and stages its steps there. Committing the new catalog decides it.
+
+use super::ddl::command_complete;
+use super::state::{JobState, ShardRequests};
+use super::transaction::TxnStatus;
+use super::{Gateway, Responses};
+use crate::SqlResult;
+use crate::catalog::Catalog;
+use crate::metadata::MetadataRequest;
+use crate::parse::statement::Statement;
+use crate::shard::{SchemaOp, ShardRequest};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug)]
+pub(super) enum SchemaPhase {
+    Lock(Rc<Statement>),
+    AwaitLock(Rc<Statement>),
+    /// Enters the inner state once no other transaction is running.
+    Drain(Box<JobState>),
+    AwaitDrain(Box<JobState>),
+    Stage(Rc<Catalog>, SchemaOps, Box<JobState>),
+    Commit(Rc<Catalog>, Box<JobState>),
+    Committed(Box<JobState>),
+}
+
+/// The steps of a schema change, indexed by shard.
+#[derive(Clone, Debug)]
+pub(super) struct SchemaOps(pub(super) Vec<Vec<SchemaOp>>);
+
+impl SchemaOps {
+    pub(super) fn new(shards: usize) -> Self {
+        Self(vec![Vec::new(); shards])
+    }
+
+    pub(super) fn push_to_all(&mut self, op: &SchemaOp) {
+        self.0.iter_mut().for_each(|ops| ops.push(op.clone()));
+    }
+}
+
+pub(super) fn to_all_shards(shards: usize, request: &ShardRequest) -> ShardRequests {
+    (0..shards).map(|shard| (shard, request.clone())).collect()
+}
+
+impl Gateway {
+    /// Steps that are the same on every shard.
+    pub(super) fn schema_ops(&self, ops: impl IntoIterator<Item = SchemaOp>) -> SchemaOps {
+        SchemaOps(vec![ops.into_iter().collect(); self.settings.shards])
+    }
+
+    /// Commits the caller's modifications of `self.catalog` together with `ops`.
+    pub(super) fn change_schema(&mut self, ops: SchemaOps, command_tag: &str) -> JobState {
+        self.change_schema_then(ops, command_complete(command_tag))
+    }
+
+    pub(super) fn change_schema_then(&mut self, ops: SchemaOps, next: JobState) -> JobState {
+        let catalog = core::mem::replace(&mut self.catalog, (*self.committed_catalog).clone());
+        JobState::Schema(SchemaPhase::Stage(Rc::new(catalog), ops, Box::new(next)))
+    }
+
+    pub(super) fn advance_schema_change(
+        &mut self,
+        phase: SchemaPhase,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let (id, txn) = (self.txn_id(), &mut self.session.txn);
+        Ok(match phase {
+            SchemaPhase::Lock(statement) => {
+                txn.is_schema_change = true;
+                JobState::ask(
+                    MetadataRequest::LockSchema(id),
+                    JobState::Schema(SchemaPhase::AwaitLock(statement)),
+                )
+            }
+            SchemaPhase::AwaitLock(statement) if input.must_retry() => {
+                // The lock's holder waits for all open transactions, so this one must end.
+                self.abort_txn();
+                JobState::Sleep(Box::new(JobState::Start(statement)))
+            }
+            SchemaPhase::AwaitLock(statement) => self.plan_schema_change(&statement)?,
+            SchemaPhase::Drain(next) => {
+                let report = MetadataRequest::Heartbeat(Rc::new(self.report()));
+                self.session.txn.notifications.push(report);
+                JobState::ask(
+                    MetadataRequest::Drain(id),
+                    JobState::Schema(SchemaPhase::AwaitDrain(next)),
+                )
+            }
+            SchemaPhase::AwaitDrain(next) if input.must_retry() => {
+                JobState::Sleep(Box::new(JobState::Schema(SchemaPhase::Drain(next))))
+            }
+            SchemaPhase::AwaitDrain(next) => {
+                txn.set_snapshot(input.timestamp()?);
+                self.session.trace.snapshot = Some(txn.snapshot);
+                JobState::Send(
+                    to_all_shards(self.settings.shards, &ShardRequest::Fence(txn.snapshot)),
+                    next,
+                )
+            }
+            SchemaPhase::Stage(mut catalog, ops, next) => {
+                let version = txn.snapshot;
+                Rc::make_mut(&mut catalog).set_version(version);
+                let requests = ops
+                    .0
+                    .into_iter()
+                    .map(|ops| ShardRequest::StageSchema { version, ops })
+                    .enumerate();
+                JobState::send(
+                    requests.collect(),
+                    JobState::Schema(SchemaPhase::Commit(catalog, next)),
+                )
+            }
+            SchemaPhase::Commit(catalog, next) => {
+                txn.status = TxnStatus::InDoubt;
+                JobState::ask(
+                    MetadataRequest::CommitSchema { txn: id, catalog },
+                    JobState::Schema(SchemaPhase::Committed(next)),
+                )
+            }
+            SchemaPhase::Committed(next) => {
+                self.finish_commit(self.session.txn.snapshot);
+                *next
+            }
+        })
+    }
+
+    fn plan_schema_change(&mut self, statement: &Statement) -> SqlResult<JobState> {
+        self.session.trace.txn = self.session.txn.id;
+        Ok(match self.plan_statement(statement)? {
+            no_op @ JobState::Done(_) => {
+                self.abort_txn();
+                no_op
+            }
+            // Resharding copies its rows first, and drains only for the cut-over.
+            reshard @ JobState::Reshard(_) => reshard,
+            next => JobState::Schema(SchemaPhase::Drain(Box::new(next))),
+        })
+    }
+}

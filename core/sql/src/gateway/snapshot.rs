@@ -1,0 +1,118 @@
+//! Starts transactions and obtains the snapshots of their statements.
+
+use super::state::JobState;
+use super::{Gateway, Responses};
+use crate::SqlResult;
+use crate::metadata::{MetadataRequest, SerializableMode};
+use crate::parse::statement::{IsolationLevel, TransactionModes};
+use crate::txn::Timestamp;
+use alloc::boxed::Box;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum SnapshotPhase {
+    Begin,
+    AwaitBegin,
+    /// A DEFERRABLE transaction waits for a snapshot that is free of serialization anomalies.
+    AwaitSafe,
+    AwaitTimestamp,
+}
+
+fn serializable_mode(modes: TransactionModes) -> Option<SerializableMode> {
+    (modes.level == Some(IsolationLevel::Serializable)).then_some(
+        match (modes.read_only, modes.deferrable) {
+            (Some(true), Some(true)) => SerializableMode::Deferrable,
+            (Some(true), _) => SerializableMode::ReadOnly,
+            _ => SerializableMode::ReadWrite,
+        },
+    )
+}
+
+fn ask(request: MetadataRequest, phase: SnapshotPhase, next: JobState) -> JobState {
+    JobState::ask(request, JobState::Snapshot(phase, Box::new(next)))
+}
+
+impl Gateway {
+    /// Takes a new snapshot if the isolation level calls for one, then enters `next`.
+    pub(super) fn take_snapshot(&mut self, next: JobState) -> JobState {
+        let txn = &mut self.session.txn;
+        match txn.id {
+            None => JobState::Snapshot(SnapshotPhase::Begin, Box::new(next)),
+            Some(_) if txn.is_read_committed() => {
+                ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next)
+            }
+            Some(_) => {
+                txn.snapshot = txn.conflict_snapshot;
+                next
+            }
+        }
+    }
+
+    /// A check that a parent row exists reads like a statement. Any other foreign key action needs
+    /// the latest snapshot, since it also covers child rows that the transaction cannot see.
+    pub(super) fn take_foreign_key_snapshot(
+        &mut self,
+        checks_parent: bool,
+        next: JobState,
+    ) -> JobState {
+        match checks_parent {
+            true => self.take_snapshot(next),
+            false => ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next),
+        }
+    }
+
+    /// Starts an autocommit query without asking the oracle, if stale reads are enabled.
+    pub(super) fn begin_stale_read(&mut self) -> bool {
+        let session = &mut *self.session;
+        let is_eligible = !session.txn.in_block
+            && !session.options.leader_reads
+            && self.catalog.version > Timestamp::ZERO;
+        let Some(snapshot) = self.stale_snapshot.filter(|_| is_eligible) else { return false };
+        session.txn.set_snapshot(snapshot.max(session.last_commit).max(self.catalog.version));
+        (session.txn.is_stale_read, session.txn.schema_version) = (true, self.catalog.version);
+        true
+    }
+
+    pub(super) fn advance_snapshot(
+        &mut self,
+        phase: SnapshotPhase,
+        next: JobState,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let txn = &mut self.session.txn;
+        let mode = serializable_mode(txn.modes);
+        let await_safe =
+            |id, next| ask(MetadataRequest::SafeSnapshot(id), SnapshotPhase::AwaitSafe, next);
+        txn.begins_after = None;
+        Ok(match phase {
+            SnapshotPhase::Begin => {
+                txn.begins_after = Some(self.now);
+                ask(MetadataRequest::Begin(mode), SnapshotPhase::AwaitBegin, next)
+            }
+            // The reply may also have been overtaken by one with a newer catalog.
+            SnapshotPhase::AwaitBegin
+                if input.must_retry() || input.timestamp()? < self.catalog.version =>
+            {
+                JobState::Sleep(Box::new(self.take_snapshot(next)))
+            }
+            SnapshotPhase::AwaitBegin => {
+                let (id, is_deferrable) =
+                    (input.timestamp()?, mode == Some(SerializableMode::Deferrable));
+                (txn.id, txn.schema_version) = (Some(id), self.catalog.version);
+                txn.is_certified = mode.is_some() && !is_deferrable;
+                txn.set_snapshot(id);
+                if is_deferrable { await_safe(id, next) } else { next }
+            }
+            SnapshotPhase::AwaitSafe if input.must_retry() => {
+                JobState::Sleep(Box::new(await_safe(self.txn_id(), next)))
+            }
+            SnapshotPhase::AwaitTimestamp if !txn.is_read_committed() => {
+                txn.snapshot = input.timestamp()?;
+                next
+            }
+            SnapshotPhase::AwaitSafe | SnapshotPhase::AwaitTimestamp => {
+                txn.set_snapshot(input.timestamp()?);
+                next
+            }
+        })
+    }
+}

@@ -1,0 +1,136 @@
+//! The states of a job. Each consumes the responses to the previous round and returns its successor.
+
+use super::change_feed::FeedRead;
+use super::commit::{Cleanup, CommitPhase};
+use super::dml::Continuation;
+use super::lock_wait::LockWait;
+use super::pushdown::Pushdown;
+use super::read::QueryExecution;
+use super::reshard::Reshard;
+use super::row_locks::RowLocker;
+use super::schema_change::SchemaPhase;
+use super::sequences::PendingInsert;
+use super::snapshot::SnapshotPhase;
+use super::write::WriteExecution;
+use super::{Gateway, Reply};
+use crate::metadata::MetadataRequest;
+use crate::parse::statement::Statement;
+use crate::shard::ShardRequest;
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+/// Requests sent in parallel, each with its destination shard.
+pub(super) type ShardRequests = Vec<(usize, ShardRequest)>;
+
+/// A boxed `JobState` inside a state is the one to enter afterwards.
+#[derive(Clone, Debug, Default)]
+pub(super) enum JobState {
+    Send(ShardRequests, Box<Self>),
+    Ask(MetadataRequest, Box<Self>),
+    Sleep(Box<Self>),
+
+    Start(Rc<Statement>),
+    Snapshot(SnapshotPhase, Box<Self>),
+    Plan(Rc<Statement>),
+    /// A running query, and the consumer of its rows.
+    Read(Box<QueryExecution>, Continuation),
+    Insert(Box<PendingInsert>),
+    LockRows(Box<RowLocker>),
+    LockWait(LockWait, Box<Self>),
+    Write(Box<WriteExecution>),
+    Pushdown(Box<Pushdown>),
+    Feed(Box<FeedRead>),
+    Schema(SchemaPhase),
+    Reshard(Box<Reshard>),
+    Commit(CommitPhase, Box<Self>),
+    Cleanup(Cleanup),
+    /// The statement has its result. Foreign key actions and an automatic commit may follow.
+    Done(Reply),
+    /// A background job has finished.
+    #[default]
+    Exit,
+}
+
+impl JobState {
+    pub(super) fn send(requests: ShardRequests, next: Self) -> Self {
+        Self::Send(requests, Box::new(next))
+    }
+
+    pub(super) fn ask(request: MetadataRequest, next: Self) -> Self {
+        Self::Ask(request, Box::new(next))
+    }
+
+    pub(super) fn commit(next: Self) -> Self {
+        Self::Commit(CommitPhase::Start, Box::new(next))
+    }
+}
+
+impl Gateway {
+    pub(super) fn start_statement(
+        &mut self,
+        statement: Rc<Statement>,
+        may_read_stale: bool,
+    ) -> SqlResult<JobState> {
+        if let Statement::Transaction(control) = &*statement {
+            return self.run_transaction_control(control);
+        }
+        self.check_allowed(&statement)?;
+        let next = match &*statement {
+            Statement::Set { .. } | Statement::CancelResharding => {
+                return self.plan_statement(&statement);
+            }
+            Statement::Query(query)
+                if may_read_stale && query.locks.is_empty() && self.begin_stale_read() =>
+            {
+                return Ok(JobState::Plan(statement));
+            }
+            _ if statement.changes_schema() => JobState::Schema(SchemaPhase::Lock(statement)),
+            _ => JobState::Plan(statement),
+        };
+        Ok(self.take_snapshot(next))
+    }
+
+    pub(super) fn plan_statement(&mut self, statement: &Statement) -> SqlResult<JobState> {
+        let (statement, explain) = match statement {
+            Statement::Explain(options, inner) => (&**inner, Some(*options)),
+            _ => (statement, None),
+        };
+        let unsupported = |message| Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        match statement {
+            Statement::Query(query) => self.plan_query(query, explain),
+            _ if explain.is_some_and(|it| it.analyze) => {
+                unsupported("EXPLAIN ANALYZE supports only queries")
+            }
+            Statement::Update(update) => {
+                self.with_ctes(&update.with, |it| it.plan_update(update, explain))
+            }
+            Statement::Delete(delete) => {
+                self.with_ctes(&delete.with, |it| it.plan_delete(delete, explain))
+            }
+            _ if explain.is_some() => {
+                unsupported("EXPLAIN supports only queries, UPDATE and DELETE")
+            }
+            Statement::Insert(insert) => self.with_ctes(&insert.with, |it| it.plan_insert(insert)),
+            Statement::CreateTable(create) => self.create_table(create),
+            Statement::CreateIndex(create) => self.create_index(create),
+            Statement::CreateView(create) => self.create_view(create),
+            Statement::CreateFeed { name, table } => self.create_feed(name, table),
+            Statement::Drop(drop) => self.drop_object(drop),
+            Statement::Reindex(name) => self.reindex(name.as_ref()),
+            Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
+            Statement::Reshard(action) => self.plan_reshard(action),
+            Statement::CancelResharding => Ok(JobState::ask(
+                MetadataRequest::CancelSchemaChange,
+                super::ddl::command_complete("CANCEL RESHARDING"),
+            )),
+            Statement::RefreshIndex(name) => self.refresh_index(name),
+            Statement::FetchChanges { feed, after } => self.fetch_changes(feed, *after),
+            Statement::Set { name, value } => self.set_option(name, value.as_ref()),
+            Statement::Transaction(_) | Statement::Explain(..) => {
+                Err(SqlError::new(SqlState::InternalError, "the statement cannot be planned"))
+            }
+        }
+    }
+}

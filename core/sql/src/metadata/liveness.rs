@@ -1,0 +1,54 @@
+//! Tracks the running transactions through gateway heartbeats.
+//!
+//! Declaring a running transaction abandoned is safe: its record decides the outcome either way.
+
+use super::{GatewayReport, MetadataResponse, MetadataService};
+use crate::statistics::Estimates;
+use crate::txn::LiveTxns;
+use alloc::rc::Rc;
+use shardlab_base::Time;
+
+impl MetadataService {
+    pub(super) fn heartbeat(&mut self, report: &Rc<GatewayReport>, now: Time) -> MetadataResponse {
+        if let Some(latest) =
+            self.reports.get_mut(report.gateway).filter(|(_, it)| it.seq < report.seq)
+        {
+            *latest = (now, Rc::clone(report));
+        }
+        if let Some(estimates) = &report.estimates {
+            Estimates::merge(&mut self.estimates, estimates);
+        }
+        self.expire_txns(now);
+        MetadataResponse::Gossip {
+            estimates: Rc::clone(&self.estimates),
+            decided: self.decided_prepared(),
+        }
+    }
+
+    /// The reports of the gateways whose lease has not expired.
+    pub(super) fn current_reports(&self, now: Time) -> impl Iterator<Item = &GatewayReport> {
+        let current =
+            self.reports.iter().filter(move |(at, _)| now.since(*at) <= self.config.gateway_lease);
+        current.map(|(_, report)| &**report)
+    }
+
+    /// Recomputes the live set. Within a term, a transaction that has left it never returns.
+    pub(super) fn expire_txns(&mut self, now: Time) {
+        let unreported_from = self.current_reports(now).map(|it| it.live.unreported_from).min();
+        let reported = self.current_reports(now).flat_map(|it| it.live.reported.iter().copied());
+        self.live = LiveTxns {
+            unreported_from: unreported_from.unwrap_or(self.clock).max(self.live.unreported_from),
+            reported: reported
+                .chain(self.prepared_ids())
+                .filter(|id| self.live.contains(*id))
+                .collect(),
+        };
+        self.waits_for.retain(|id, _| self.live.contains(*id));
+        self.ssi.abort_unless(|id| self.live.contains(id));
+        if let Some(holder) =
+            self.durable.schema_lock.holder().filter(|id| !self.live.contains(*id))
+        {
+            self.abort_schema_change(holder);
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! The metadata service: timestamp oracle, catalog, sequences, deadlock detector and SSI certifier.
+//!
+//! The service runs on the leader of one Raft group. Only `Metadata` is replicated. The rest is
+//! rebuilt after a failover or fails safe: gateways report their transactions and lock waits again,
+//! and serializable transactions that the new leader does not know are aborted.
+
+mod liveness;
+mod prepared;
+mod schema_lock;
+mod ssi;
+mod wire;
+
+pub(crate) use ssi::predicate_locks;
+pub use ssi::{PredicateLock, WrittenRow};
+pub use wire::{
+    GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, Participants, PreparedTxn,
+    SequenceId, SerializableMode,
+};
+
+use crate::catalog::Catalog;
+use crate::statistics::Estimates;
+use crate::txn::{GcHorizon, LiveTxns, Timestamp, TxnId, restart_error};
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+
+/// The replicated state.
+#[derive(Clone, Debug, Default)]
+pub struct Metadata {
+    /// Grows with every change. A reply may be sent only once the revision it saw is durable.
+    pub revision: u64,
+    pub catalog: Rc<Catalog>,
+    /// The number of logical shards that must exist, including one that resharding is filling.
+    pub required_shards: usize,
+    /// The first unreserved value of each sequence.
+    sequences: BTreeMap<SequenceId, i64>,
+    feed_cursors: BTreeMap<String, Timestamp>,
+    prepared: BTreeMap<String, prepared::Registration>,
+    schema_lock: schema_lock::SchemaLock,
+}
+
+impl Metadata {
+    #[must_use]
+    pub fn new(shards: usize) -> Self {
+        Self { catalog: Rc::new(Catalog::new(shards)), required_shards: shards, ..Self::default() }
+    }
+
+    /// The name, table and cursor of each change feed.
+    pub fn feeds(&self) -> impl Iterator<Item = (&str, &str, Timestamp)> {
+        self.catalog.feeds.iter().map(|(name, feed)| {
+            let cursor = self.feed_cursors.get(name).copied().unwrap_or_default();
+            (name.as_str(), feed.table.as_str(), cursor.max(feed.created_at))
+        })
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct ServiceConfig {
+    pub gateways: usize,
+    /// The transactions of a gateway that is silent for longer are considered abandoned.
+    pub gateway_lease: Duration,
+    /// How long a schema change may hold back new transactions while it waits for open ones.
+    pub drain_timeout: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub struct MetadataService {
+    config: ServiceConfig,
+    durable: Rc<Metadata>,
+    /// The latest timestamp issued.
+    clock: Timestamp,
+    /// No transaction has a higher ID.
+    last_txn: TxnId,
+    /// The latest report of each gateway, with its arrival time.
+    reports: Vec<(Time, Rc<GatewayReport>)>,
+    live: LiveTxns,
+    waits_for: BTreeMap<TxnId, Vec<TxnId>>,
+    ssi: ssi::SsiTracker,
+    drain: schema_lock::Drain,
+    estimates: Rc<Estimates>,
+}
+
+impl MetadataService {
+    /// Takes over in a Raft term. `durable` must include all changes of earlier terms.
+    #[must_use]
+    pub fn new(config: ServiceConfig, durable: Rc<Metadata>, term: u32, now: Time) -> Self {
+        let clock = Timestamp { term, ..Timestamp::ZERO };
+        Self {
+            config,
+            durable,
+            clock,
+            last_txn: clock,
+            reports: vec![(now, Rc::default()); config.gateways],
+            live: LiveTxns::default(),
+            waits_for: BTreeMap::new(),
+            ssi: ssi::SsiTracker::default(),
+            drain: schema_lock::Drain::default(),
+            estimates: Rc::default(),
+        }
+    }
+
+    #[must_use]
+    pub fn durable(&self) -> &Rc<Metadata> {
+        &self.durable
+    }
+
+    /// The latest timestamp issued.
+    #[must_use]
+    pub fn clock(&self) -> Timestamp {
+        self.clock
+    }
+
+    fn durable_mut(&mut self) -> &mut Metadata {
+        let durable = Rc::make_mut(&mut self.durable);
+        durable.revision += 1;
+        durable
+    }
+
+    pub fn handle(&mut self, request: &MetadataRequest, now: Time) -> MetadataReply {
+        self.clock.tick = self.clock.tick.saturating_add(1);
+        let response = self.dispatch(request, now);
+        MetadataReply { now: self.clock, catalog: Rc::clone(&self.durable.catalog), response }
+    }
+
+    fn dispatch(&mut self, request: &MetadataRequest, now: Time) -> SqlResult<MetadataResponse> {
+        use MetadataRequest as Request;
+        use MetadataResponse as Response;
+        let done = |()| Response::Done;
+        match request {
+            Request::Timestamp => Ok(Response::Timestamp(self.clock)),
+            Request::Begin(mode) => self.begin(*mode, now),
+            Request::Certify { txn, reads, writes } => {
+                self.ssi.certify(*txn, reads, writes).map(done)
+            }
+            Request::SafeSnapshot(txn) => {
+                Ok(self.ssi.safe_snapshot(*txn)?.map_or(Response::RetryLater, Response::Timestamp))
+            }
+            // A prepared transaction was certified earlier, possibly by another leader.
+            Request::CommitSerializable(txn)
+                if self.is_prepared(*txn) && !self.ssi.is_tracked(*txn) =>
+            {
+                Ok(Response::Timestamp(self.clock))
+            }
+            Request::CommitSerializable(txn) => {
+                self.ssi.commit(*txn, self.clock).map(Response::Timestamp)
+            }
+            Request::Abort(txn) => {
+                self.ssi.abort(*txn);
+                self.waits_for.remove(txn);
+                Ok(Response::Outcome(self.abort_schema_change(*txn)))
+            }
+            Request::WaitFor { txn, blockers } => self.wait_for(*txn, blockers).map(done),
+            Request::Allocate { sequence, min_end, count } => {
+                let next = self.durable_mut().sequences.entry(sequence.clone()).or_insert(1);
+                let start = *next;
+                *next = start.max(*min_end).saturating_add(*count);
+                Ok(Response::Block(start..*next))
+            }
+            Request::RegisterPrepared { name, txn } => self.register_prepared(name, txn).map(done),
+            Request::DecidePrepared { name, commit } => {
+                self.decide_prepared(name, *commit).map(Response::Prepared)
+            }
+            Request::ForgetPrepared(txn) => {
+                self.forget_prepared(*txn);
+                Ok(Response::Done)
+            }
+            Request::LockSchema(txn) => Ok(self.lock_schema(*txn)),
+            Request::ContinueSchemaChange { txn, shard_count } => {
+                self.continue_schema_change(*txn, *shard_count).map(done)
+            }
+            Request::Drain(txn) => self.drain(*txn, now),
+            Request::CommitSchema { txn, catalog } => self.commit_schema(*txn, catalog).map(done),
+            Request::CancelSchemaChange => self.cancel_schema_change().map(done),
+            Request::AdvanceFeed { name, acknowledged } => {
+                self.advance_feed(name, *acknowledged).map(Response::Timestamp)
+            }
+            Request::Heartbeat(report) => Ok(self.heartbeat(report, now)),
+            Request::Retention => {
+                self.expire_txns(now);
+                Ok(Response::Retention { live: self.live.clone(), horizon: self.gc_horizon(now) })
+            }
+        }
+    }
+
+    fn begin(&mut self, mode: Option<SerializableMode>, now: Time) -> SqlResult<MetadataResponse> {
+        if self.is_draining(now) {
+            return Ok(MetadataResponse::RetryLater);
+        }
+        if let Some(mode) = mode {
+            if self.has_uncertified_prepared() {
+                return Err(restart_error(
+                    "a serializable transaction was prepared before the controller failed over, and must be finished first",
+                ));
+            }
+            self.ssi.register(self.clock, mode);
+        }
+        self.last_txn = self.clock;
+        Ok(MetadataResponse::Timestamp(self.clock))
+    }
+
+    /// The transaction that closes a cycle is the victim.
+    fn wait_for(&mut self, txn: TxnId, blockers: &[TxnId]) -> SqlResult<()> {
+        self.waits_for.remove(&txn);
+        let (mut stack, mut seen) = (blockers.to_vec(), BTreeSet::new());
+        while let Some(next) = stack.pop() {
+            if next == txn {
+                return Err(SqlError::new(SqlState::DeadlockDetected, "deadlock detected"));
+            }
+            if seen.insert(next) {
+                stack.extend(self.waits_for.get(&next).into_iter().flatten());
+            }
+        }
+        if !blockers.is_empty() {
+            self.waits_for.insert(txn, blockers.to_vec());
+        }
+        Ok(())
+    }
+
+    fn advance_feed(&mut self, name: &str, acknowledged: Timestamp) -> SqlResult<Timestamp> {
+        let Some((.., cursor)) = self.durable.feeds().find(|(feed, ..)| *feed == name) else {
+            return Err(restart_error("the change feed was dropped"));
+        };
+        if acknowledged > cursor {
+            self.durable_mut().feed_cursors.insert(name.into(), acknowledged);
+        }
+        Ok(cursor.max(acknowledged))
+    }
+
+    pub(crate) fn gc_horizon(&self, now: Time) -> GcHorizon {
+        let stale_snapshots = self.current_reports(now).filter_map(|it| it.stale_snapshot);
+        let mut horizon = GcHorizon {
+            oldest_snapshot: stale_snapshots.fold(self.live.oldest(), Ord::min),
+            ..GcHorizon::default()
+        };
+        for (_, table, cursor) in self.durable.feeds() {
+            let slowest = horizon.feed_cursors.entry(table.into()).or_insert(cursor);
+            *slowest = cursor.min(*slowest);
+        }
+        horizon
+    }
+}

@@ -1,0 +1,96 @@
+//! The registry of PREPARE TRANSACTION. A registered transaction stays live without a gateway.
+
+use super::{Metadata, MetadataService, PreparedTxn};
+use crate::txn::{TxnId, restart_error};
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug)]
+pub(super) struct Registration {
+    txn: Rc<PreparedTxn>,
+    /// Whether the transaction commits, once a client has decided.
+    decision: Option<bool>,
+}
+
+impl Registration {
+    fn id(&self) -> TxnId {
+        self.txn.context.txn.id
+    }
+}
+
+impl Metadata {
+    /// The global identifiers of the prepared transactions.
+    pub fn prepared_names(&self) -> impl Iterator<Item = &str> {
+        self.prepared.keys().map(String::as_str)
+    }
+}
+
+impl MetadataService {
+    pub(super) fn prepared_ids(&self) -> impl Iterator<Item = TxnId> {
+        self.durable.prepared.values().map(Registration::id)
+    }
+
+    pub(super) fn is_prepared(&self, txn: TxnId) -> bool {
+        self.prepared_ids().any(|id| id == txn)
+    }
+
+    /// Whether a serializable transaction may yet commit whose reads this leader never saw.
+    pub(super) fn has_uncertified_prepared(&self) -> bool {
+        self.durable
+            .prepared
+            .values()
+            .any(|it| it.txn.is_serializable && it.id().term != self.clock.term)
+    }
+
+    pub(super) fn decided_prepared(&self) -> Vec<(String, bool)> {
+        self.durable
+            .prepared
+            .iter()
+            .filter_map(|(name, it)| Some((name.clone(), it.decision?)))
+            .collect()
+    }
+
+    pub(super) fn register_prepared(&mut self, name: &str, txn: &Rc<PreparedTxn>) -> SqlResult<()> {
+        let id = txn.context.txn.id;
+        if self.is_prepared(id) {
+            return Ok(());
+        }
+        if self.durable.prepared.contains_key(name) {
+            let message = format!("transaction identifier \"{name}\" is already in use");
+            return Err(SqlError::new(SqlState::DuplicateObject, message));
+        }
+        // A transaction that any leader has declared abandoned may have been rolled back.
+        if id.term != self.clock.term || !self.live.contains(id) {
+            return Err(restart_error("its gateway lost contact with the controller"));
+        }
+        if txn.is_serializable {
+            self.ssi.prepare(id)?;
+        }
+        self.durable_mut()
+            .prepared
+            .insert(name.into(), Registration { txn: Rc::clone(txn), decision: None });
+        Ok(())
+    }
+
+    pub(super) fn decide_prepared(
+        &mut self,
+        name: &str,
+        commit: bool,
+    ) -> SqlResult<Rc<PreparedTxn>> {
+        let registration = self.durable_mut().prepared.get_mut(name);
+        let Some(registration) = registration.filter(|it| it.decision != Some(!commit)) else {
+            let message = format!("prepared transaction with identifier \"{name}\" does not exist");
+            return Err(SqlError::new(SqlState::UndefinedObject, message));
+        };
+        registration.decision = Some(commit);
+        Ok(Rc::clone(&registration.txn))
+    }
+
+    pub(super) fn forget_prepared(&mut self, txn: TxnId) {
+        self.durable_mut().prepared.retain(|_, it| it.id() != txn);
+        self.ssi.abort(txn);
+    }
+}

@@ -1,0 +1,149 @@
+//! Serializes schema changes, and drains other transactions before each takes effect.
+//!
+//! New transactions are held back rather than rejected, like Vitess's buffering during a cut-over.
+//! If an open transaction outlasts the drain timeout, traffic resumes until that one has ended.
+
+use super::{MetadataResponse, MetadataService};
+use crate::catalog::Catalog;
+use crate::txn::{Outcome, Timestamp, TxnId, restart_error};
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::rc::Rc;
+use shardlab_base::Time;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct SchemaLock {
+    /// The latest holder. Holders have increasing IDs, so a delayed request cannot regain the lock.
+    latest: TxnId,
+    is_held: bool,
+    /// The transaction that produced the current catalog.
+    last_committed: TxnId,
+}
+
+impl SchemaLock {
+    pub(super) fn holder(self) -> Option<TxnId> {
+        self.is_held.then_some(self.latest)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Drain {
+    #[default]
+    Off,
+    /// New transactions have been held back since this time.
+    Started(Time),
+    /// The drain timed out, and restarts once the transactions up to this ID have ended.
+    Postponed(TxnId),
+    /// No other transaction has run since this timestamp.
+    Complete(Timestamp),
+}
+
+impl MetadataService {
+    pub(super) fn lock_schema(&mut self, txn: TxnId) -> MetadataResponse {
+        let lock = self.durable.schema_lock;
+        if !lock.is_held && txn > lock.latest {
+            self.durable_mut().schema_lock = SchemaLock { latest: txn, is_held: true, ..lock };
+        }
+        self.check_schema_lock(txn)
+            .map_or(MetadataResponse::RetryLater, |()| MetadataResponse::Done)
+    }
+
+    fn check_schema_lock(&self, txn: TxnId) -> SqlResult<()> {
+        match self.durable.schema_lock.holder() == Some(txn) {
+            true => Ok(()),
+            false => Err(SqlError::new(SqlState::QueryCanceled, "the schema change was canceled")),
+        }
+    }
+
+    pub(super) fn continue_schema_change(
+        &mut self,
+        txn: TxnId,
+        shard_count: usize,
+    ) -> SqlResult<()> {
+        self.check_schema_lock(txn)?;
+        if shard_count > self.durable.required_shards {
+            self.durable_mut().required_shards = shard_count;
+        }
+        Ok(())
+    }
+
+    /// Whether a schema change is waiting for the gateways' next reports.
+    #[must_use]
+    pub fn awaits_reports(&self) -> bool {
+        matches!(self.drain, Drain::Started(_))
+    }
+
+    pub(super) fn is_draining(&mut self, now: Time) -> bool {
+        if matches!(self.drain, Drain::Started(since) if now.since(since) >= self.config.drain_timeout)
+        {
+            self.drain = Drain::Postponed(self.last_txn);
+        }
+        matches!(self.drain, Drain::Started(_) | Drain::Complete(_))
+    }
+
+    pub(super) fn drain(&mut self, txn: TxnId, now: Time) -> SqlResult<MetadataResponse> {
+        self.check_schema_lock(txn)?;
+        let have_ended = |last: TxnId| {
+            self.live.unreported_from > last
+                && self.live.reported.range(..=last).all(|id| *id == txn)
+        };
+        self.drain = match self.drain {
+            Drain::Complete(_) => self.drain,
+            _ if have_ended(self.last_txn) => Drain::Complete(self.clock),
+            Drain::Off => Drain::Started(now),
+            Drain::Postponed(last) if have_ended(last) => Drain::Started(now),
+            Drain::Postponed(_) | Drain::Started(_) => self.drain,
+        };
+        self.is_draining(now);
+        Ok(match self.drain {
+            Drain::Complete(timestamp) => MetadataResponse::Timestamp(timestamp),
+            _ => MetadataResponse::RetryLater,
+        })
+    }
+
+    pub(super) fn commit_schema(&mut self, txn: TxnId, catalog: &Rc<Catalog>) -> SqlResult<()> {
+        if self.durable.schema_lock.last_committed == txn {
+            return Ok(());
+        }
+        if self.durable.schema_lock.last_committed > txn {
+            let message = "the outcome is unknown because a later schema change has committed";
+            return Err(SqlError::new(SqlState::StatementCompletionUnknown, message));
+        }
+        self.check_schema_lock(txn)?;
+        if self.drain != Drain::Complete(catalog.version) {
+            return Err(restart_error("the controller failed over during the schema change"));
+        }
+        self.drain = Drain::Off;
+        let durable = self.durable_mut();
+        durable.catalog = Rc::clone(catalog);
+        durable.schema_lock = SchemaLock { latest: txn, is_held: false, last_committed: txn };
+        durable
+            .sequences
+            .retain(|(table, _), _| catalog.tables.values().any(|it| it.created_at == *table));
+        durable.feed_cursors.retain(|name, _| catalog.feeds.contains_key(name));
+        Ok(())
+    }
+
+    /// Only the latest commit needs a record, because each schema change waits until its
+    /// predecessor has ended on all shards.
+    pub(super) fn abort_schema_change(&mut self, txn: TxnId) -> Outcome {
+        if self.durable.schema_lock.holder() == Some(txn) {
+            self.durable_mut().schema_lock.is_held = false;
+            self.drain = Drain::Off;
+        }
+        match self.durable.schema_lock.last_committed == txn {
+            true => Outcome::Committed(self.durable.catalog.version),
+            false => Outcome::Aborted,
+        }
+    }
+
+    pub(super) fn cancel_schema_change(&mut self) -> SqlResult<()> {
+        let Some(holder) = self.durable.schema_lock.holder() else {
+            return Err(SqlError::new(
+                SqlState::UndefinedObject,
+                "no resharding or other schema change is in progress",
+            ));
+        };
+        self.abort_schema_change(holder);
+        Ok(())
+    }
+}

@@ -1,0 +1,156 @@
+//! Requests to the metadata service. All are safe to retransmit.
+
+use super::{PredicateLock, WrittenRow};
+use crate::SqlResult;
+use crate::catalog::Catalog;
+use crate::statistics::Estimates;
+use crate::txn::{GcHorizon, LiveTxns, Outcome, Timestamp, TxnContext, TxnId};
+use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+#[derive(Clone, Debug)]
+pub enum MetadataRequest {
+    /// Asks only for the timestamp that every reply carries.
+    Timestamp,
+    /// Starts a transaction, whose ID and first snapshot are the reply's timestamp.
+    Begin(Option<SerializableMode>),
+    /// Reports a serializable transaction's reads and writes to the SSI certifier.
+    Certify {
+        txn: TxnId,
+        reads: Vec<PredicateLock>,
+        writes: Vec<WrittenRow>,
+    },
+    /// Asks for the safe snapshot of a DEFERRABLE transaction.
+    SafeSnapshot(TxnId),
+    /// Certifies a serializable transaction and assigns its commit timestamp.
+    CommitSerializable(TxnId),
+    /// Forgets an uncommitted transaction, and returns the outcome if it is a schema change.
+    Abort(TxnId),
+    /// Replaces a transaction's edges in the waits-for graph. Fails if they close a cycle.
+    WaitFor {
+        txn: TxnId,
+        blockers: Vec<TxnId>,
+    },
+    /// Reserves a block of a sequence that reaches at least `count` values beyond `min_end`.
+    Allocate {
+        sequence: SequenceId,
+        min_end: i64,
+        count: i64,
+    },
+    /// PREPARE TRANSACTION.
+    RegisterPrepared {
+        name: String,
+        txn: Rc<PreparedTxn>,
+    },
+    /// Records the decision of COMMIT PREPARED or ROLLBACK PREPARED.
+    DecidePrepared {
+        name: String,
+        commit: bool,
+    },
+    ForgetPrepared(TxnId),
+    /// Acquires the lock that serializes schema changes.
+    LockSchema(TxnId),
+    /// Fails if the schema change was cancelled. Also announces how many shards it needs.
+    ContinueSchemaChange {
+        txn: TxnId,
+        shard_count: usize,
+    },
+    /// Holds back new transactions, and returns a timestamp once the others have ended.
+    Drain(TxnId),
+    /// The commit point of a schema change. The catalog's version is the result of `Drain`.
+    CommitSchema {
+        txn: TxnId,
+        catalog: Rc<Catalog>,
+    },
+    CancelSchemaChange,
+    /// Advances a change feed's cursor to at least `acknowledged`, and returns the cursor.
+    AdvanceFeed {
+        name: String,
+        acknowledged: Timestamp,
+    },
+    Heartbeat(Rc<GatewayReport>),
+    /// Asks which transactions and versions the shards still have to keep.
+    Retention,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SerializableMode {
+    ReadWrite,
+    ReadOnly,
+    Deferrable,
+}
+
+/// A table's creation timestamp and an identity column's name, which is empty for row IDs.
+pub type SequenceId = (Timestamp, String);
+
+/// The shards on which a transaction has state.
+#[derive(Clone, Debug, Default)]
+pub struct Participants {
+    pub all: BTreeSet<usize>,
+    /// The participants that may hold write intents, rather than only locks.
+    pub written: BTreeSet<usize>,
+}
+
+/// The state that any gateway needs to finish a transaction after PREPARE TRANSACTION.
+#[derive(Clone, Debug)]
+pub struct PreparedTxn {
+    pub(crate) context: TxnContext,
+    pub(crate) participants: Participants,
+    pub(crate) is_serializable: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct GatewayReport {
+    pub gateway: usize,
+    /// Orders the gateway's reports: its boot time, then a counter.
+    pub(crate) seq: (u64, u64),
+    pub(crate) live: LiveTxns,
+    /// The oldest snapshot that stale reads may use.
+    pub(crate) stale_snapshot: Option<Timestamp>,
+    pub(crate) estimates: Option<Rc<Estimates>>,
+}
+
+#[derive(Clone, Debug)]
+pub enum MetadataResponse {
+    Done,
+    /// The request cannot complete until another transaction ends.
+    RetryLater,
+    Timestamp(Timestamp),
+    Outcome(Outcome),
+    Block(Range<i64>),
+    Prepared(Rc<PreparedTxn>),
+    Gossip {
+        estimates: Rc<Estimates>,
+        /// Prepared transactions that are decided but unfinished, and whether each commits.
+        decided: Vec<(String, bool)>,
+    },
+    Retention {
+        live: LiveTxns,
+        horizon: GcHorizon,
+    },
+}
+
+#[derive(Clone, Debug)]
+pub struct MetadataReply {
+    /// Later than every timestamp issued before the request was sent.
+    pub now: Timestamp,
+    /// The catalog in effect at `now`.
+    pub catalog: Rc<Catalog>,
+    pub response: SqlResult<MetadataResponse>,
+}
+
+impl MetadataRequest {
+    /// The number of items to process, for the CPU and network models.
+    #[must_use]
+    pub fn item_count(&self) -> usize {
+        1 + match self {
+            Self::Certify { reads, writes, .. } => reads.len() + writes.len(),
+            Self::WaitFor { blockers, .. } => blockers.len(),
+            Self::Heartbeat(report) => report.live.reported.len(),
+            _ => 0,
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! Applies commands: locks, write intents and the participant's side of atomic commit.
+//!
+//! Every command is idempotent, because gateways retransmit across leader changes and migrations.
+
+use super::intents::ShardTxn;
+use super::partition::{report_write_progress, row_id};
+use super::store::TxnRecord;
+use super::{
+    Change, LockRequest, LockStatus, LockTarget, Receipt, RowCounts, ShardRequest, ShardResponse,
+    ShardStore, TableWrite,
+};
+use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, protocol_error, restart_error};
+use crate::value::Value;
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_mvcc::LockMode;
+
+/// The side effects of a command, for cost accounting and checkers.
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
+pub struct Effects {
+    pub rows_processed: u64,
+    /// Set if the command ended a transaction that was active on the shard.
+    pub ended: Option<Outcome>,
+    /// The writes that the command committed.
+    pub changes: Vec<Rc<Change>>,
+}
+
+impl ShardStore {
+    /// Applies a command for which `must_wait` is false.
+    pub fn apply(
+        &mut self,
+        context: &TxnContext,
+        request: &ShardRequest,
+    ) -> (ShardResponse, Effects) {
+        self.state.applied_commands += 1;
+        self.close(context.snapshot);
+        let mut effects = Effects::default();
+        let response = self.apply_once(context, request, &mut effects);
+        (response.unwrap_or_else(ShardResponse::Failed), effects)
+    }
+
+    fn apply_once(
+        &mut self,
+        context: &TxnContext,
+        request: &ShardRequest,
+        effects: &mut Effects,
+    ) -> SqlResult<ShardResponse> {
+        let id = context.txn.id;
+        let is_finish = matches!(request, ShardRequest::Finish(_));
+        if let Some(record) = self.state.records.get(&id)
+            && (is_finish || record.receipt.outcome != Some(Outcome::Aborted))
+        {
+            return Ok(ShardResponse::Receipt(Rc::clone(&record.receipt)));
+        }
+        if let ShardRequest::Finish(outcome) = request {
+            return Ok(self.finish(id, *outcome, Receipt::default(), effects));
+        }
+        let is_known = self.state.active.contains_key(&id) || self.state.records.contains_key(&id);
+        if request.commits_in_one_phase() && !is_known && id < self.state.oldest_txn {
+            let message = "the outcome is unknown because the transaction record has expired";
+            return Err(SqlError::new(SqlState::StatementCompletionUnknown, message));
+        }
+        self.check_context(context, request)?;
+        self.release_rolled_back(context);
+        if matches!(request, ShardRequest::Release) {
+            return Ok(ShardResponse::Done);
+        }
+        let txn = self.txn_mut(context);
+        let last_seq = txn.last_command.as_ref().map_or(0, |(seq, _)| *seq);
+        if context.seq < last_seq || txn.rolled_back.contains(context.seq) {
+            return Err(restart_error("the command was superseded"));
+        }
+        if let Some((_, response)) = txn.last_command.as_ref().filter(|_| context.seq == last_seq)
+            && !context.settings.bugs.reapply_retransmissions
+        {
+            return Ok(response.clone());
+        }
+        let response =
+            self.execute(context, request, effects).unwrap_or_else(ShardResponse::Failed);
+        if let Some(txn) = self.state.active.get_mut(&id) {
+            txn.last_command = Some((context.seq, response.clone()));
+        }
+        Ok(response)
+    }
+
+    pub(super) fn txn_mut(&mut self, context: &TxnContext) -> &mut ShardTxn {
+        self.state
+            .active
+            .entry(context.txn.id)
+            .or_insert_with(|| ShardTxn::new(context.txn.clone()))
+    }
+
+    fn release_rolled_back(&mut self, context: &TxnContext) {
+        let txn = self.txn_mut(context);
+        // The set only grows, so a smaller one comes from a delayed command.
+        if context.rolled_back.len() > txn.rolled_back.len() {
+            txn.roll_back(&context.rolled_back);
+            self.state.locks.release(context.txn.id, |seq| context.rolled_back.contains(seq));
+        }
+    }
+
+    fn execute(
+        &mut self,
+        context: &TxnContext,
+        request: &ShardRequest,
+        effects: &mut Effects,
+    ) -> SqlResult<ShardResponse> {
+        match request {
+            ShardRequest::Lock { locks, wait } => {
+                effects.rows_processed += locks.len() as u64;
+                return Ok(self.lock_all(context, locks, *wait));
+            }
+            ShardRequest::Write { writes, claim_keys, commit } => {
+                for write in writes {
+                    effects.rows_processed += write.rows.len() as u64;
+                    if *claim_keys && !self.claim_keys(context, write)? {
+                        return Ok(ShardResponse::Conflict);
+                    }
+                    self.txn_mut(context).write(write, context.seq);
+                }
+                return Ok(self.complete_write(context, *commit, Receipt::default(), effects));
+            }
+            ShardRequest::Modify(modification) => {
+                return self.modify(context, modification, effects);
+            }
+            ShardRequest::Prepare => return Ok(self.prepare(context)),
+            ShardRequest::Commit { timestamp, one_phase, forget } => {
+                forget.iter().for_each(|id| self.pin_record(*id, false));
+                self.close(*timestamp);
+                let timestamp = if *one_phase { self.state.closed.successor() } else { *timestamp };
+                let response = self.finish(
+                    context.txn.id,
+                    Outcome::Committed(timestamp),
+                    Receipt::default(),
+                    effects,
+                );
+                self.pin_record(context.txn.id, !one_phase);
+                return Ok(response);
+            }
+            ShardRequest::Fence(timestamp) => {
+                self.state.oldest_txn = self.state.oldest_txn.max(*timestamp)
+            }
+            ShardRequest::Import(writes) => {
+                for write in writes {
+                    effects.rows_processed += write.rows.len() as u64;
+                    self.txn_mut(context).import(write);
+                }
+            }
+            ShardRequest::StageSchema { version, ops } => {
+                self.txn_mut(context).staged_schema = Some((*version, ops.clone()))
+            }
+            _ => return Err(protocol_error()),
+        }
+        Ok(ShardResponse::Done)
+    }
+
+    fn pin_record(&mut self, id: TxnId, is_pinned: bool) {
+        self.state.records.entry(id).and_modify(|record| record.is_pinned = is_pinned);
+    }
+
+    fn lock_all(
+        &mut self,
+        context: &TxnContext,
+        locks: &[LockRequest],
+        wait: bool,
+    ) -> ShardResponse {
+        let mut statuses: Vec<LockStatus> = Vec::with_capacity(locks.len());
+        for lock in locks {
+            if wait && statuses.last().is_some_and(|it| !it.blockers.is_empty()) {
+                break;
+            }
+            statuses.push(self.lock(context, lock, wait));
+        }
+        ShardResponse::Locks(statuses)
+    }
+
+    pub(super) fn lock(
+        &mut self,
+        context: &TxnContext,
+        lock: &LockRequest,
+        wait: bool,
+    ) -> LockStatus {
+        let (id, LockRequest { target, mode, seq }) = (context.txn.id, lock);
+        let blockers =
+            self.state.locks.try_acquire(id, target, *mode, *seq).err().unwrap_or_default();
+        if wait && !blockers.is_empty() {
+            self.state.locks.enqueue(id, target, *mode, *seq);
+        }
+        let change = match target {
+            LockTarget::Row { row_id, table } => self.concurrent_change(context, table, *row_id),
+            LockTarget::Key { .. } | LockTarget::Feed(_) => None,
+        };
+        LockStatus { blockers: self.txn_refs(&blockers), change }
+    }
+
+    /// Locks the unique keys of the new rows. Returns false if any is locked or already exists.
+    fn claim_keys(&mut self, context: &TxnContext, write: &TableWrite) -> SqlResult<bool> {
+        let table = Rc::clone(self.require_partition(&write.table)?.table());
+        let deleted: BTreeSet<i64> =
+            write.rows.iter().filter(|(_, it)| it.row().is_none()).map(|(id, _)| *id).collect();
+        for (position, index) in table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {
+            let keys = write.rows.iter().filter_map(|(_, it)| it.row()).map(|row| index.key(row));
+            let mut keys: Vec<Vec<Value>> =
+                keys.filter(|key| !key.iter().any(Value::is_null)).collect();
+            keys.sort();
+            let exists = self.with_table(context, &write.table, Timestamp::MAX, |view| {
+                for (count, key) in keys.iter().enumerate() {
+                    report_write_progress(context.settings.budget, count)?;
+                    if view
+                        .look_up(position, key)?
+                        .iter()
+                        .any(|row| !deleted.contains(&row_id(row)))
+                    {
+                        return Ok(true);
+                    }
+                }
+                Ok(false)
+            })?;
+            if exists || keys.windows(2).any(|pair| pair[0] == pair[1]) {
+                return Ok(false);
+            }
+            for key in keys {
+                let target =
+                    LockTarget::Key { key, index: position, table: Rc::clone(&write.table) };
+                if self
+                    .state
+                    .locks
+                    .try_acquire(context.txn.id, &target, LockMode::Update, context.seq)
+                    .is_err()
+                {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    pub(super) fn complete_write(
+        &mut self,
+        context: &TxnContext,
+        commit: bool,
+        receipt: Receipt,
+        effects: &mut Effects,
+    ) -> ShardResponse {
+        if !commit {
+            return ShardResponse::Receipt(Rc::new(receipt));
+        }
+        self.finish(
+            context.txn.id,
+            Outcome::Committed(self.state.closed.successor()),
+            receipt,
+            effects,
+        )
+    }
+
+    /// The reported row counts anticipate the commit, because the client's next statement may be
+    /// planned before the second phase has completed.
+    fn prepare(&mut self, context: &TxnContext) -> ShardResponse {
+        let closed = self.state.closed;
+        self.txn_mut(context).prepared_at.get_or_insert(closed);
+        let txn = &self.state.active[&context.txn.id];
+        let mut row_counts = self.row_counts(txn.tables());
+        for (table, count) in &mut row_counts.tables {
+            for (row_id, write) in txn.writes(table) {
+                let exists = self.partition(table).is_some_and(|it| it.row(row_id).is_some());
+                *count = *count + u64::from(write.row().is_some()) - u64::from(exists);
+            }
+        }
+        ShardResponse::Receipt(Rc::new(Receipt { row_counts, ..Receipt::default() }))
+    }
+
+    fn row_counts<'t>(&self, tables: impl Iterator<Item = &'t Rc<str>>) -> RowCounts {
+        let tables =
+            tables.filter_map(|it| Some((Rc::clone(it), self.partition(it)?.len() as u64)));
+        RowCounts { version: self.state.applied_commands, tables: tables.collect() }
+    }
+
+    /// Ends a transaction. Even an unknown one gets a record, which rejects its delayed commands.
+    fn finish(
+        &mut self,
+        id: TxnId,
+        outcome: Outcome,
+        mut receipt: Receipt,
+        effects: &mut Effects,
+    ) -> ShardResponse {
+        if let Some(txn) = self.state.active.remove(&id) {
+            self.state.locks.release(id, |_| true);
+            if let Outcome::Committed(timestamp) = outcome {
+                self.close(timestamp);
+                self.commit_intents(&txn, timestamp, effects);
+                self.commit_schema(&txn, effects);
+            }
+            effects.ended = Some(outcome);
+            receipt.row_counts = match txn.staged_schema {
+                Some(_) => self.row_counts(self.partitions.keys()),
+                None => self.row_counts(txn.tables()),
+            };
+        }
+        let receipt = Rc::new(Receipt { outcome: Some(outcome), ..receipt });
+        self.state.records.insert(id, TxnRecord { receipt: Rc::clone(&receipt), is_pinned: false });
+        ShardResponse::Receipt(receipt)
+    }
+
+    fn commit_intents(&mut self, txn: &ShardTxn, timestamp: Timestamp, effects: &mut Effects) {
+        for table in txn.tables() {
+            for (row_id, write) in txn.writes(table) {
+                let before =
+                    self.partition_mut(table).and_then(|it| it.replace(row_id, write.row()));
+                self.state.last_seq += 1;
+                let (seq, table, after) = (self.state.last_seq, Rc::clone(table), write.clone());
+                let change = Rc::new(Change { seq, timestamp, table, row_id, before, after });
+                effects.changes.push(Rc::clone(&change));
+                self.record_change(change);
+            }
+        }
+    }
+
+    fn commit_schema(&mut self, txn: &ShardTxn, effects: &mut Effects) {
+        let Some((version, ops)) = &txn.staged_schema else { return };
+        self.state.schema_version = *version;
+        for op in ops {
+            effects.rows_processed += self.apply_schema_op(op) as u64;
+        }
+        for (table, rows) in &txn.imported {
+            effects.rows_processed +=
+                self.partition_mut(table).map_or(0, |it| it.load(rows.values())) as u64;
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! The uncommitted state of one transaction on one shard.
+
+use super::wire::{ITEM_BYTES, row_bytes};
+use super::{RowWrite, SchemaOp, ShardResponse, TableWrite};
+use crate::txn::{SeqSet, Timestamp, TxnRef};
+use crate::value::Row;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use smallvec::SmallVec;
+
+/// A transaction's writes to one row with their sequence numbers, oldest first. Overwritten ones
+/// are kept, because a rollback to a savepoint may expose them again.
+type IntentChain = SmallVec<[(u32, RowWrite); 1]>;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct ShardTxn {
+    pub(super) txn: TxnRef,
+    /// By table and row ID.
+    intents: BTreeMap<Rc<str>, BTreeMap<i64, IntentChain>>,
+    pub(super) rolled_back: SeqSet,
+    /// Set by the prepare phase. The commit timestamp will be later.
+    pub(super) prepared_at: Option<Timestamp>,
+    /// The sequence number and response of the latest command, for answering retransmissions.
+    pub(super) last_command: Option<(u32, ShardResponse)>,
+    /// Rows that resharding has copied here, by table and row ID.
+    pub(super) imported: BTreeMap<Rc<str>, BTreeMap<i64, Row>>,
+    /// The catalog version of a prepared schema change, and its steps.
+    pub(super) staged_schema: Option<(Timestamp, Vec<SchemaOp>)>,
+}
+
+impl ShardTxn {
+    pub(super) fn new(txn: TxnRef) -> Self {
+        Self { txn, ..Self::default() }
+    }
+
+    pub(super) fn write(&mut self, write: &TableWrite, seq: u32) {
+        let chains = self.intents.entry(Rc::clone(&write.table)).or_default();
+        for (row_id, row) in &write.rows {
+            let chain = chains.entry(*row_id).or_default();
+            chain.retain(|(written, _)| *written != seq);
+            chain.push((seq, row.clone()));
+        }
+    }
+
+    pub(super) fn import(&mut self, write: &TableWrite) {
+        let rows = self.imported.entry(Rc::clone(&write.table)).or_default();
+        for (row_id, row) in &write.rows {
+            match row.row() {
+                Some(row) => rows.insert(*row_id, Rc::clone(row)),
+                None => rows.remove(row_id),
+            };
+        }
+    }
+
+    pub(super) fn roll_back(&mut self, rolled_back: &SeqSet) {
+        self.rolled_back = rolled_back.clone();
+        for chains in self.intents.values_mut() {
+            chains.retain(|_, chain| {
+                chain.retain(|(seq, _)| !rolled_back.contains(*seq));
+                !chain.is_empty()
+            });
+        }
+    }
+
+    pub(super) fn tables(&self) -> impl Iterator<Item = &Rc<str>> {
+        self.intents.keys()
+    }
+
+    pub(super) fn has_written(&self, table: &str, row_id: i64) -> bool {
+        self.intents.get(table).is_some_and(|chains| chains.contains_key(&row_id))
+    }
+
+    /// The latest write to each row of a table.
+    pub(super) fn writes(&self, table: &str) -> impl Iterator<Item = (i64, &RowWrite)> {
+        self.writes_except(table, &self.rolled_back)
+    }
+
+    /// Like `writes`, for a read that may have overtaken a `Release` command.
+    pub(super) fn writes_except(
+        &self,
+        table: &str,
+        rolled_back: &SeqSet,
+    ) -> impl Iterator<Item = (i64, &RowWrite)> {
+        self.intents.get(table).into_iter().flatten().filter_map(|(row_id, chain)| {
+            let (_, write) = chain.iter().rfind(|(seq, _)| !rolled_back.contains(*seq))?;
+            Some((*row_id, write))
+        })
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        let intents =
+            self.tables().flat_map(|table| self.writes(table)).filter_map(|(_, it)| it.row());
+        let imported = self.imported.values().flat_map(BTreeMap::values);
+        let staged = self.staged_schema.iter().flat_map(|(_, ops)| ops).flat_map(SchemaOp::rows);
+        ITEM_BYTES + intents.chain(imported).chain(staged).map(|row| row_bytes(row)).sum::<u64>()
+    }
+}

@@ -1,0 +1,144 @@
+//! UPDATE and DELETE pushed down to a shard, which finds, locks and writes the rows in one command.
+
+use super::partition::report_write_progress;
+use super::{
+    ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, RowWrite, ShardResponse,
+    ShardStore, TableWrite,
+};
+use crate::SqlResult;
+use crate::catalog::Table;
+use crate::executor::{Executor, PhysicalExpr, PhysicalPlan};
+use crate::txn::{TxnContext, protocol_error};
+use crate::value::{Row, Value};
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_mvcc::LockMode;
+
+#[derive(Clone, Debug)]
+pub struct Modification {
+    pub table: Rc<Table>,
+    /// Yields the target rows. For an UPDATE, the row ID is followed by the assigned values.
+    pub(crate) fragment: PhysicalPlan,
+    pub(crate) row_id_position: usize,
+    /// The columns that an UPDATE assigns; `None` for a DELETE.
+    pub assigned: Option<Vec<usize>>,
+    pub(crate) returning: Option<Vec<PhysicalExpr>>,
+    /// Return before and after images, for the SSI certifier.
+    pub(crate) returns_images: bool,
+    /// Recheck concurrently updated rows instead of failing.
+    pub(crate) is_read_committed: bool,
+    /// The statement runs on this shard alone, so waiting here preserves its lock order.
+    pub(crate) is_single_shard: bool,
+    /// Commit in one phase on success.
+    pub commit: bool,
+}
+
+impl Modification {
+    fn row_id(&self, row: &Row) -> i64 {
+        if let Some(Value::Integer(row_id)) = row.get(self.row_id_position) { *row_id } else { 0 }
+    }
+
+    /// Computes the write for one target row, and adds the row's results to `receipt`.
+    fn apply_to(
+        &self,
+        row: &Row,
+        context: &TxnContext,
+        receipt: &mut Receipt,
+    ) -> SqlResult<RowWrite> {
+        let (old, rest) = row.split_at(self.row_id_position + 1);
+        let (values, joined) = rest.split_at(self.assigned.as_ref().map_or(0, Vec::len));
+        let write = match &self.assigned {
+            Some(positions) => {
+                RowWrite::Put(self.table.updated_row(old, positions, values, &context.settings)?)
+            }
+            None => RowWrite::Delete,
+        };
+        if let Some(exprs) = &self.returning {
+            let input = [write.row().map_or(old, |new| new), joined].concat();
+            let meter = context.settings.meter();
+            let executor = Executor::scalar(context.settings.dialect, &meter);
+            receipt.returned.push(
+                exprs.iter().map(|it| executor.evaluate(it, &input)).collect::<SqlResult<Row>>()?,
+            );
+        }
+        if self.returns_images {
+            receipt.images.push(old.into());
+            receipt.images.extend(write.row().cloned());
+        }
+        Ok(write)
+    }
+}
+
+impl ShardStore {
+    pub(super) fn modify(
+        &mut self,
+        context: &TxnContext,
+        modification: &Modification,
+        effects: &mut Effects,
+    ) -> SqlResult<ShardResponse> {
+        let table: Rc<str> = modification.table.name.as_str().into();
+        let mode =
+            if modification.assigned.is_some() { LockMode::NoKeyUpdate } else { LockMode::Update };
+        let mut rows = self.target_rows(context, modification, effects)?;
+        let mut changed = Vec::new();
+        for row_id in rows.iter().map(|row| modification.row_id(row)) {
+            let target = LockTarget::Row { row_id, table: Rc::clone(&table) };
+            let status = self.lock(
+                context,
+                &LockRequest { target, mode, seq: context.seq },
+                modification.is_single_shard,
+            );
+            let is_blocked = !status.blockers.is_empty();
+            match status.change {
+                None if !is_blocked => {}
+                _ if !modification.is_single_shard => return Ok(ShardResponse::Conflict),
+                Some(change) if !modification.is_read_committed => return Err(change.error()),
+                _ if is_blocked => return Ok(ShardResponse::Blocked(status.blockers)),
+                Some(ConcurrentChange::Moved(_)) => return Ok(ShardResponse::Conflict),
+                _ => changed.push(row_id),
+            }
+        }
+        if !changed.is_empty() {
+            let is_changed = |row: &Row| changed.binary_search(&modification.row_id(row)).is_ok();
+            let recheck = TxnContext {
+                recheck_rows: vec![(Rc::clone(&table), changed.clone())],
+                ..context.clone()
+            };
+            rows.retain(|row| !is_changed(row));
+            rows.extend(
+                self.target_rows(&recheck, modification, effects)?.into_iter().filter(is_changed),
+            );
+        }
+        let mut receipt = Receipt { modified_rows: rows.len(), ..Receipt::default() };
+        let mut write = TableWrite { table, rows: Vec::with_capacity(rows.len()) };
+        for (position, row) in rows.iter().enumerate() {
+            report_write_progress(context.settings.budget, position)?;
+            write.rows.push((
+                modification.row_id(row),
+                modification.apply_to(row, context, &mut receipt)?,
+            ));
+        }
+        effects.rows_processed += rows.len() as u64;
+        self.txn_mut(context).write(&write, context.seq);
+        Ok(self.complete_write(context, modification.commit, receipt, effects))
+    }
+
+    /// Returns the rows in row ID order, which is the lock order.
+    fn target_rows(
+        &mut self,
+        context: &TxnContext,
+        modification: &Modification,
+        effects: &mut Effects,
+    ) -> SqlResult<Vec<Row>> {
+        let meter = context.settings.meter();
+        let ShardResponse::Rows(mut rows) =
+            self.run(context, &modification.fragment, &[], &meter)?
+        else {
+            return Err(protocol_error());
+        };
+        effects.rows_processed += meter.rows_processed();
+        rows.sort_by_key(|row| modification.row_id(row));
+        Ok(rows)
+    }
+}

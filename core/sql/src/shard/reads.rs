@@ -1,0 +1,313 @@
+//! Snapshot reads, and the conditions under which a request must wait.
+
+use super::intents::ShardTxn;
+use super::partition::row_id;
+use super::read_view::{Overlays, ReadView, RowOverrides};
+use super::store::unknown_table;
+use super::{
+    ConcurrentChange, LockTarget, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore,
+    TablePartition, TableReadView,
+};
+use crate::SqlResult;
+use crate::executor::{
+    AggregateMode, Executor, PhysicalPlan, ResourceMeter, StageOutput, may_satisfy,
+    visit_scanned_columns,
+};
+use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, protocol_error, restart_error};
+use crate::value::Row;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+impl ShardStore {
+    /// Whether the request depends on another transaction's next command. The caller must hold it
+    /// back until this is false.
+    #[must_use]
+    pub fn must_wait(&self, context: &TxnContext, request: &ShardRequest) -> bool {
+        if let ShardRequest::AwaitLock(blockers) = request {
+            return self
+                .state
+                .locks
+                .waits_for(context.txn.id)
+                .iter()
+                .eq(blockers.iter().map(|it| &it.id));
+        }
+        self.other_txns(context).any(|other| self.depends_on(other, context, request))
+    }
+
+    pub(super) fn other_txns(&self, context: &TxnContext) -> impl Iterator<Item = &ShardTxn> {
+        self.state.active.values().filter(|other| other.txn.id != context.txn.id)
+    }
+
+    fn depends_on(&self, other: &ShardTxn, context: &TxnContext, request: &ShardRequest) -> bool {
+        if other
+            .staged_schema
+            .as_ref()
+            .is_some_and(|(version, _)| *version == context.schema_version)
+        {
+            return true;
+        }
+        // A prepared transaction may already have committed at its primary.
+        let is_prepared = other.prepared_at.is_some();
+        let may_be_visible = other
+            .prepared_at
+            .is_some_and(|at| at < context.snapshot || !context.recheck_rows.is_empty())
+            && !context.settings.bugs.read_past_prepared;
+        match request {
+            ShardRequest::Run { fragment, .. } => may_be_visible && self.scans_writes_of(other, fragment, context),
+            ShardRequest::Modify(modification) => may_be_visible && self.scans_writes_of(other, &modification.fragment, context),
+            ShardRequest::Changes { table, .. } => may_be_visible && other.writes(table).next().is_some(),
+            ShardRequest::Export { .. } | ShardRequest::Verify { .. } => may_be_visible,
+            ShardRequest::Probe { table, index, keys } if is_prepared => {
+                let Some(index) = self.partition(table).and_then(|it| it.table().indexes.get(*index)) else { return false };
+                self.images(other, table).any(|row| keys.contains(&index.key(row).into()))
+            }
+            // A row that is moving here is locked only on the shard that it left.
+            ShardRequest::Lock { locks, .. } if is_prepared => locks.iter().any(|lock| {
+                matches!(&lock.target, LockTarget::Row { row_id, table } if other.has_written(table, *row_id))
+                    && self.state.locks.holders(&lock.target).all(|holder| holder != other.txn.id)
+            }),
+            // Index entries and copies of reference rows are also locked on another shard, where
+            // the previous writer may have finished earlier than here.
+            ShardRequest::Write { writes, .. } if is_prepared => writes.iter().any(|write| {
+                write.rows.iter().any(|(row_id, _)| other.has_written(&write.table, *row_id))
+            }),
+            ShardRequest::Fence(timestamp) => other.txn.id < *timestamp,
+            _ => false,
+        }
+    }
+
+    /// The before and after images of a transaction's writes to a table.
+    fn images<'s>(&'s self, txn: &'s ShardTxn, table: &str) -> impl Iterator<Item = &'s Row> {
+        let partition = self.partition(table);
+        txn.writes(table).flat_map(move |(row_id, write)| {
+            partition.and_then(|it| it.row(row_id)).into_iter().chain(write.row())
+        })
+    }
+
+    fn scans_writes_of(
+        &self,
+        txn: &ShardTxn,
+        fragment: &PhysicalPlan,
+        context: &TxnContext,
+    ) -> bool {
+        let mut overlaps = false;
+        fragment.for_each_scan(&mut |table, conditions| {
+            overlaps = overlaps
+                || self
+                    .images(txn, table)
+                    .any(|row| may_satisfy(row, conditions, context.settings.dialect));
+        });
+        overlaps
+    }
+
+    /// Serves a read, and also returns the number of rows processed. Only caches are modified.
+    pub fn read(&mut self, context: &TxnContext, request: &ShardRequest) -> (ShardResponse, u64) {
+        let meter = context.settings.meter();
+        let response = self.check_context(context, request).and_then(|()| match request {
+            ShardRequest::Run { fragment, inputs, .. } => {
+                self.run(context, fragment, inputs, &meter)
+            }
+            ShardRequest::Probe { table, index, keys } => self.probe(context, table, *index, keys),
+            ShardRequest::AwaitLock(_) => {
+                Ok(match self.txn_refs(&self.state.locks.waits_for(context.txn.id)) {
+                    blockers if blockers.is_empty() => ShardResponse::Done,
+                    blockers => ShardResponse::Blocked(blockers),
+                })
+            }
+            ShardRequest::Changes { table, after } => {
+                let changes = self
+                    .changes_after(table, *after)
+                    .take_while(|it| it.timestamp <= context.snapshot);
+                Ok(ShardResponse::Changes(changes.cloned().collect()))
+            }
+            ShardRequest::Export { relocation, from_row_id } => {
+                self.export(context, relocation, *from_row_id)
+            }
+            ShardRequest::Verify { relocations, shard } => {
+                self.verify(context, relocations, *shard)
+            }
+            _ => Err(protocol_error()),
+        });
+        let rows_processed = match (&response, request) {
+            (Ok(ShardResponse::Page { scanned, .. }), _) => *scanned,
+            (Ok(ShardResponse::Changes(changes)), _) => changes.len() as u64,
+            (_, ShardRequest::Probe { keys, .. }) => keys.len() as u64,
+            (_, ShardRequest::Verify { relocations, .. }) => relocations
+                .iter()
+                .filter_map(|it| self.partition(&it.source.name))
+                .map(|it| it.len() as u64)
+                .sum(),
+            _ => meter.rows_processed(),
+        };
+        (response.unwrap_or_else(ShardResponse::Failed), rows_processed)
+    }
+
+    /// Rejects a transaction that the rest of the cluster has given up on.
+    pub(super) fn check_context(
+        &self,
+        context: &TxnContext,
+        request: &ShardRequest,
+    ) -> SqlResult<()> {
+        let (state, id) = (&self.state, context.txn.id);
+        let is_expired =
+            id < state.oldest_txn && id != TxnId::ZERO && !state.active.contains_key(&id);
+        if is_expired
+            || state.records.contains_key(&id)
+            || context.conflict_snapshot < state.oldest_snapshot
+        {
+            return Err(restart_error("its gateway lost contact with the controller"));
+        }
+        // A shard that resharding is about to add has no schema yet.
+        let needs_schema = !matches!(
+            request,
+            ShardRequest::Fence(_)
+                | ShardRequest::Import(_)
+                | ShardRequest::Verify { .. }
+                | ShardRequest::StageSchema { .. }
+        );
+        if needs_schema && context.schema_version != state.schema_version {
+            return Err(restart_error("the schema changed"));
+        }
+        Ok(())
+    }
+
+    pub(super) fn txn_refs(&self, ids: &[TxnId]) -> Vec<TxnRef> {
+        ids.iter().filter_map(|id| Some(self.state.active.get(id)?.txn.clone())).collect()
+    }
+
+    pub(super) fn run(
+        &mut self,
+        context: &TxnContext,
+        fragment: &PhysicalPlan,
+        inputs: &[(usize, Rc<StageOutput>)],
+        meter: &ResourceMeter,
+    ) -> SqlResult<ShardResponse> {
+        let mut overlays = Overlays::default();
+        if !self.history.is_empty() || !self.state.active.is_empty() {
+            fragment.for_each_scan(&mut |table, _| {
+                self.add_overlay(&mut overlays, context, table, context.snapshot)
+            });
+        }
+        self.materialize_chunks(fragment, &overlays);
+        let mut stages = vec![None; inputs.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0)];
+        for (stage, rows) in inputs {
+            stages[*stage] = Some(Rc::clone(rows));
+        }
+        let store = Some(ReadView { store: self, overlays: &overlays });
+        let executor = Executor {
+            store,
+            stage_outputs: &stages,
+            ..Executor::scalar(context.settings.dialect, meter)
+        };
+        match fragment {
+            // Partial aggregate states go to the gateway in one block instead of row by row.
+            PhysicalPlan::Aggregate(aggregate) if aggregate.mode == AggregateMode::PartialBlock => {
+                executor.aggregate_to_block(aggregate).map(ShardResponse::PartialAggregates)
+            }
+            _ => executor.collect_rows(fragment).map(ShardResponse::Rows),
+        }
+    }
+
+    /// Builds the column vectors that a fragment scans. Tables with an overlay are scanned by row.
+    fn materialize_chunks(&mut self, fragment: &PhysicalPlan, overlays: &Overlays) {
+        if self.row_at_a_time {
+            return;
+        }
+        let parent_columns = None;
+        visit_scanned_columns(fragment, parent_columns, &mut |table, columns| {
+            if let Some(partition) =
+                self.partitions.get_mut(table.as_str()).filter(|_| !overlays.contains(table))
+            {
+                TablePartition::materialize(partition, columns);
+            }
+        });
+    }
+
+    /// Undoes the commits after `snapshot`, then applies the transaction's own intents.
+    fn add_overlay(
+        &self,
+        overlays: &mut Overlays,
+        context: &TxnContext,
+        table: &str,
+        snapshot: Timestamp,
+    ) {
+        let Some(partition) = self.partition(table).filter(|_| !overlays.contains(table)) else {
+            return;
+        };
+        let mut overrides = RowOverrides::new();
+        for change in self.changes_after(table, snapshot) {
+            overrides.entry(change.row_id).or_insert(change.before.as_ref());
+        }
+        let rechecked = context.recheck_rows.iter().filter(|(name, _)| **name == *table);
+        for row_id in rechecked.flat_map(|(_, row_ids)| row_ids) {
+            overrides.remove(row_id);
+        }
+        if let Some(txn) = self.state.active.get(&context.txn.id) {
+            overrides.extend(
+                txn.writes_except(table, &context.rolled_back)
+                    .map(|(row_id, write)| (row_id, write.row())),
+            );
+        }
+        if !overrides.is_empty() {
+            overlays.insert(partition.table(), &overrides);
+        }
+    }
+
+    /// Calls `read` with a table as the transaction sees it at `snapshot`.
+    pub(super) fn with_table<T>(
+        &self,
+        context: &TxnContext,
+        table: &str,
+        snapshot: Timestamp,
+        read: impl FnOnce(TableReadView<'_>) -> SqlResult<T>,
+    ) -> SqlResult<T> {
+        let mut overlays = Overlays::default();
+        self.add_overlay(&mut overlays, context, table, snapshot);
+        read(
+            ReadView { store: self, overlays: &overlays }
+                .table_partition(table)
+                .ok_or_else(|| unknown_table(table))?,
+        )
+    }
+
+    fn probe(
+        &self,
+        context: &TxnContext,
+        table: &str,
+        index: usize,
+        keys: &[Row],
+    ) -> SqlResult<ShardResponse> {
+        let describe = |row: Row| ProbedRow {
+            has_writer: self
+                .other_txns(context)
+                .any(|other| other.has_written(table, row_id(&row))),
+            is_changed: self.concurrent_change(context, table, row_id(&row)).is_some(),
+            row,
+        };
+        self.with_table(context, table, Timestamp::MAX, |view| {
+            let mut found = Vec::new();
+            for key in keys {
+                found.extend(view.look_up(index, key)?.into_iter().map(describe));
+            }
+            Ok(ShardResponse::Probed(found))
+        })
+    }
+
+    pub(super) fn concurrent_change(
+        &self,
+        context: &TxnContext,
+        table: &str,
+        row_id: i64,
+    ) -> Option<ConcurrentChange> {
+        let (_, latest) =
+            self.history.get(table)?.versions_after(&row_id, context.conflict_snapshot).last()?;
+        let is_overwritten =
+            self.state.active.get(&context.txn.id).is_some_and(|it| it.has_written(table, row_id));
+        (!is_overwritten).then_some(match latest.after {
+            RowWrite::Put(_) => ConcurrentChange::Updated,
+            RowWrite::Delete => ConcurrentChange::Deleted,
+            RowWrite::MoveTo(shard) => ConcurrentChange::Moved(shard),
+        })
+    }
+}

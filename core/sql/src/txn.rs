@@ -1,0 +1,163 @@
+//! Transaction identifiers and state that gateways, shards and the metadata service exchange.
+
+use crate::{Settings, SqlError, SqlState};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use core::ops::Range;
+
+/// A position in the global order of snapshots and commits. No physical clock is involved.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Timestamp {
+    /// The Raft term of the oracle that issued it, so that failover needs no reserved range.
+    pub term: u32,
+    pub tick: u32,
+    /// Orders one-phase commits between two ticks. Zero in timestamps from the oracle.
+    pub logical: u32,
+}
+
+impl Timestamp {
+    pub const ZERO: Self = Self { term: 0, tick: 0, logical: 0 };
+    pub const MAX: Self = Self { term: u32::MAX, tick: u32::MAX, logical: u32::MAX };
+
+    /// The smallest later timestamp. It precedes the oracle's next tick.
+    #[must_use]
+    pub fn successor(self) -> Self {
+        Self { logical: self.logical.saturating_add(1), ..self }
+    }
+
+    /// The inverse of `Display`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let parts: Option<Vec<u32>> = text.split('.').map(|part| part.parse().ok()).collect();
+        match parts?[..] {
+            [term, tick] => Some(Self { term, tick, logical: 0 }),
+            [term, tick, logical] => Some(Self { term, tick, logical }),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Timestamp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.term, self.tick)?;
+        if self.logical > 0 { write!(f, ".{}", self.logical) } else { Ok(()) }
+    }
+}
+
+/// A transaction is identified by its start timestamp, as in Percolator. Stale reads use zero.
+pub type TxnId = Timestamp;
+
+/// Identifies a transaction and says where to learn its outcome.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct TxnRef {
+    pub id: TxnId,
+    /// The client's name, for display.
+    pub client: Rc<str>,
+    /// The shard that holds the transaction record: the first that it locked or wrote. `None` for
+    /// a schema change, which the metadata service decides.
+    pub primary: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Outcome {
+    Committed(Timestamp),
+    Aborted,
+}
+
+/// A set of sequence numbers, stored as sorted, disjoint ranges.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SeqSet(Vec<Range<u32>>);
+
+impl SeqSet {
+    pub(crate) fn insert(&mut self, seqs: Range<u32>) {
+        let first = self.0.partition_point(|range| range.end < seqs.start);
+        let end = self.0.partition_point(|range| range.start <= seqs.end);
+        let merged =
+            self.0.drain(first..end).fold(seqs, |a, b| a.start.min(b.start)..a.end.max(b.end));
+        self.0.insert(first, merged);
+    }
+
+    pub(crate) fn contains(&self, seq: u32) -> bool {
+        self.0
+            .get(self.0.partition_point(|range| range.end <= seq))
+            .is_some_and(|it| it.start <= seq)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.0.iter().map(ExactSizeIterator::len).sum()
+    }
+}
+
+/// Row IDs by table name. Under READ COMMITTED, a statement rechecks these rows at their latest
+/// committed version.
+pub type RecheckRows = Vec<(Rc<str>, Vec<i64>)>;
+
+/// The transaction state that accompanies each shard request.
+#[derive(Clone, Debug, Default)]
+pub struct TxnContext {
+    pub txn: TxnRef,
+    /// Reads see the commits at or below this timestamp.
+    pub snapshot: Timestamp,
+    /// Commits after this timestamp conflict with the transaction's locks. Earlier than `snapshot`
+    /// only during a foreign key action.
+    pub conflict_snapshot: Timestamp,
+    /// The version of the catalog that the statement was planned with.
+    pub schema_version: Timestamp,
+    /// Numbers the transaction's commands, so that a shard applies each once.
+    pub seq: u32,
+    /// The writes and locks that were rolled back, like CockroachDB's ignored sequence numbers.
+    pub rolled_back: SeqSet,
+    pub recheck_rows: RecheckRows,
+    pub settings: Settings,
+}
+
+/// The transactions that may still be running. Any other is finished or abandoned.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct LiveTxns {
+    /// Transactions from this ID on may not have been reported yet, and count as live.
+    pub unreported_from: TxnId,
+    pub reported: BTreeSet<TxnId>,
+}
+
+impl LiveTxns {
+    #[must_use]
+    pub fn contains(&self, txn: TxnId) -> bool {
+        txn >= self.unreported_from || self.reported.contains(&txn)
+    }
+
+    pub(crate) fn oldest(&self) -> TxnId {
+        self.reported.first().map_or(self.unreported_from, |first| self.unreported_from.min(*first))
+    }
+}
+
+/// The bounds of version garbage collection.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct GcHorizon {
+    /// No running transaction has an earlier ID or snapshot.
+    pub oldest_snapshot: Timestamp,
+    /// By table, the cursor of its slowest change feed.
+    pub feed_cursors: BTreeMap<String, Timestamp>,
+}
+
+impl GcHorizon {
+    pub(crate) fn for_table(&self, table: &str) -> Timestamp {
+        self.feed_cursors
+            .get(table)
+            .map_or(self.oldest_snapshot, |it| self.oldest_snapshot.min(*it))
+    }
+}
+
+/// A 40001 error for a transaction that a fault or a schema change has ended.
+pub(crate) fn restart_error(reason: &str) -> SqlError {
+    SqlError::new(SqlState::SerializationFailure, format!("transaction was aborted: {reason}"))
+        .hint("the transaction might succeed if retried")
+}
+
+/// The error for a response that does not match its request.
+pub(crate) fn protocol_error() -> SqlError {
+    SqlError::new(SqlState::InternalError, "unexpected response from another node")
+}
