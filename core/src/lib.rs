@@ -26,6 +26,7 @@ pub use shardlab_runtime::{client, lab, metric, scenario, session};
 pub use shardlab_sim as sim;
 pub use shardlab_sql as sql;
 pub use shardlab_storage as storage;
+pub use shardlab_workload as workload;
 
 /// The built-in labs.
 pub mod labs {

@@ -46,13 +46,19 @@ fn run_all(mut client: Option<Client>) {
             // PostgreSQL has no SHARD BY clause, so end the CREATE TABLE statement in its place.
             let unsharded: Vec<&str> =
                 sql.lines().map(|it| if it.starts_with("  shard by") { ";" } else { it }).collect();
-            let ours: Vec<String> = rows.iter().map(|it| it.join("|")).collect();
-            assert_eq!(ours, client.query(&(unsharded.join("\n") + ";")), "{sql}");
+            let mut ours: Vec<String> = rows.iter().map(|it| it.join("|")).collect();
+            let mut theirs = client.query(&(unsharded.join("\n") + ";"));
+            if !sql.contains("order by") {
+                ours.sort();
+                theirs.sort();
+            }
+            assert_eq!(ours, theirs, "{sql}");
         });
         let txn_type_count = match name {
             WorkloadKind::Tpcc => 5,
             WorkloadKind::Smallbank => 6,
             WorkloadKind::YcsbC => 1,
+            WorkloadKind::Append => 3,
             _ => 2,
         };
         assert_eq!(costs_by_txn_type.expect("the workload runs").len(), txn_type_count, "{name:?}");
@@ -65,7 +71,7 @@ fn tpcc_cross_shard_rates_are_as_specified() {
         run(&workload_config(WorkloadKind::Tpcc, 3, 800), /* observer */ &mut |_, _| {})
             .expect("the workload runs")
     {
-        let expected_percent = match kind {
+        let expected_percent = match kind.as_str() {
             "new-order" => 6..14,
             "payment" => 11..20,
             _ => 0..1,

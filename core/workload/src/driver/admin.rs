@@ -1,0 +1,221 @@
+//! The client that loads the tables and audits them.
+
+use super::{ADMIN_CLIENT, Context, error_text, timed_out};
+use crate::script::{Row, first_row, integer, join, text};
+use crate::workloads::AuditQuery;
+use crate::{TrafficEvent, Workload};
+use alloc::{collections::VecDeque, format, string::String, vec::Vec};
+use shardlab_base::{Duration, Time};
+use shardlab_sql::{Reply, SqlError};
+
+const RETRY_BACKOFF: Duration = Duration::millis(16);
+const MIN_AUDIT_PAUSE: Duration = Duration::millis(500);
+const MAX_AUDIT_PAUSE: Duration = Duration::seconds(3);
+/// The pause after an audit, as a multiple of its duration.
+const AUDIT_PAUSE_FACTOR: u64 = 20;
+
+#[derive(Clone, Debug, Default)]
+enum Task {
+    #[default]
+    Idle,
+    /// The remaining statements.
+    Setup(VecDeque<String>),
+    Audit(Audit),
+}
+
+#[derive(Clone, Debug)]
+struct Audit {
+    /// `None` for the final audit.
+    round: Option<u64>,
+    started: Time,
+    step: AuditStep,
+    remaining: VecDeque<AuditQuery>,
+    totals: Vec<(&'static str, i64)>,
+}
+
+#[derive(Clone, Debug)]
+enum AuditStep {
+    Begin,
+    Query(AuditQuery),
+    Rollback { succeeded: bool },
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Admin {
+    task: Task,
+    /// `None` while idle or waiting for a result.
+    wakeup: Option<Time>,
+    consecutive_failures: u32,
+}
+
+impl Admin {
+    pub(super) fn is_idle(&self) -> bool {
+        matches!(self.task, Task::Idle)
+    }
+
+    pub(super) fn is_retrying(&self) -> bool {
+        self.consecutive_failures > 0
+    }
+
+    pub(super) fn next_wakeup(&self) -> Option<Time> {
+        self.wakeup
+    }
+
+    /// Drops the task unless a statement is outstanding. Returns whether the client is now idle.
+    pub(super) fn cancel(&mut self) -> bool {
+        if self.wakeup.is_some() {
+            *self = Self::default();
+        }
+        self.is_idle()
+    }
+
+    pub(super) fn start_setup(&mut self, shard_count: u32, cx: &mut Context<'_>) {
+        let statements = cx.generator.spec.workload.setup(shard_count);
+        if !statements.is_empty() {
+            cx.emit(TrafficEvent::SetupStarted);
+            (self.task, self.wakeup) = (Task::Setup(statements.into()), Some(cx.now));
+        }
+    }
+
+    pub(super) fn start_periodic_audits(&mut self, cx: &Context<'_>) {
+        self.schedule_audit(Some(0), cx.now + MIN_AUDIT_PAUSE, cx);
+    }
+
+    pub(super) fn start_final_audit(&mut self, cx: &Context<'_>) {
+        self.schedule_audit(None, cx.now, cx);
+    }
+
+    fn schedule_audit(&mut self, round: Option<u64>, started: Time, cx: &Context<'_>) {
+        let remaining = VecDeque::from(cx.generator.spec.workload.audit(round));
+        if !remaining.is_empty() {
+            let audit =
+                Audit { round, started, step: AuditStep::Begin, remaining, totals: Vec::new() };
+            (self.task, self.wakeup) = (Task::Audit(audit), Some(started));
+        }
+    }
+
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>) {
+        if self.wakeup.take_if(|time| *time <= cx.now).is_none() {
+            return;
+        }
+        if let Task::Setup(statements) = &self.task {
+            cx.execute(ADMIN_CLIENT, &statements[0]);
+        } else {
+            cx.emit(TrafficEvent::AuditStarted);
+            cx.execute(ADMIN_CLIENT, "begin isolation level repeatable read read only");
+        }
+    }
+
+    pub(super) fn on_result(&mut self, result: &Result<Reply, SqlError>, cx: &mut Context<'_>) {
+        match core::mem::take(&mut self.task) {
+            Task::Idle => {}
+            Task::Setup(statements) => self.continue_setup(statements, result, cx),
+            Task::Audit(mut audit) => match audit.on_result(result, cx) {
+                Some(succeeded) => self.finish_audit(&audit, succeeded, cx),
+                None => self.task = Task::Audit(audit),
+            },
+        }
+    }
+
+    fn retry_time(&mut self, cx: &mut Context<'_>) -> Time {
+        self.consecutive_failures += 1;
+        cx.backoff(RETRY_BACKOFF, self.consecutive_failures)
+    }
+
+    fn continue_setup(
+        &mut self,
+        mut statements: VecDeque<String>,
+        result: &Result<Reply, SqlError>,
+        cx: &mut Context<'_>,
+    ) {
+        // In a user's set-up, a duplicate table or key means that the statement has run before.
+        let is_user_sql = matches!(cx.generator.spec.workload, Workload::Templates(_));
+        let wakeup = match result {
+            Err(error) if !(is_user_sql && matches!(error.state.code(), "42P07" | "23505")) => {
+                cx.emit(TrafficEvent::SetupFailed { error: error_text(error) });
+                self.retry_time(cx)
+            }
+            _ => {
+                statements.pop_front();
+                self.consecutive_failures = 0;
+                cx.now
+            }
+        };
+        if !statements.is_empty() {
+            (self.task, self.wakeup) = (Task::Setup(statements), Some(wakeup));
+        }
+    }
+
+    fn finish_audit(&mut self, audit: &Audit, succeeded: bool, cx: &mut Context<'_>) {
+        if !succeeded {
+            let time =
+                if audit.round.is_some() { cx.now + MIN_AUDIT_PAUSE } else { self.retry_time(cx) };
+            return self.schedule_audit(audit.round, time, cx);
+        }
+        self.consecutive_failures = 0;
+        if let Some(round) = audit.round {
+            let pause = Duration(cx.now.since(audit.started).0 * AUDIT_PAUSE_FACTOR);
+            self.schedule_audit(
+                Some(round + 1),
+                cx.now + pause.clamp(MIN_AUDIT_PAUSE, MAX_AUDIT_PAUSE),
+                cx,
+            );
+        }
+    }
+}
+
+impl Audit {
+    /// Returns whether the audit ran all its queries, once its transaction has ended.
+    fn on_result(
+        &mut self,
+        result: &Result<Reply, SqlError>,
+        cx: &mut Context<'_>,
+    ) -> Option<bool> {
+        match (&self.step, result) {
+            (AuditStep::Rollback { .. }, _) if timed_out(result) => {}
+            (AuditStep::Rollback { succeeded }, _) => return Some(*succeeded),
+            (_, Err(error)) => {
+                cx.emit(TrafficEvent::AuditFailed { error: error_text(error) });
+                self.step = AuditStep::Rollback { succeeded: false };
+            }
+            (_, Ok(reply)) => {
+                if let Err(problem) = self.read(&reply.rows) {
+                    cx.emit(TrafficEvent::WrongResult { description: problem.into() });
+                }
+                self.step = self.next_step(cx);
+            }
+        }
+        let sql = match &self.step {
+            AuditStep::Query(AuditQuery::Totals(_, sql) | AuditQuery::Violations(_, sql)) => sql,
+            _ => "rollback",
+        };
+        cx.execute(ADMIN_CLIENT, sql);
+        None
+    }
+
+    fn next_step(&mut self, cx: &mut Context<'_>) -> AuditStep {
+        if let Some(query) = self.remaining.pop_front() {
+            return AuditStep::Query(query);
+        }
+        cx.emit(TrafficEvent::AuditFinished { totals: self.totals.as_slice().into() });
+        AuditStep::Rollback { succeeded: true }
+    }
+
+    fn read(&mut self, rows: &[Row]) -> Result<(), String> {
+        match (&self.step, rows) {
+            (AuditStep::Query(AuditQuery::Totals(names, _)), _) => {
+                for (column, name) in names.iter().enumerate() {
+                    let value = first_row(rows).and_then(|row| integer(row, column));
+                    let value = value.map_err(|_| format!("an audit found no value for {name}"))?;
+                    self.totals.push((name, value));
+                }
+                Ok(())
+            }
+            (AuditStep::Query(AuditQuery::Violations(condition, _)), [row, ..]) => {
+                let row = join((0..row.len()).map(|column| text(row, column)), ", ");
+                Err(format!("an audit found ({row}), which violates {condition}"))
+            }
+            _ => Ok(()),
+        }
+    }
+}

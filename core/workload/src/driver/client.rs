@@ -1,0 +1,163 @@
+//! A client's attempts at one request.
+//!
+//! Methods that return `Option<Time>` give `None` while a statement is outstanding, and otherwise
+//! the time at which the client retries or becomes idle.
+
+use super::{Context, error_text, timed_out};
+use crate::script::{Interrupt, Request, Row, Script, StatementRole};
+use crate::{Effects, Origin, Outcome, TrafficEvent};
+use alloc::{format, rc::Rc, string::String, vec::Vec};
+use shardlab_base::{Duration, Time};
+use shardlab_sql::{Reply, SqlError};
+
+const MAX_RETRIES: u32 = 50;
+const RETRY_BACKOFF: Duration = Duration::millis(2);
+const FAILURE_PAUSE: Duration = Duration::millis(50);
+
+#[derive(Clone, Copy, Debug)]
+enum State {
+    Executing(StatementRole),
+    RollingBack { resume_at: Time },
+    Pausing,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Client {
+    request: Request,
+    txn: u64,
+    state: State,
+    results: Vec<Vec<Row>>,
+    effects: Rc<Effects>,
+    in_block: bool,
+    retries: u32,
+    will_retry: bool,
+}
+
+impl Client {
+    pub(super) fn new(request: Request) -> Self {
+        Self {
+            request,
+            txn: 0,
+            state: State::Pausing,
+            results: Vec::new(),
+            effects: Rc::default(),
+            in_block: false,
+            retries: 0,
+            will_retry: false,
+        }
+    }
+
+    pub(super) fn will_retry(&self) -> bool {
+        self.will_retry
+    }
+
+    pub(super) fn begin(&mut self, txn: u64, origin: Origin, cx: &mut Context<'_>) -> Option<Time> {
+        self.txn = txn;
+        self.results.clear();
+        let (client, kind) = (self.request.client, self.request.kind.clone());
+        cx.emit(TrafficEvent::Began { client, txn, kind, origin });
+        self.resume(cx)
+    }
+
+    pub(super) fn on_result(
+        &mut self,
+        result: &Result<Reply, SqlError>,
+        cx: &mut Context<'_>,
+    ) -> Option<Time> {
+        match (self.state, result) {
+            (State::Pausing, _) => None,
+            (State::RollingBack { resume_at }, _) => {
+                self.in_block = timed_out(result);
+                self.leave_block(resume_at, cx)
+            }
+            (State::Executing(StatementRole::Commit), Ok(reply))
+                if reply.command_tag == "ROLLBACK" =>
+            {
+                self.end(Outcome::Failed("COMMIT rolled the transaction back".into()), cx)
+            }
+            (State::Executing(_), Ok(reply)) => {
+                self.results.push(reply.rows.clone());
+                self.resume(cx)
+            }
+            (State::Executing(role), Err(error)) => {
+                let outcome = self.classify(error, role);
+                // Only a conflict proves that a failed COMMIT arrived and ended its block.
+                self.in_block |=
+                    role == StatementRole::Commit && !matches!(outcome, Outcome::Retrying(_));
+                self.end(outcome, cx)
+            }
+        }
+    }
+
+    fn classify(&self, error: &SqlError, role: StatementRole) -> Outcome {
+        match error.state.code() {
+            "40001" | "40P01" if self.retries < MAX_RETRIES => Outcome::Retrying(error_text(error)),
+            "40003" | "08007" if commits(role) => Outcome::Unknown(error_text(error)),
+            _ => Outcome::Failed(error_text(error)),
+        }
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Option<Time> {
+        let mut script = Script {
+            id: self.txn,
+            request: &self.request,
+            rng: self.request.rng.clone(),
+            effects: Effects::default(),
+            isolation: cx.generator.spec.isolation,
+            stale_reads: cx.stale_reads,
+            results: self.results.iter(),
+        };
+        let step = cx.generator.run(&mut script);
+        self.effects = Rc::new(script.effects);
+        let outcome = match step {
+            Err(Interrupt::Execute(sql, role)) => {
+                self.send(sql, role, cx);
+                return None;
+            }
+            Ok(()) => Outcome::Committed,
+            Err(Interrupt::Rollback) => Outcome::RolledBack,
+            Err(Interrupt::WrongResult(problem)) => {
+                let description =
+                    format!("T{} ({}): {problem}", self.txn, self.request.kind).into();
+                cx.emit(TrafficEvent::WrongResult { description });
+                if self.in_block { Outcome::Failed(problem.into()) } else { Outcome::Committed }
+            }
+        };
+        self.end(outcome, cx)
+    }
+
+    fn send(&mut self, sql: String, role: StatementRole, cx: &mut Context<'_>) {
+        if commits(role) && !self.effects.deltas.is_empty() {
+            cx.emit(TrafficEvent::Committing { txn: self.txn, effects: self.effects.clone() });
+        }
+        (self.state, self.in_block) = (State::Executing(role), role == StatementRole::InBlock);
+        cx.execute(self.request.client, sql);
+    }
+
+    fn end(&mut self, outcome: Outcome, cx: &mut Context<'_>) -> Option<Time> {
+        let resume_at = match outcome {
+            Outcome::Committed | Outcome::RolledBack => cx.now,
+            Outcome::Retrying(_) => cx.backoff(RETRY_BACKOFF, self.retries),
+            Outcome::Failed(_) | Outcome::Unknown(_) => cx.backoff(FAILURE_PAUSE, 0),
+        };
+        self.will_retry = matches!(outcome, Outcome::Retrying(_));
+        self.retries += u32::from(self.will_retry);
+        let (client, txn, effects) = (self.request.client, self.txn, self.effects.clone());
+        cx.emit(TrafficEvent::Ended { client, txn, outcome, effects });
+        self.leave_block(resume_at, cx)
+    }
+
+    fn leave_block(&mut self, resume_at: Time, cx: &mut Context<'_>) -> Option<Time> {
+        if self.in_block {
+            self.state = State::RollingBack { resume_at };
+            cx.execute(self.request.client, "rollback");
+            return None;
+        }
+        self.state = State::Pausing;
+        Some(resume_at)
+    }
+}
+
+fn commits(role: StatementRole) -> bool {
+    matches!(role, StatementRole::Commit | StatementRole::AutocommitWrite)
+}

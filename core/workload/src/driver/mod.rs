@@ -1,0 +1,242 @@
+//! The driver: set-up, then closed-loop or open-loop traffic with periodic audits, then a final
+//! audit. A client has at most one outstanding statement, and each must get exactly one result.
+
+mod admin;
+mod client;
+mod pool;
+
+use crate::workloads::Generator;
+use crate::{TrafficEvent, TrafficSpec};
+use admin::Admin;
+use alloc::{format, rc::Rc, string::String, vec::Vec};
+use pool::ClientPool;
+use shardlab_base::{Duration, Rng, Time};
+use shardlab_sql::{Reply, SqlError};
+
+/// The client that runs the set-up and the audits. The others are numbered from 1.
+pub const ADMIN_CLIENT: u32 = 0;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Run one statement on the client's connection and pass the result to `on_result`.
+    Execute {
+        client: u32,
+        sql: String,
+    },
+    Event(TrafficEvent),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    New,
+    Setup,
+    Running,
+    /// Waiting for the requests in progress.
+    Draining,
+    FinalAudit,
+    Finished,
+}
+
+/// The inputs and outputs of one call of the driver.
+struct Context<'a> {
+    now: Time,
+    rng: &'a mut Rng,
+    generator: Rc<Generator>,
+    stale_reads: bool,
+    actions: Vec<Action>,
+}
+
+impl Context<'_> {
+    fn emit(&mut self, event: TrafficEvent) {
+        self.actions.push(Action::Event(event));
+    }
+
+    fn execute(&mut self, client: u32, sql: impl Into<String>) {
+        self.actions.push(Action::Execute { client, sql: sql.into() });
+    }
+
+    /// The end of a jittered pause that doubles with each earlier failure, up to 64 times `base`.
+    fn backoff(&mut self, base: Duration, failures: u32) -> Time {
+        let limit = base.0 << failures.min(6);
+        self.now + Duration(self.rng.between(limit / 2, limit))
+    }
+}
+
+fn error_text(error: &SqlError) -> Rc<str> {
+    format!("{} {}", error.state.code(), error.message).into()
+}
+
+/// A ROLLBACK that timed out may have left its block open, so it must be repeated.
+fn timed_out(result: &Result<Reply, SqlError>) -> bool {
+    result.as_ref().is_err_and(|error| error.state.code() == "57014")
+}
+
+#[derive(Clone, Debug)]
+pub struct Traffic {
+    generator: Rc<Generator>,
+    shard_count: u32,
+    stale_reads: bool,
+    phase: Phase,
+    admin: Admin,
+    pool: ClientPool,
+    successor: Option<TrafficSpec>,
+    is_stopping: bool,
+    needs_poll: bool,
+    /// Time of the latest call.
+    now: Time,
+}
+
+impl Traffic {
+    #[must_use]
+    pub fn new(spec: TrafficSpec, shard_count: u32, now: Time) -> Self {
+        Self {
+            generator: Rc::new(Generator::new(spec)),
+            shard_count,
+            stale_reads: false,
+            phase: Phase::New,
+            admin: Admin::default(),
+            pool: ClientPool::default(),
+            successor: None,
+            is_stopping: false,
+            needs_poll: true,
+            now,
+        }
+    }
+
+    /// Declares that an autocommit SELECT may read an old, but still consistent, snapshot.
+    #[must_use]
+    pub fn with_stale_reads(self, stale_reads: bool) -> Self {
+        Self { stale_reads, ..self }
+    }
+
+    #[must_use]
+    pub fn spec(&self) -> &TrafficSpec {
+        &self.generator.spec
+    }
+
+    /// Stops at the next `poll`. Requests in progress finish, and a final audit follows.
+    pub fn stop(&mut self) {
+        (self.is_stopping, self.needs_poll, self.successor) = (true, true, None);
+    }
+
+    /// Stops, then runs `spec` on the same connections. Unique sequences continue.
+    pub fn replace(&mut self, spec: TrafficSpec, shard_count: u32) {
+        self.stop();
+        (self.successor, self.shard_count) = (Some(spec), shard_count);
+    }
+
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        self.phase == Phase::Finished && self.successor.is_none()
+    }
+
+    /// When `poll` is next due. The time may have passed after `stop` or `replace`.
+    #[must_use]
+    pub fn next_wakeup(&self) -> Option<Time> {
+        let immediate = self.needs_poll.then_some(self.now);
+        [immediate, self.admin.next_wakeup(), self.pool.next_wakeup()].into_iter().flatten().min()
+    }
+
+    /// Does whatever is due. Early calls are harmless.
+    pub fn poll(&mut self, now: Time, rng: &mut Rng) -> Vec<Action> {
+        self.advance(self.context(now, rng))
+    }
+
+    pub fn on_result(
+        &mut self,
+        client: u32,
+        result: &Result<Reply, SqlError>,
+        now: Time,
+        rng: &mut Rng,
+    ) -> Vec<Action> {
+        let mut cx = self.context(now, rng);
+        match client {
+            ADMIN_CLIENT => self.admin.on_result(result, &mut cx),
+            _ => self.pool.on_result(client, result, &mut cx),
+        }
+        self.advance(cx)
+    }
+
+    fn context<'a>(&self, now: Time, rng: &'a mut Rng) -> Context<'a> {
+        Context {
+            now,
+            rng,
+            generator: self.generator.clone(),
+            stale_reads: self.stale_reads,
+            actions: Vec::new(),
+        }
+    }
+
+    fn advance(&mut self, mut cx: Context<'_>) -> Vec<Action> {
+        (self.now, self.needs_poll) = (cx.now, false);
+        self.pool.wake_clients(&mut cx);
+        while let Some(phase) = self.next_phase(&mut cx) {
+            self.phase = phase;
+        }
+        if self.phase == Phase::Running {
+            self.pool.admit_requests(&mut cx);
+        }
+        self.admin.poll(&mut cx);
+        cx.actions
+    }
+
+    fn next_phase(&mut self, cx: &mut Context<'_>) -> Option<Phase> {
+        Some(match self.phase {
+            Phase::New | Phase::Setup if self.is_stopping => {
+                self.admin.cancel().then_some(Phase::Finished)?
+            }
+            Phase::New => {
+                self.admin.start_setup(self.shard_count, cx);
+                Phase::Setup
+            }
+            Phase::Setup if self.admin.is_idle() => self.start_traffic(cx),
+            Phase::Running if self.is_stopping || self.pool.is_exhausted(cx.now) => {
+                self.pool.stop();
+                cx.emit(TrafficEvent::Stopped);
+                Phase::Draining
+            }
+            Phase::Draining if self.pool.is_idle() && self.admin.cancel() => {
+                self.finish_draining(cx)
+            }
+            Phase::FinalAudit if self.admin.is_idle() => Phase::Finished,
+            // An audit that cannot finish must not hold up the next workload.
+            Phase::FinalAudit if self.successor.is_some() && self.admin.is_retrying() => {
+                self.admin.cancel().then_some(Phase::Finished)?
+            }
+            Phase::Finished => {
+                let spec = self.successor.take()?;
+                self.switch_to(spec, cx);
+                Phase::New
+            }
+            _ => return None,
+        })
+    }
+
+    fn start_traffic(&mut self, cx: &mut Context<'_>) -> Phase {
+        let spec = self.spec();
+        cx.emit(TrafficEvent::Started {
+            summary: spec.summary().into(),
+            dataset: spec.workload.dataset(),
+            level: spec.checked_level(),
+        });
+        self.pool.start(cx);
+        self.admin.start_periodic_audits(cx);
+        Phase::Running
+    }
+
+    /// A successor that only changes the load needs neither a final audit nor a set-up.
+    fn finish_draining(&mut self, cx: &mut Context<'_>) -> Phase {
+        if let Some(spec) = self.successor.take_if(|it| it.workload == cx.generator.spec.workload) {
+            self.switch_to(spec, cx);
+            return self.start_traffic(cx);
+        }
+        self.admin.start_final_audit(cx);
+        Phase::FinalAudit
+    }
+
+    fn switch_to(&mut self, spec: TrafficSpec, cx: &mut Context<'_>) {
+        self.generator = Rc::new(Generator::new(spec));
+        cx.generator = self.generator.clone();
+        self.is_stopping = false;
+    }
+}

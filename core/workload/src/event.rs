@@ -1,0 +1,152 @@
+//! The observations of workload clients.
+
+use crate::Isolation;
+use alloc::{format, rc::Rc, string::String, vec::Vec};
+use shardlab_base::tagged;
+
+/// A read or write of a row. A version or list element is the ID of the transaction that wrote it,
+/// and version 0 is the initial one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Access {
+    Read { key: u64, version: u64 },
+    Write { key: u64 },
+    ReadList { key: u64, elements: Rc<[u64]> },
+    Append { key: u64 },
+}
+
+tagged!(Access { 0 Read { key, version }, 1 Write { key }, 2 ReadList { key, elements }, 3 Append { key } });
+
+/// The reads and writes of one attempt.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Effects {
+    pub accesses: Vec<Access>,
+    /// Changes to the totals that audits read.
+    pub deltas: Vec<(&'static str, i64)>,
+    /// Whether the attempt is exempt from real-time and session order.
+    pub may_be_stale: bool,
+}
+
+/// The source of an attempt's request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    New,
+    /// The oldest queued request.
+    Queue,
+    Retry,
+}
+
+tagged!(Origin { 0 New, 1 Queue, 2 Retry });
+
+/// The result of an attempt. A payload is the SQLSTATE and message of the error.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Committed,
+    /// The workload chose to roll back.
+    RolledBack,
+    /// Aborted by a conflict; the request stays open.
+    Retrying(Rc<str>),
+    Failed(Rc<str>),
+    Unknown(Rc<str>),
+}
+
+tagged!(Outcome { 0 Committed, 1 RolledBack, 2 Retrying(error), 3 Failed(error), 4 Unknown(error) });
+
+/// In every variant, `txn` identifies one attempt at a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TrafficEvent {
+    SetupStarted,
+    SetupFailed {
+        error: Rc<str>,
+    },
+    /// Workloads with the same `dataset` share tables. Their history must satisfy `level`.
+    Started {
+        summary: Rc<str>,
+        dataset: &'static str,
+        level: Isolation,
+    },
+    /// A request arrived while all clients were busy.
+    Queued,
+    /// A request arrived while the queue was full.
+    Shed,
+    Began {
+        client: u32,
+        txn: u64,
+        kind: Rc<str>,
+        origin: Origin,
+    },
+    /// The client is sending the statement that commits its writes.
+    Committing {
+        txn: u64,
+        effects: Rc<Effects>,
+    },
+    Ended {
+        client: u32,
+        txn: u64,
+        outcome: Outcome,
+        effects: Rc<Effects>,
+    },
+    /// No more requests start, and the queued ones are abandoned.
+    Stopped,
+    AuditStarted,
+    AuditFinished {
+        totals: Rc<[(&'static str, i64)]>,
+    },
+    AuditFailed {
+        error: Rc<str>,
+    },
+    /// A statement returned a result that no correct database could.
+    WrongResult {
+        description: Rc<str>,
+    },
+}
+
+tagged!(TrafficEvent {
+    0 SetupStarted,
+    1 SetupFailed { error },
+    2 Started { summary, dataset, level },
+    3 Queued,
+    4 Shed,
+    5 Began { client, txn, kind, origin },
+    6 Committing { txn, effects },
+    7 Ended { client, txn, outcome, effects },
+    8 Stopped,
+    9 AuditStarted,
+    10 AuditFinished { totals },
+    11 AuditFailed { error },
+    12 WrongResult { description },
+});
+
+impl TrafficEvent {
+    /// A one-line description.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        match self {
+            Self::SetupStarted => "workload set-up started".into(),
+            Self::SetupFailed { error } => format!("workload set-up will be retried: {error}"),
+            Self::Started { summary, .. } => format!("workload started: {summary}"),
+            Self::Queued => "request queued: all clients are busy".into(),
+            Self::Shed => "request shed: the queue is full".into(),
+            Self::Began { client, txn, kind, origin } => {
+                let verb = if *origin == Origin::Retry { "retried" } else { "began" };
+                format!("client {client} {verb} {kind} as T{txn}")
+            }
+            Self::Committing { txn, .. } => format!("T{txn} is committing"),
+            Self::Ended { txn, outcome, .. } => match outcome {
+                Outcome::Committed => format!("T{txn} committed"),
+                Outcome::RolledBack => format!("T{txn} was rolled back by its client"),
+                Outcome::Retrying(error) => format!("T{txn} will be retried: {error}"),
+                Outcome::Failed(error) => format!("T{txn} failed: {error}"),
+                Outcome::Unknown(error) => format!("T{txn} has an unknown outcome: {error}"),
+            },
+            Self::Stopped => "workload stopped".into(),
+            Self::AuditStarted => "audit started".into(),
+            Self::AuditFinished { totals } => {
+                let totals: Vec<_> =
+                    totals.iter().map(|(name, value)| format!("{name} = {value}")).collect();
+                format!("audit found {}", totals.join(", "))
+            }
+            Self::AuditFailed { error } => format!("audit could not finish: {error}"),
+            Self::WrongResult { description } => format!("wrong result: {description}"),
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Scenario keywords of the `workload` command.
+
+use shardlab_base::text::KeywordDoc;
+
+pub const COMMAND: KeywordDoc = (
+    "workload",
+    "runs SQL transactions from many clients, until `workload off`: workload bank, 8 clients",
+);
+
+pub const WORKLOADS: &[KeywordDoc] = &[
+    ("tpcc", "TPC-C's five transactions on scaled-down tables, sharded by warehouse"),
+    ("smallbank", "SmallBank's six transactions; serializable by default"),
+    ("bank", "90% transfers between accounts, 10% reads of the total"),
+    ("append", "Elle's list-append transactions; serializable by default"),
+    ("ycsb-a", "50% reads, 50% updates"),
+    ("ycsb-b", "95% reads, 5% updates"),
+    ("ycsb-c", "only reads"),
+    ("ycsb-d", "95% reads of the latest records, 5% inserts"),
+    ("ycsb-e", "95% short scans, 5% inserts"),
+    ("ycsb-f", "50% reads, 50% read-modify-writes"),
+];
+
+pub const OPTIONS: &[KeywordDoc] = &[
+    ("clients", "connections; without a rate such as `200/s`, each is always busy: 16 clients"),
+    ("isolation", "`read committed`, `repeatable read` or `serializable`: isolation serializable"),
+    ("check", "checks the history against another level than it ran at: check serializable"),
+    ("for", "stops this long after the set-up has finished: for 5s"),
+    ("transactions", "stops after this many requests: 3000 transactions"),
+    ("warehouses", "size of `tpcc`: 8 warehouses"),
+    ("accounts", "size of `bank` and `smallbank`: 100 accounts"),
+    ("records", "size of a YCSB workload: 1000 records"),
+    ("lists", "lists that `append` uses at a time: 8 lists"),
+    ("remote-lines", "TPC-C order lines supplied by another warehouse: remote-lines 1%"),
+    ("remote-payments", "TPC-C payments by another warehouse's customer: remote-payments 15%"),
+    ("setup", "idempotent SQL to run before templates: setup \"create table t (id int)\""),
+];
+
+/// Distributions of a template parameter such as `:k`, which has one value per transaction.
+pub const DISTRIBUTIONS: &[KeywordDoc] = &[
+    ("uniform", "equally likely integers from 1: k uniform of 1000"),
+    ("zipf", "skewed integers from 1; the default exponent is 0.99: k zipf 1.2 of 1000"),
+    ("unique", "a new integer for each request, by default from 1: k unique from 1001"),
+    ("client", "the number of the client, from 1: k client"),
+];
+
+pub const INVARIANTS: &[KeywordDoc] = &[
+    (
+        "consistent-tables",
+        "audits find the workload's totals and consistency conditions intact, every acknowledged \
+         transaction present and every failed one absent",
+    ),
+    (
+        "isolated-transactions",
+        "the workload's history satisfies its isolation level; checked at the end of the run",
+    ),
+];
+
+pub const METRICS: &[KeywordDoc] = &[
+    ("commits", "committed workload transactions"),
+    ("rollbacks", "transactions that the workload chose to roll back, such as overdrafts"),
+    ("unknown-commits", "commit requests whose outcome the client never learned"),
+    ("abort-rate", "the fraction of client attempts that aborted, or timed out before commit"),
+    ("unfinished-requests", "requests in progress or queued, or left queued by a stopped workload"),
+    ("starved-clients", "clients that tried for over a second without completing a transaction"),
+    ("longest-commit-gap", "longest time without a commit while the workload was running"),
+];
+
+/// Generic client metrics that workloads also report.
+pub const CLIENT_METRICS: &[&str] =
+    &["throughput", "latency", "p50", "p99", "failed", "retries", "shed-operations"];
+
+/// The entries of [`METRICS`] that are durations.
+pub const DURATION_METRICS: &[&str] = &["longest-commit-gap"];
+
+/// Menu entries: a label and a self-contained statement.
+pub const EXAMPLES: &[(&str, &str)] = &[
+    ("Bank transfers", "workload bank, 100 accounts, 200/s, 16 clients"),
+    ("TPC-C", "workload tpcc, 4 warehouses, 100/s, 16 clients"),
+    ("SmallBank", "workload smallbank, 200/s, 16 clients"),
+    ("YCSB A: update heavy", "workload ycsb-a, 500/s, 16 clients"),
+    ("YCSB B: read mostly", "workload ycsb-b, 500/s, 16 clients"),
+    ("YCSB C: read only", "workload ycsb-c, 500/s, 16 clients"),
+    ("YCSB D: read latest", "workload ycsb-d, 500/s, 16 clients"),
+    ("YCSB E: short scans", "workload ycsb-e, 100/s, 16 clients"),
+    ("YCSB F: read-modify-write", "workload ycsb-f, 200/s, 16 clients"),
+    ("List append", "workload append, 100/s, 8 clients"),
+    (
+        "Your own SQL",
+        "workload 200/s, setup \"create table visits (id int primary key, page int)\", \
+         80% \"insert into visits values (:id, :page)\", \
+         20% \"select count(*) from visits where page = :page\", id unique, page zipf of 100",
+    ),
+];

@@ -1,0 +1,26 @@
+//! SQL traffic and its black-box checker.
+//!
+//! A [`TrafficSpec`] describes a workload. [`Traffic`] turns it into statements for the caller to
+//! execute, and into [`TrafficEvent`]s, the only input of [`TrafficChecker`] and
+//! [`TrafficMetrics`]. Nothing performs I/O, and a clone continues exactly as the original would.
+//!
+//! The checker assumes that it sees every write to the tables of a built-in workload.
+#![no_std]
+
+extern crate alloc;
+
+mod checker;
+mod driver;
+mod event;
+pub mod keywords;
+mod metrics;
+mod script;
+mod spec;
+mod workloads;
+
+pub use checker::{TrafficChecker, TrafficInvariant};
+pub use driver::{ADMIN_CLIENT, Action, Traffic};
+pub use event::{Access, Effects, Origin, Outcome, TrafficEvent};
+pub use metrics::{TrafficMetrics, TxnCounts};
+pub use spec::{Isolation, TrafficSpec};
+pub use workloads::{Templates, Tpcc, Workload, YcsbMix};

@@ -1,0 +1,192 @@
+//! Workload metrics. Set-up and audits are not counted.
+
+use crate::{Origin, Outcome, TrafficEvent};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::rc::Rc;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::metric::Histogram;
+
+const STARVATION_THRESHOLD: Duration = Duration::seconds(1);
+
+/// Attempts by outcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TxnCounts {
+    pub committed: u64,
+    pub rolled_back: u64,
+    pub retries: u64,
+    pub failed: u64,
+    pub unknown: u64,
+}
+
+impl TxnCounts {
+    fn add(&mut self, outcome: &Outcome) {
+        match outcome {
+            Outcome::Committed => self.committed += 1,
+            Outcome::RolledBack => self.rolled_back += 1,
+            Outcome::Retrying(_) => self.retries += 1,
+            Outcome::Failed(_) => self.failed += 1,
+            Outcome::Unknown(_) => self.unknown += 1,
+        }
+    }
+
+    fn abort_rate(&self) -> Number {
+        let aborted = self.retries + self.failed;
+        let attempts = aborted + self.committed + self.rolled_back + self.unknown;
+        Number::fraction(fraction_millionths(aborted, attempts))
+    }
+}
+
+/// The time since the running workload finished its set-up.
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    start: Time,
+    last_commit: Time,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct TrafficMetrics {
+    has_started: bool,
+    totals: TxnCounts,
+    by_kind: BTreeMap<Rc<str>, TxnCounts>,
+    /// Arrival times.
+    queue: VecDeque<Time>,
+    /// The type and arrival time of each client's request.
+    in_progress: BTreeMap<u32, (Rc<str>, Time)>,
+    /// The start of each client's first attempt since it last completed a transaction.
+    trying_since: BTreeMap<u32, Time>,
+    starved: BTreeSet<u32>,
+    shed: u64,
+    abandoned: u64,
+    latencies: Histogram,
+    window: Option<Window>,
+    earlier_windows: Duration,
+    commits_in_windows: u64,
+    longest_gap: Duration,
+}
+
+impl TrafficMetrics {
+    pub fn observe(&mut self, time: Time, event: &TrafficEvent) {
+        match event {
+            TrafficEvent::SetupStarted => self.has_started = true,
+            TrafficEvent::Started { .. } => {
+                self.close_window(time);
+                self.trying_since.clear();
+                self.has_started = true;
+                self.window = Some(Window { start: time, last_commit: time });
+            }
+            TrafficEvent::Stopped => self.close_window(time),
+            TrafficEvent::Queued => self.queue.push_back(time),
+            TrafficEvent::Shed => self.shed += 1,
+            TrafficEvent::Began { client, kind, origin, .. } if *origin != Origin::Retry => {
+                let queued_at =
+                    if *origin == Origin::Queue { self.queue.pop_front() } else { None };
+                self.in_progress.insert(*client, (kind.clone(), queued_at.unwrap_or(time)));
+                self.trying_since.entry(*client).or_insert(time);
+            }
+            TrafficEvent::Ended { client, outcome, .. } => self.end_attempt(*client, outcome, time),
+            _ => {}
+        }
+    }
+
+    fn close_window(&mut self, time: Time) {
+        (self.earlier_windows, self.longest_gap) =
+            (self.active_time(time), self.longest_commit_gap(time));
+        self.window = None;
+        self.abandoned += self.queue.len() as u64;
+        self.queue.drain(..).for_each(|arrival| self.latencies.add(time.since(arrival)));
+    }
+
+    fn end_attempt(&mut self, client: u32, outcome: &Outcome, time: Time) {
+        let Some((kind, arrival)) = self.in_progress.get(&client).cloned() else { return };
+        self.totals.add(outcome);
+        self.by_kind.entry(kind).or_default().add(outcome);
+        if self.is_starving(client, time) {
+            self.starved.insert(client);
+        }
+        if !matches!(outcome, Outcome::Retrying(_)) {
+            self.in_progress.remove(&client);
+            self.latencies.add(time.since(arrival));
+        }
+        if matches!(outcome, Outcome::Committed | Outcome::RolledBack) {
+            self.trying_since.remove(&client);
+        }
+        if let (Outcome::Committed, Some(window)) = (outcome, &mut self.window) {
+            self.longest_gap = self.longest_gap.max(time.since(window.last_commit));
+            self.commits_in_windows += 1;
+            window.last_commit = time;
+        }
+    }
+
+    fn is_starving(&self, client: u32, now: Time) -> bool {
+        self.trying_since.get(&client).is_some_and(|since| now.since(*since) > STARVATION_THRESHOLD)
+    }
+
+    fn starved_clients(&self, now: Time) -> u64 {
+        let others = self.in_progress.keys().filter(|client| !self.starved.contains(client));
+        (self.starved.len() + others.filter(|client| self.is_starving(**client, now)).count())
+            as u64
+    }
+
+    fn active_time(&self, now: Time) -> Duration {
+        self.earlier_windows + self.window.map_or(Duration::ZERO, |window| now.since(window.start))
+    }
+
+    fn longest_commit_gap(&self, now: Time) -> Duration {
+        self.longest_gap.max(self.window.map_or(Duration::ZERO, |it| now.since(it.last_commit)))
+    }
+
+    fn throughput(&self, now: Time) -> Number {
+        let scaled = u128::from(self.commits_in_windows) * 1_000_000_000_000;
+        Number::rate(scaled.checked_div(self.active_time(now).0.into()).unwrap_or(0))
+    }
+
+    /// Latencies from arrival, whatever the outcome. An unfinished request counts with its age.
+    #[must_use]
+    pub fn latencies(&self, now: Time) -> Histogram {
+        let mut latencies = self.latencies.clone();
+        let arrivals = self.in_progress.values().map(|(_, arrival)| arrival).chain(&self.queue);
+        arrivals.for_each(|arrival| latencies.add(now.since(*arrival)));
+        latencies
+    }
+
+    #[must_use]
+    pub fn totals(&self) -> TxnCounts {
+        self.totals
+    }
+
+    /// Counts for each transaction type, in alphabetical order.
+    pub fn by_kind(&self) -> impl Iterator<Item = (&str, TxnCounts)> {
+        self.by_kind.iter().map(|(kind, counts)| (&**kind, *counts))
+    }
+
+    /// Whether any workload has begun its set-up.
+    #[must_use]
+    pub fn has_started(&self) -> bool {
+        self.has_started
+    }
+
+    /// Looks up one of [`crate::keywords::METRICS`] or [`crate::keywords::CLIENT_METRICS`].
+    #[must_use]
+    pub fn get(&self, keyword: &str, now: Time) -> Option<Number> {
+        Some(match keyword {
+            "commits" => Number::count(self.totals.committed),
+            "rollbacks" => Number::count(self.totals.rolled_back),
+            "failed" => Number::count(self.totals.failed),
+            "unknown-commits" => Number::count(self.totals.unknown),
+            "retries" => Number::count(self.totals.retries),
+            "abort-rate" => self.totals.abort_rate(),
+            "shed-operations" => Number::count(self.shed),
+            "unfinished-requests" => {
+                Number::count(self.abandoned + (self.queue.len() + self.in_progress.len()) as u64)
+            }
+            "starved-clients" => Number::count(self.starved_clients(now)),
+            "throughput" => self.throughput(now),
+            "latency" => Number::time(self.latencies(now).mean().0),
+            "p50" => Number::time(self.latencies(now).quantile(500).0),
+            "p99" => Number::time(self.latencies(now).quantile(990).0),
+            "longest-commit-gap" => Number::time(self.longest_commit_gap(now).0),
+            _ => return None,
+        })
+    }
+}

@@ -1,0 +1,148 @@
+//! Resumable transactions, written as straight-line code.
+//!
+//! Futures cannot be cloned, so a transaction resumes by replay: its function runs again with the
+//! same random numbers and the results so far, and is interrupted at the first new statement.
+
+use crate::{Access, Effects, Isolation};
+use alloc::string::{String, ToString};
+use alloc::{format, rc::Rc, vec::Vec};
+use core::fmt::Display;
+use shardlab_base::Rng;
+use shardlab_sql::{Dialect, Value};
+
+pub(crate) type Row = Rc<[Value]>;
+pub(crate) type Step<T = ()> = Result<T, Interrupt>;
+
+pub(crate) enum Interrupt {
+    Execute(String, StatementRole),
+    Rollback,
+    WrongResult(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StatementRole {
+    /// BEGIN, or a statement between it and COMMIT.
+    InBlock,
+    Commit,
+    AutocommitRead,
+    AutocommitWrite,
+}
+
+/// The inputs of a transaction, which stay the same when it is retried.
+#[derive(Clone, Debug)]
+pub(crate) struct Request {
+    pub(crate) kind: Rc<str>,
+    pub(crate) rng: Rng,
+    /// Numbered from 1.
+    pub(crate) client: u32,
+    /// Sequence numbers that earlier requests have consumed.
+    pub(crate) sequence: u64,
+}
+
+/// One replay of a transaction.
+pub(crate) struct Script<'a> {
+    pub(crate) id: u64,
+    pub(crate) request: &'a Request,
+    pub(crate) rng: Rng,
+    pub(crate) effects: Effects,
+    pub(crate) isolation: Isolation,
+    pub(crate) stale_reads: bool,
+    pub(crate) results: core::slice::Iter<'a, Vec<Row>>,
+}
+
+impl<'a> Script<'a> {
+    fn execute(&mut self, sql: impl Display, role: StatementRole) -> Step<&'a [Row]> {
+        let rows = self.results.next().map(Vec::as_slice);
+        rows.ok_or_else(|| Interrupt::Execute(sql.to_string(), role))
+    }
+
+    pub(crate) fn begin(&mut self) -> Step {
+        let level = self.isolation.name();
+        self.query(format_args!("begin isolation level {level}")).map(drop)
+    }
+
+    /// Begins a read-only transaction whose statements share a snapshot.
+    pub(crate) fn begin_snapshot(&mut self) -> Step {
+        let level = self.isolation.max(Isolation::RepeatableRead).name();
+        self.query(format_args!("begin isolation level {level} read only")).map(drop)
+    }
+
+    pub(crate) fn commit(&mut self) -> Step {
+        self.execute("commit", StatementRole::Commit).map(drop)
+    }
+
+    pub(crate) fn query(&mut self, sql: impl Display) -> Step<&'a [Row]> {
+        self.execute(sql, StatementRole::InBlock)
+    }
+
+    pub(crate) fn query_exactly(&mut self, count: usize, sql: impl Display) -> Step<&'a [Row]> {
+        match self.query(&sql)? {
+            rows if rows.len() == count => Ok(rows),
+            rows => wrong(format!("`{sql}` returned {} rows instead of {count}", rows.len())),
+        }
+    }
+
+    pub(crate) fn query_row(&mut self, sql: impl Display) -> Step<&'a Row> {
+        Ok(&self.query_exactly(1, sql)?[0])
+    }
+
+    /// Runs a query as a whole transaction. Autocommit gives it a snapshot, but takes no part in
+    /// the detection of serialization anomalies.
+    pub(crate) fn single_read(&mut self, sql: impl Display) -> Step<&'a [Row]> {
+        if self.isolation == Isolation::Serializable {
+            return self.single_in_block(sql);
+        }
+        self.effects.may_be_stale = self.stale_reads;
+        self.execute(sql, StatementRole::AutocommitRead)
+    }
+
+    /// Runs a write as a whole transaction. Its effects must already be recorded.
+    pub(crate) fn single_write(&mut self, sql: impl Display) -> Step<&'a [Row]> {
+        match self.isolation {
+            Isolation::ReadCommitted => self.execute(sql, StatementRole::AutocommitWrite),
+            _ => self.single_in_block(sql),
+        }
+    }
+
+    fn single_in_block(&mut self, sql: impl Display) -> Step<&'a [Row]> {
+        self.begin()?;
+        let rows = self.query(sql)?;
+        self.commit().map(|()| rows)
+    }
+
+    pub(crate) fn record(&mut self, access: Access) {
+        self.effects.accesses.push(access);
+    }
+
+    pub(crate) fn add_to_total(&mut self, total: &'static str, delta: i64) {
+        self.effects.deltas.push((total, delta));
+    }
+
+    pub(crate) fn percent_chance(&mut self, percent: u64) -> bool {
+        self.rng.below(100) < percent
+    }
+}
+
+pub(crate) fn wrong<T>(description: String) -> Step<T> {
+    Err(Interrupt::WrongResult(description))
+}
+
+pub(crate) fn first_row(rows: &[Row]) -> Step<&Row> {
+    rows.first().map_or_else(|| wrong("expected a row, found none".into()), Ok)
+}
+
+pub(crate) fn text(row: &[Value], column: usize) -> String {
+    row.get(column).map(|value| value.to_text(Dialect::Postgres)).unwrap_or_default()
+}
+
+pub(crate) fn integer<T: core::str::FromStr>(row: &[Value], column: usize) -> Step<T> {
+    parse_integer(&text(row, column))
+}
+
+pub(crate) fn parse_integer<T: core::str::FromStr>(text: &str) -> Step<T> {
+    text.parse().or_else(|_| wrong(format!("expected an integer, found `{text}`")))
+}
+
+pub(crate) fn join(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+}

@@ -1,0 +1,187 @@
+//! Parser of the `workload` command.
+
+use crate::keywords::{DISTRIBUTIONS, OPTIONS, WORKLOADS};
+use crate::workloads::{Distribution, YCSB_ZIPF_EXPONENT};
+use crate::{Isolation, Templates, Tpcc, TrafficSpec, Workload};
+use alloc::format;
+use shardlab_base::text::{ParseResult, Reader, TokenKind, Unit, parse_quantity};
+
+const MILLION: u64 = 1_000_000;
+const MAX_CLIENTS: u64 = 1_024;
+const MAX_RATE: u64 = 100_000;
+const MAX_WAREHOUSES: u64 = 128;
+const MAX_ROWS: u64 = 100_000;
+const MAX_COUNT: u64 = 1_000_000_000;
+const COUNTED_NOUNS: [&str; 6] =
+    ["clients", "transactions", "warehouses", "accounts", "records", "lists"];
+
+impl TrafficSpec {
+    /// Parses the text after `workload`. Returns `None` for `workload off`.
+    pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Option<Self>> {
+        if reader.accept("off") {
+            return Ok(None);
+        }
+        let named = Workload::named(reader.peek_text());
+        if named.is_some() {
+            reader.next_token();
+        }
+        let mut spec = Self::new(named.unwrap_or(Workload::Templates(Templates::default())));
+        while reader.peek().is_some() {
+            if !reader.accept(",") {
+                spec.parse_option(reader)?;
+            }
+        }
+        if let Workload::Templates(templates) = &mut spec.workload {
+            templates.finish().or_else(|message| reader.fail(message))?;
+        }
+        if spec.check.is_some()
+            && matches!(spec.workload, Workload::Tpcc(_) | Workload::Templates(_))
+        {
+            return reader
+                .fail("`check` needs a history, which this workload does not record".into());
+        }
+        Ok(Some(spec))
+    }
+
+    fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        if reader.peek().is_some_and(|token| token.kind == TokenKind::Quoted) {
+            return self.parse_template(reader, None);
+        }
+        let second = reader.peek_second().map_or("", |token| token.raw);
+        match (parse_quantity(reader.peek_text()).map(|quantity| quantity.unit), second) {
+            (Some(Unit::Fraction), _) | (Some(_), "%") => {
+                let share = reader.fraction("a share")?;
+                self.parse_template(reader, Some(share))
+            }
+            (Some(Unit::Rate), _) | (Some(_), "/s") => {
+                parse_rate(reader).map(|rate| self.rate_millionths = Some(rate))
+            }
+            (Some(Unit::Time), _) => reader.expected_next("`for` before a duration"),
+            (Some(_), noun) => self.parse_count(reader, noun),
+            (None, _) if DISTRIBUTIONS.iter().any(|(word, _)| *word == second) => {
+                self.parse_parameter(reader)
+            }
+            (None, _) => self.parse_keyword_option(reader),
+        }
+    }
+
+    fn parse_count(&mut self, reader: &mut Reader<'_, '_>, noun: &str) -> ParseResult<()> {
+        let singular = noun.strip_suffix('s').unwrap_or(noun);
+        let mut count = |low, high| reader.count(&format!("a number of {singular}s"), low, high);
+        match (singular, &mut self.workload) {
+            ("client", _) => self.clients = count(1, MAX_CLIENTS)? as u32,
+            ("transaction", _) => self.max_requests = Some(count(1, MAX_COUNT)?),
+            ("warehouse", Workload::Tpcc(tpcc)) => tpcc.warehouses = count(1, MAX_WAREHOUSES)?,
+            ("account", Workload::Bank { accounts } | Workload::SmallBank { accounts }) => {
+                *accounts = count(2, MAX_ROWS)?
+            }
+            ("record", Workload::Ycsb { records, .. }) => *records = count(1, MAX_ROWS)?,
+            ("list", Workload::Append { lists }) => *lists = count(1, MAX_ROWS)?,
+            _ => {
+                reader.next_token();
+                reader.one_of(&COUNTED_NOUNS)?;
+                let workload = self.workload.summary();
+                return reader
+                    .fail(format!("`{noun}` does not apply to this workload ({workload})"));
+            }
+        }
+        reader.next_token();
+        Ok(())
+    }
+
+    fn parse_keyword_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let Some(token) = reader.next_token() else { return Ok(()) };
+        match token.raw {
+            "isolation" => self.isolation = parse_level(reader)?,
+            "check" => self.check = Some(parse_level(reader)?),
+            "for" => self.duration = Some(reader.duration("a duration")?),
+            "remote-lines" => self.tpcc(reader)?.remote_lines = reader.fraction("a share")?,
+            "remote-payments" => self.tpcc(reader)?.remote_payments = reader.fraction("a share")?,
+            "setup" => {
+                let sql = reader.text("quoted SQL")?;
+                self.templates(reader)?.add_setup(sql).or_else(|message| reader.fail(message))?;
+            }
+            word if COUNTED_NOUNS.contains(&word) => {
+                return reader.fail(format!("the number comes first, as in `8 {word}`"));
+            }
+            word if Workload::named(word).is_some() => {
+                return reader.fail(format!("`{word}` must directly follow `workload`"));
+            }
+            _ => {
+                return reader.fail_unknown_keyword(
+                    "workload or option",
+                    token,
+                    &[WORKLOADS, OPTIONS].concat(),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn parse_template(
+        &mut self,
+        reader: &mut Reader<'_, '_>,
+        share: Option<u32>,
+    ) -> ParseResult<()> {
+        let sql = reader.text("quoted SQL")?;
+        self.templates(reader)?.add(share, sql).or_else(|message| reader.fail(message))
+    }
+
+    fn parse_parameter(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let name = reader.word("a parameter name")?;
+        let templates = self.templates(reader)?;
+        templates.define(name, parse_distribution(reader)?).or_else(|message| reader.fail(message))
+    }
+
+    fn templates(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<&mut Templates> {
+        match &mut self.workload {
+            Workload::Templates(templates) => Ok(templates),
+            _ => reader.fail("a built-in workload takes neither SQL nor parameters".into()),
+        }
+    }
+
+    fn tpcc(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<&mut Tpcc> {
+        match &mut self.workload {
+            Workload::Tpcc(tpcc) => Ok(tpcc),
+            _ => reader.fail("only `tpcc` has remote warehouses".into()),
+        }
+    }
+}
+
+fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
+    match reader.quantity_millionths("a rate such as `200/s`", Unit::Rate)? {
+        rate if (1..=MAX_RATE * MILLION).contains(&rate) => Ok(rate),
+        _ => reader.expected(&format!("a positive rate of at most {MAX_RATE}/s")),
+    }
+}
+
+fn parse_level(reader: &mut Reader<'_, '_>) -> ParseResult<Isolation> {
+    match reader.word("an isolation level")? {
+        "read" if reader.accept("committed") => Ok(Isolation::ReadCommitted),
+        "repeatable" if reader.accept("read") => Ok(Isolation::RepeatableRead),
+        "read-committed" => Ok(Isolation::ReadCommitted),
+        "repeatable-read" | "snapshot" => Ok(Isolation::RepeatableRead),
+        "serializable" => Ok(Isolation::Serializable),
+        word => {
+            reader.fail_not_one_of(word, &["read committed", "repeatable read", "serializable"])
+        }
+    }
+}
+
+fn parse_distribution(reader: &mut Reader<'_, '_>) -> ParseResult<Distribution> {
+    let exponent = match reader.word("a distribution")? {
+        "client" => return Ok(Distribution::Client),
+        "unique" if reader.accept("from") => {
+            return reader.count("a first value", 0, MAX_COUNT).map(Distribution::Unique);
+        }
+        "unique" => return Ok(Distribution::Unique(1)),
+        "uniform" => 0,
+        _ if reader.peek_text() == "of" => YCSB_ZIPF_EXPONENT,
+        _ => match reader.quantity_millionths("an exponent or `of`", Unit::Unitless)? / 1_000 {
+            thousandths @ 0..=4_000 => thousandths as u32,
+            _ => return reader.expected("an exponent from 0 to 4"),
+        },
+    };
+    reader.one_of(&["of"])?;
+    Ok(Distribution::Zipf { exponent, count: reader.count("a number of values", 1, MAX_COUNT)? })
+}

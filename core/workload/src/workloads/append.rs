@@ -1,0 +1,73 @@
+//! Elle's list-append workload (Kingsbury and Alvaro, 2020) on a text column.
+
+use super::AuditQuery;
+use crate::Access;
+use crate::script::{Row, Script, Step, parse_integer, text};
+use alloc::{format, string::String};
+
+pub(super) const MIX: &[(&str, u64)] = &[("read", 10), ("append", 10), ("mixed", 80)];
+pub(super) const SETUP: &str =
+    "create table if not exists lists (id bigint primary key, elements text, writes int)";
+/// The window of active lists advances by one after this many requests, which keeps lists short.
+const REQUESTS_PER_LIST: u64 = 16;
+const APPENDS: &str = "appends";
+
+pub(super) fn audit() -> AuditQuery {
+    AuditQuery::Totals(&[APPENDS], "select coalesce(sum(writes), 0) from lists".into())
+}
+
+pub(super) fn run(txn: &mut Script<'_>, lists: u64) -> Step {
+    let key = draw_key(txn, lists);
+    match &*txn.request.kind {
+        "read" => txn.single_read(read_sql(key)).and_then(|rows| record_read(txn, key, rows)),
+        "append" => {
+            let sql = prepare_append(txn, key);
+            txn.single_write(sql).map(drop)
+        }
+        _ => mixed(txn, lists),
+    }
+}
+
+fn mixed(txn: &mut Script<'_>, lists: u64) -> Step {
+    txn.begin()?;
+    // Appending in increasing key order prevents deadlocks and duplicate elements.
+    let mut last_appended = 0;
+    for _ in 0..txn.rng.between(2, 4) {
+        let key = draw_key(txn, lists);
+        if key > last_appended && txn.percent_chance(60) {
+            last_appended = key;
+            let sql = prepare_append(txn, key);
+            txn.query(sql)?;
+        } else {
+            let rows = txn.query(read_sql(key))?;
+            record_read(txn, key, rows)?;
+        }
+    }
+    txn.commit()
+}
+
+fn draw_key(txn: &mut Script<'_>, lists: u64) -> u64 {
+    txn.request.sequence / REQUESTS_PER_LIST + txn.rng.between(1, lists)
+}
+
+fn read_sql(key: u64) -> String {
+    format!("select elements from lists where id = {key}")
+}
+
+fn record_read(txn: &mut Script<'_>, key: u64, rows: &[Row]) -> Step {
+    let list = rows.first().map(|row| text(row, 0)).unwrap_or_default();
+    let elements = list.split_whitespace().map(parse_integer).collect::<Step<_>>()?;
+    txn.record(Access::ReadList { key, elements });
+    Ok(())
+}
+
+/// Records an append and returns its statement.
+fn prepare_append(txn: &mut Script<'_>, key: u64) -> String {
+    txn.record(Access::Append { key });
+    txn.add_to_total(APPENDS, 1);
+    let id = txn.id;
+    format!(
+        "insert into lists values ({key}, '{id}', 1) on conflict (id) \
+         do update set elements = lists.elements || ' {id}', writes = lists.writes + 1"
+    )
+}

@@ -1,0 +1,71 @@
+//! Jepsen's bank test: transfers must preserve the total balance.
+
+use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version};
+use crate::Access;
+use crate::script::{Interrupt, Script, Step, first_row, integer, wrong};
+use alloc::{format, string::String, vec::Vec};
+
+pub(super) const MIX: &[(&str, u64)] = &[("transfer", 90), ("total", 10)];
+const INITIAL_BALANCE: i64 = 1_000;
+/// A larger bank is summed by the database, which keeps the history small.
+const MAX_LISTED_ACCOUNTS: u64 = 128;
+const WRITES: &str = "account updates";
+
+pub(super) fn setup(accounts: u64) -> Vec<String> {
+    let columns = format!("id int primary key, balance bigint, {VERSION_COLUMNS}");
+    create_and_load("bank", &columns, &format!("i, {INITIAL_BALANCE}"), accounts)
+}
+
+pub(super) fn audit(accounts: u64) -> AuditQuery {
+    let missing = count_missing("id", accounts);
+    AuditQuery::Totals(
+        &["missing rows", "change of the bank total", WRITES],
+        format!("select {missing}, sum(balance - {INITIAL_BALANCE}), sum(writes) from bank"),
+    )
+}
+
+pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
+    if &*txn.request.kind == "transfer" {
+        return transfer(txn, accounts);
+    }
+    match read_drift(txn, accounts)? {
+        0 => Ok(()),
+        drift => wrong(format!("the bank total is off by {drift}")),
+    }
+}
+
+fn transfer(txn: &mut Script<'_>, accounts: u64) -> Step {
+    let (from, amount) = (txn.rng.between(1, accounts), txn.rng.between(1, 20) as i64);
+    let mut updates = [(from, -amount), (other_than(&mut txn.rng, from, accounts), amount)];
+    // Locking in key order prevents deadlocks.
+    updates.sort_unstable();
+    txn.begin()?;
+    let version = set_version(txn.id);
+    for (key, delta) in updates {
+        let row = txn.query_row(format_args!(
+            "update bank set balance = balance + {delta}, {version} where id = {key} \
+             returning previous, balance"
+        ))?;
+        txn.record(Access::Read { key, version: integer(row, 0)? });
+        txn.record(Access::Write { key });
+        if integer::<i64>(row, 1)? < 0 {
+            return Err(Interrupt::Rollback);
+        }
+    }
+    txn.add_to_total(WRITES, 2);
+    txn.commit()
+}
+
+/// The difference between the current and the initial total.
+fn read_drift(txn: &mut Script<'_>, accounts: u64) -> Step<i128> {
+    if accounts > MAX_LISTED_ACCOUNTS {
+        let sql = format!("select coalesce(sum(balance - {INITIAL_BALANCE}), 0) from bank");
+        return integer(first_row(txn.single_read(sql)?)?, 0);
+    }
+    let mut drift = 0;
+    for row in txn.single_read("select id, version, balance from bank")? {
+        txn.record(Access::Read { key: integer(row, 0)?, version: integer(row, 1)? });
+        drift += i128::from(integer::<i64>(row, 2)?) - i128::from(INITIAL_BALANCE);
+    }
+    Ok(drift)
+}

@@ -1,0 +1,98 @@
+//! Draws requests from a workload's mix and runs their transactions.
+
+use super::{Distribution, YCSB_ZIPF_EXPONENT, append, bank, smallbank, tpcc, ycsb};
+use crate::script::{Request, Script, Step};
+use crate::{TrafficSpec, Workload};
+use alloc::{rc::Rc, vec, vec::Vec};
+use shardlab_base::Rng;
+use shardlab_runtime::client::OpKind;
+use shardlab_runtime::client::workload::{KeyDistribution, KeyGenerator};
+
+/// A distribution with its precomputed weights.
+#[derive(Debug)]
+enum Sampler {
+    Random(KeyGenerator),
+    Unique(u64),
+    Client,
+}
+
+impl Sampler {
+    fn new(distribution: Distribution) -> Self {
+        match distribution {
+            Distribution::Zipf { exponent, count } => {
+                let shape = if exponent == 0 {
+                    KeyDistribution::Uniform
+                } else {
+                    KeyDistribution::Zipf(exponent)
+                };
+                Self::Random(KeyGenerator::new("", count as u32, shape))
+            }
+            Distribution::Unique(first) => Self::Unique(first),
+            Distribution::Client => Self::Client,
+        }
+    }
+
+    fn sample(&self, txn: &mut Script<'_>) -> u64 {
+        match self {
+            Self::Random(keys) => keys.sample(OpKind::Get, &mut txn.rng, 0, (0, 1)) + 1,
+            Self::Unique(first) => first + txn.request.sequence,
+            Self::Client => txn.request.client.into(),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Generator {
+    pub(crate) spec: TrafficSpec,
+    /// Transaction types and their weights.
+    mix: Vec<(Rc<str>, u64)>,
+    samplers: Vec<Sampler>,
+}
+
+impl Generator {
+    pub(crate) fn new(spec: TrafficSpec) -> Self {
+        let owned =
+            |mix: &[(&str, u64)]| mix.iter().map(|&(kind, weight)| (kind.into(), weight)).collect();
+        let (mix, distributions) = match &spec.workload {
+            Workload::Tpcc(_) => (owned(tpcc::MIX), vec![]),
+            Workload::SmallBank { .. } => (owned(smallbank::MIX), vec![]),
+            Workload::Bank { .. } => (owned(bank::MIX), vec![]),
+            Workload::Append { .. } => (owned(append::MIX), vec![]),
+            Workload::Ycsb { mix, records } => {
+                let rank = Distribution::Zipf { exponent: YCSB_ZIPF_EXPONENT, count: *records };
+                (owned(mix.weights), vec![rank])
+            }
+            Workload::Templates(templates) => (templates.mix(), templates.distributions()),
+        };
+        Self { spec, mix, samplers: distributions.into_iter().map(Sampler::new).collect() }
+    }
+
+    pub(crate) fn draw(&self, client: u32, sequence: &mut u64, rng: &mut Rng) -> Request {
+        let mut point = rng.below(self.mix.iter().map(|(_, weight)| weight).sum());
+        let chosen = self.mix.iter().find(|(_, weight)| {
+            let is_chosen = point < *weight;
+            point = point.saturating_sub(*weight);
+            is_chosen
+        });
+        let kind = chosen.map(|(kind, _)| kind.clone()).unwrap_or_default();
+        let request =
+            Request { kind, rng: Rng::derive(rng.next_u64(), 0), client, sequence: *sequence };
+        // YCSB's keys must be dense, because reads draw from the latest ones.
+        if !matches!(self.spec.workload, Workload::Ycsb { .. }) || &*request.kind == "insert" {
+            *sequence += 1;
+        }
+        request
+    }
+
+    pub(crate) fn run(&self, txn: &mut Script<'_>) -> Step {
+        let values: Vec<u64> = self.samplers.iter().map(|sampler| sampler.sample(txn)).collect();
+        match &self.spec.workload {
+            Workload::Tpcc(tpcc) => tpcc.run(txn, self.spec.clients.into()),
+            Workload::SmallBank { accounts } => smallbank::run(txn, *accounts),
+            Workload::Ycsb { mix, records } => ycsb::run(txn, *mix, *records, values[0]),
+            Workload::Bank { accounts } => bank::run(txn, *accounts),
+            Workload::Append { lists } => append::run(txn, *lists),
+            Workload::Templates(templates) => templates.run(txn, &values),
+        }
+    }
+}

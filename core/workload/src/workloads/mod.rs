@@ -1,0 +1,152 @@
+//! The tables, transactions and audits of each workload.
+//!
+//! Set-up statements only add what is missing, and every audited total is zero on fresh tables of
+//! any size. A workload can therefore be started again on the data that it left.
+
+mod append;
+mod bank;
+mod generator;
+mod smallbank;
+mod templates;
+mod tpcc;
+mod tpcc_tables;
+mod ycsb;
+
+pub(crate) use generator::Generator;
+pub(crate) use templates::Distribution;
+pub use templates::Templates;
+pub use tpcc::Tpcc;
+pub use ycsb::YcsbMix;
+
+use alloc::{format, string::String, vec, vec::Vec};
+use shardlab_base::{number::pluralize, tagged};
+
+/// In thousandths.
+pub(crate) const YCSB_ZIPF_EXPONENT: u32 = 990;
+/// Keeps each set-up statement short.
+const ROWS_PER_LOAD: u64 = 5_000;
+/// Columns through which an UPDATE returns the version that it replaced, and audits count writes.
+const VERSION_COLUMNS: &str =
+    "version bigint default 0, previous bigint default 0, writes int default 0";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Workload {
+    Tpcc(Tpcc),
+    SmallBank { accounts: u64 },
+    Ycsb { mix: YcsbMix, records: u64 },
+    Bank { accounts: u64 },
+    Append { lists: u64 },
+    Templates(Templates),
+}
+
+tagged!(Workload {
+    0 Tpcc(tpcc),
+    1 SmallBank { accounts },
+    2 Ycsb { mix, records },
+    3 Bank { accounts },
+    4 Append { lists },
+    5 Templates(templates),
+});
+
+#[derive(Clone, Debug)]
+pub(crate) enum AuditQuery {
+    /// Returns one row with the named totals.
+    Totals(&'static [&'static str], String),
+    /// Returns the rows that violate the named condition.
+    Violations(&'static str, String),
+}
+
+impl Workload {
+    /// A built-in workload of the default size.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Some(match name {
+            "tpcc" => {
+                Self::Tpcc(Tpcc { warehouses: 4, remote_lines: 10_000, remote_payments: 150_000 })
+            }
+            "smallbank" => Self::SmallBank { accounts: 1_000 },
+            "bank" => Self::Bank { accounts: 100 },
+            "append" => Self::Append { lists: 8 },
+            _ => Self::Ycsb { mix: YcsbMix::named(name)?, records: 1_000 },
+        })
+    }
+
+    pub(crate) fn dataset(&self) -> &'static str {
+        match self {
+            Self::Tpcc(_) => "tpcc",
+            Self::SmallBank { .. } => "smallbank",
+            Self::Ycsb { .. } => "ycsb",
+            Self::Bank { .. } => "bank",
+            Self::Append { .. } => "append",
+            Self::Templates(_) => "templates",
+        }
+    }
+
+    pub(crate) fn summary(&self) -> String {
+        let (name, size, noun) = match self {
+            Self::Tpcc(tpcc) => ("tpcc", tpcc.warehouses, "warehouse"),
+            Self::SmallBank { accounts } => ("smallbank", *accounts, "account"),
+            Self::Ycsb { mix, records } => (mix.name, *records, "record"),
+            Self::Bank { accounts } => ("bank", *accounts, "account"),
+            Self::Append { lists } => ("append", *lists, "list"),
+            Self::Templates(templates) => return pluralize(templates.mix().len(), "SQL template"),
+        };
+        format!("{name}, {}", pluralize(size, noun))
+    }
+
+    /// The statements that create and load the tables.
+    #[must_use]
+    pub fn setup(&self, shard_count: u32) -> Vec<String> {
+        match self {
+            Self::Tpcc(tpcc) => tpcc_tables::setup(tpcc.warehouses, shard_count.into()),
+            Self::SmallBank { accounts } => smallbank::setup(*accounts),
+            Self::Ycsb { records, .. } => ycsb::setup(*records),
+            Self::Bank { accounts } => bank::setup(*accounts),
+            Self::Append { .. } => vec![append::SETUP.into()],
+            Self::Templates(templates) => templates.setup.clone(),
+        }
+    }
+
+    /// The queries of periodic audit number `round`, or of the final audit.
+    pub(crate) fn audit(&self, round: Option<u64>) -> Vec<AuditQuery> {
+        match self {
+            Self::Tpcc(tpcc) => tpcc_tables::audit(tpcc.warehouses, round),
+            Self::SmallBank { accounts } => vec![smallbank::audit(*accounts)],
+            Self::Ycsb { records, .. } => vec![ycsb::audit(*records)],
+            Self::Bank { accounts } => vec![bank::audit(*accounts)],
+            Self::Append { .. } => vec![append::audit()],
+            Self::Templates(_) => Vec::new(),
+        }
+    }
+}
+
+/// Creates a table with `count` rows. `values` are expressions of the row number `i`.
+fn create_and_load(table: &str, columns: &str, values: &str, count: u64) -> Vec<String> {
+    let mut statements = vec![format!("create table if not exists {table} ({columns})")];
+    statements.extend(batches(count, ROWS_PER_LOAD).map(|series| {
+        format!("insert into {table} select {values} from {series} as i where true on conflict do nothing")
+    }));
+    statements
+}
+
+/// Calls of `generate_series` that together cover `1..=count`.
+fn batches(count: u64, size: u64) -> impl Iterator<Item = String> {
+    (1..=count)
+        .step_by(size as usize)
+        .map(move |first| format!("generate_series({first}, {})", count.min(first + size - 1)))
+}
+
+/// The assignments to `VERSION_COLUMNS` in an UPDATE by transaction `id`.
+fn set_version(id: u64) -> String {
+    format!("previous = version, version = {id}, writes = writes + 1")
+}
+
+/// An aggregate that counts how many of the keys `1..=count` are absent.
+fn count_missing(key: &str, count: u64) -> String {
+    format!("{count} - count(case when {key} <= {count} then 1 end)")
+}
+
+/// A uniform number in `1..=count` other than `excluded`.
+fn other_than(rng: &mut shardlab_base::Rng, excluded: u64, count: u64) -> u64 {
+    (excluded + rng.below(count - 1)) % count + 1
+}

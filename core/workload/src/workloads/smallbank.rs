@@ -1,0 +1,138 @@
+//! SmallBank (Alomari et al., 2008), with H-Store's SendPayment transaction and transaction mix.
+//!
+//! WriteCheck reads a savings balance that it does not lock, so snapshot isolation is not enough.
+//! In the history, customer `c` has rows `2c` (savings) and `2c + 1` (checking).
+
+use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version};
+use crate::Access;
+use crate::script::{Interrupt, Script, Step, integer};
+use alloc::{format, string::String, vec::Vec};
+
+pub(super) const MIX: &[(&str, u64)] = &[
+    ("amalgamate", 15),
+    ("balance", 15),
+    ("deposit-checking", 15),
+    ("transact-savings", 15),
+    ("write-check", 15),
+    ("send-payment", 25),
+];
+/// In cents.
+const INITIAL_BALANCE: i64 = 10_000;
+const OVERDRAFT_PENALTY: i64 = 100;
+/// These first customers receive 90 % of the requests.
+const HOTSPOT: u64 = 100;
+const TOTAL: &str = "change of the SmallBank total";
+const WRITES: &str = "balance updates";
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Account {
+    Savings,
+    Checking,
+}
+use Account::{Checking, Savings};
+
+/// An amount to add to a customer's account.
+type Update = (u64, Account, i64);
+
+pub(super) fn setup(accounts: u64) -> Vec<String> {
+    let columns = format!("custid bigint primary key, bal bigint, {VERSION_COLUMNS}");
+    let balances =
+        |table| create_and_load(table, &columns, &format!("i, {INITIAL_BALANCE}"), accounts);
+    let names = create_and_load(
+        "account_names",
+        "name text primary key, custid bigint",
+        "'c' || i, i",
+        accounts,
+    );
+    [names, balances("savings"), balances("checking")].concat()
+}
+
+pub(super) fn audit(accounts: u64) -> AuditQuery {
+    let missing = count_missing("custid", accounts);
+    let sql = format!(
+        "select {missing}, sum(s.bal + c.bal - 2 * {INITIAL_BALANCE}), sum(s.writes + c.writes) \
+         from savings s join checking c using (custid)"
+    );
+    AuditQuery::Totals(&["missing rows", TOTAL, WRITES], sql)
+}
+
+pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
+    let kind = &*txn.request.kind;
+    txn.begin()?;
+    let (id, recipient) = look_up(txn, accounts, matches!(kind, "amalgamate" | "send-payment"))?;
+    let amount = txn.rng.between(1, 2_000) as i64;
+    match kind {
+        "balance" => read_balances(txn, id).map(drop),
+        "deposit-checking" => apply(txn, &mut [(id, Checking, amount)]),
+        // About half of these are withdrawals.
+        "transact-savings" => apply(txn, &mut [(id, Savings, amount - 1_000)]),
+        "write-check" => {
+            let (savings, checking) = read_balances(txn, id)?;
+            let penalty = if savings + checking < amount { OVERDRAFT_PENALTY } else { 0 };
+            txn.add_to_total(TOTAL, -amount - penalty);
+            add_to_balance(txn, (id, Checking, -amount - penalty)).map(drop)
+        }
+        "amalgamate" => {
+            let (savings, checking) = read_balances(txn, id)?;
+            let deposit = (recipient, Checking, savings + checking);
+            apply(txn, &mut [(id, Savings, -savings), (id, Checking, -checking), deposit])
+        }
+        _ => apply(txn, &mut [(id, Checking, -amount), (recipient, Checking, amount)]),
+    }?;
+    txn.commit()
+}
+
+/// Looks up a random customer and a recipient by name. They are the same without `has_recipient`.
+fn look_up(txn: &mut Script<'_>, accounts: u64, has_recipient: bool) -> Step<(u64, u64)> {
+    let range = if txn.percent_chance(90) { accounts.min(HOTSPOT) } else { accounts };
+    let customer = txn.rng.between(1, range);
+    let select = "select custid from account_names where name";
+    if !has_recipient {
+        let id = integer(txn.query_row(format_args!("{select} = 'c{customer}'"))?, 0)?;
+        return Ok((id, id));
+    }
+    let recipient = other_than(&mut txn.rng, customer, range);
+    let sql = format!("{select} in ('c{customer}', 'c{recipient}') order by name <> 'c{customer}'");
+    let rows = txn.query_exactly(2, sql)?;
+    Ok((integer(&rows[0], 0)?, integer(&rows[1], 0)?))
+}
+
+fn history_key(id: u64, account: Account) -> u64 {
+    2 * id + account as u64
+}
+
+fn read_balances(txn: &mut Script<'_>, id: u64) -> Step<(i64, i64)> {
+    let row = txn.query_row(format_args!(
+        "select s.bal, c.bal, s.version, c.version from savings s join checking c using (custid) \
+         where s.custid = {id} and c.custid = {id}"
+    ))?;
+    txn.record(Access::Read { key: history_key(id, Savings), version: integer(row, 2)? });
+    txn.record(Access::Read { key: history_key(id, Checking), version: integer(row, 3)? });
+    Ok((integer::<i32>(row, 0)?.into(), integer::<i32>(row, 1)?.into()))
+}
+
+/// Applies updates in key order, which prevents deadlocks. Rolls back on insufficient funds.
+fn apply(txn: &mut Script<'_>, updates: &mut [Update]) -> Step {
+    updates.sort_unstable();
+    txn.add_to_total(TOTAL, updates.iter().map(|(.., amount)| amount).sum());
+    for &update @ (.., amount) in &*updates {
+        if add_to_balance(txn, update)? < 0 && amount < 0 {
+            return Err(Interrupt::Rollback);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the new balance.
+fn add_to_balance(txn: &mut Script<'_>, (id, account, amount): Update) -> Step<i64> {
+    let table = if account == Savings { "savings" } else { "checking" };
+    let (key, version) = (history_key(id, account), set_version(txn.id));
+    let row = txn.query_row(format_args!(
+        "update {table} set bal = bal + {amount}, {version} where custid = {id} \
+         returning previous, bal"
+    ))?;
+    txn.record(Access::Read { key, version: integer(row, 0)? });
+    txn.record(Access::Write { key });
+    txn.add_to_total(WRITES, 1);
+    integer(row, 1)
+}

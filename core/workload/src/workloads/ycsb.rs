@@ -1,0 +1,117 @@
+//! YCSB core workloads A to F (Cooper et al., 2010) on one table.
+
+use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, set_version};
+use crate::Access;
+use crate::script::{Script, Step, first_row, integer, join, wrong};
+use alloc::{format, string::String, vec::Vec};
+
+/// A record has this many fields of 100 bytes.
+const FIELDS: u64 = 10;
+const WRITES: &str = "record writes";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct YcsbMix {
+    pub(super) name: &'static str,
+    pub(super) weights: &'static [(&'static str, u64)],
+}
+
+const MIXES: [YcsbMix; 6] = [
+    YcsbMix { name: "ycsb-a", weights: &[("read", 50), ("update", 50)] },
+    YcsbMix { name: "ycsb-b", weights: &[("read", 95), ("update", 5)] },
+    YcsbMix { name: "ycsb-c", weights: &[("read", 100)] },
+    YcsbMix { name: "ycsb-d", weights: &[("read", 95), ("insert", 5)] },
+    YcsbMix { name: "ycsb-e", weights: &[("scan", 95), ("insert", 5)] },
+    YcsbMix { name: "ycsb-f", weights: &[("read", 50), ("read-modify-write", 50)] },
+];
+
+impl YcsbMix {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        MIXES.into_iter().find(|mix| mix.name == name)
+    }
+}
+
+fn initial_fields() -> String {
+    join((0..FIELDS).map(|_| format!("'{:0100}'", 0)), ", ")
+}
+
+pub(super) fn setup(records: u64) -> Vec<String> {
+    let fields = join((0..FIELDS).map(|index| format!("field{index} text")), ", ");
+    let columns = format!("ycsb_key bigint primary key, {VERSION_COLUMNS}, {fields}");
+    create_and_load("usertable", &columns, &format!("i, 0, 0, 0, {}", initial_fields()), records)
+}
+
+pub(super) fn audit(records: u64) -> AuditQuery {
+    let sql = format!("select {}, sum(writes) from usertable", count_missing("ycsb_key", records));
+    AuditQuery::Totals(&["missing rows", WRITES], sql)
+}
+
+/// `rank` is a Zipfian sample from `1..=records`.
+pub(super) fn run(txn: &mut Script<'_>, mix: YcsbMix, records: u64, rank: u64) -> Step {
+    let next_key = records + txn.request.sequence + 1;
+    let key = if mix.name == "ycsb-d" { next_key - rank } else { rank };
+    match &*txn.request.kind {
+        "read" => read(txn, key, records),
+        "scan" => scan(txn, key),
+        "insert" => insert(txn, next_key),
+        "update" => update(txn, key),
+        _ => read_modify_write(txn, key),
+    }
+}
+
+fn read(txn: &mut Script<'_>, key: u64, records: u64) -> Step {
+    let version =
+        match txn.single_read(format_args!("select * from usertable where ycsb_key = {key}"))? {
+            [row] => integer(row, 1)?,
+            [] if key > records || txn.effects.may_be_stale => 0,
+            rows => return wrong(format!("found {} records with key {key}", rows.len())),
+        };
+    txn.record(Access::Read { key, version });
+    Ok(())
+}
+
+fn scan(txn: &mut Script<'_>, first: u64) -> Step {
+    // Keys are dense, so a range selects the same records as LIMIT while scanning fewer.
+    let last = first + txn.rng.below(100);
+    let sql =
+        format!("select * from usertable where ycsb_key between {first} and {last} order by 1");
+    for row in txn.single_read(sql)? {
+        txn.record(Access::Read { key: integer(row, 0)?, version: integer(row, 1)? });
+    }
+    Ok(())
+}
+
+fn insert(txn: &mut Script<'_>, key: u64) -> Step {
+    txn.record(Access::Write { key });
+    txn.add_to_total(WRITES, 1);
+    let (id, fields) = (txn.id, initial_fields());
+    txn.single_write(format_args!("insert into usertable values ({key}, {id}, 0, 1, {fields})"))
+        .map(drop)
+}
+
+fn update(txn: &mut Script<'_>, key: u64) -> Step {
+    let sql = prepare_update(txn, key);
+    let version = integer(first_row(txn.single_write(sql)?)?, 0)?;
+    txn.effects.accesses.insert(0, Access::Read { key, version });
+    Ok(())
+}
+
+fn read_modify_write(txn: &mut Script<'_>, key: u64) -> Step {
+    txn.begin()?;
+    let row =
+        txn.query_row(format_args!("select * from usertable where ycsb_key = {key} for update"))?;
+    txn.record(Access::Read { key, version: integer(row, 1)? });
+    let sql = prepare_update(txn, key);
+    txn.query_row(sql)?;
+    txn.commit()
+}
+
+/// Records an update and returns its statement.
+fn prepare_update(txn: &mut Script<'_>, key: u64) -> String {
+    txn.record(Access::Write { key });
+    txn.add_to_total(WRITES, 1);
+    let (id, field, version) = (txn.id, txn.rng.below(FIELDS), set_version(txn.id));
+    format!(
+        "update usertable set field{field} = '{id:0100}', {version} where ycsb_key = {key} \
+         returning previous"
+    )
+}
