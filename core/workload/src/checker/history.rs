@@ -68,7 +68,7 @@ impl Histories {
                 self.open.entry(*txn).and_modify(|attempt| attempt.effects = effects.clone());
             }
             TrafficEvent::Ended { txn, outcome, effects, .. } => {
-                self.end(seq, *txn, outcome, effects)
+                self.end(seq, *txn, outcome, effects);
             }
             _ => return,
         }

@@ -55,7 +55,7 @@ impl Ledger {
             }
             TrafficEvent::Ended { txn, outcome, .. } => self.settle(*txn, outcome),
             TrafficEvent::AuditStarted => {
-                (self.before_audit, self.audit_start_seq) = (self.acknowledged.clone(), seq)
+                (self.before_audit, self.audit_start_seq) = (self.acknowledged.clone(), seq);
             }
             TrafficEvent::AuditFinished { totals } => {
                 self.audits += 1;

@@ -73,7 +73,7 @@ impl TrafficSpec {
             ("transaction", _) => self.max_requests = Some(count(1, MAX_COUNT)?),
             ("warehouse", Workload::Tpcc(tpcc)) => tpcc.warehouses = count(1, MAX_WAREHOUSES)?,
             ("account", Workload::Bank { accounts } | Workload::SmallBank { accounts }) => {
-                *accounts = count(2, MAX_ROWS)?
+                *accounts = count(2, MAX_ROWS)?;
             }
             ("record", Workload::Ycsb { records, .. }) => *records = count(1, MAX_ROWS)?,
             ("list", Workload::Append { lists }) => *lists = count(1, MAX_ROWS)?,
