@@ -1,33 +1,29 @@
-//! Parses a scenario's `sql` declaration and builds its shards and its gateway, the node that
-//! receives SQL statements and coordinates the shards.
+//! Builds a cluster from a scenario's `sql` statement, and routes the scenario's commands to it.
 
-use super::bugs::Bug;
-use super::client::Clients;
-use super::command::{self, SqlCommand};
-use super::machine::{Config, GatewayConfig};
-use super::{Process, Request, Spec, keywords};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
+use crate::command::{self, Command};
+use crate::config::ClusterConfig;
+use crate::{Process, Request, Spec, keywords};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::ClusterView;
-use shardlab_runtime::lab::ScenarioActivity;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
-use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
-use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
+use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo, ScenarioActivity};
+use shardlab_sharding::admin::{self, ShardAdminCommand};
+use shardlab_sharding::build::{ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups};
+use shardlab_sharding::configuration::Configuration;
+use shardlab_sharding::topology::FailureDomains;
 use shardlab_sim::NodeCostChange;
+use shardlab_workload::TrafficSpec;
 
-/// The state of a cluster outside its nodes: the gateway's address and its clients.
-#[derive(Clone, Debug)]
-pub struct SqlClusterHandle {
-    gateway: NodeId,
-    clients: Clients,
-}
+/// The CPU time per message on every server, unless a `node` statement sets costs.
+const DEFAULT_MESSAGE_COST: Duration = Duration::micros(20);
+const CLIENTS_NODE: &str = "clients";
 
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
@@ -39,159 +35,176 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
-    // Diagnostics call this lab's clusters "gateways", since each cluster has exactly one.
-    plural_noun: "gateways",
+    plural_noun: "SQL clusters",
     max_clusters: 8,
-    // The key-value statements `load` and `traffic` do not apply; scenarios send SQL with `run`.
-    holds_keys: false,
-    has_clients: false,
-    unsupported_traffic_hint: Some(
-        "run YCSB or TPC-C on SQL from the command line: `cargo lab workload ycsb-a`",
-    ),
-    supports_join: false,
-    named_nodes: &["gateway"],
+    unsupported_traffic_hint: Some("generate SQL traffic with `workload`, as in `workload ycsb-a`"),
+    named_nodes: &[CLIENTS_NODE],
+    has_heavy_events: true,
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
-    /// True makes the cluster a target of random fault injection. It generates no load itself, but
-    /// the user can send statements at any time.
-    fn has_builtin_workload(&self) -> bool {
-        true
+    /// True makes the cluster a target of the nemesis, since clients can connect at any time.
+    fn has_builtin_workload(&self) -> bool { true }
+
+    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool { false }
+
+    fn reports_client_metric(&self, keyword: &str) -> bool { shardlab_workload::keywords::CLIENT_METRICS.contains(&keyword) }
+
+    fn keyword(&self, _: &CommonConfig) -> &'static str { "sql" }
+
+    fn has_leader(&self) -> bool { true }
+
+    fn named_servers(&self) -> Vec<String> { self.gateway_names().chain(self.controller_names()).collect() }
+
+    fn initial_group_names(&self) -> Vec<String> { (1..=self.groups()).map(|number| format!("g{number}")).collect() }
+
+    fn is_group(&self, name: &str) -> bool { parse_group_or_controller(name).is_some() }
+
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> { Some((self.replicas - 1) / 2) }
+
+    fn repair_time(&self) -> Option<Duration> { Some(MAX_READMISSION_TIME) }
+
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool { false }
+}
+
+impl Spec {
+    /// Shard `s` starts in group `s % groups`. Unless the scenario declares racks or regions, the
+    /// first machines lead one group each, and the followers come after them.
+    fn initial_configuration(&self, machines: &[NodeId], domains: FailureDomains) -> Configuration {
+        let mut groups = place_groups(self.groups(), self.replicas, machines, &domains);
+        let (count, replicas) = (groups.len(), self.replicas as usize);
+        for (index, group) in groups.iter_mut().enumerate() {
+            if domains.0.is_empty() {
+                let stride = count.min(machines.len() / replicas);
+                group.machines = (0..replicas).map(|replica| machines[(index + replica * stride) % machines.len()]).collect();
+            }
+            group.founding_node = group.machines.first().copied();
+        }
+        let owners = (0..self.shards as usize).map(|shard| Some(groups[shard % count].id)).collect();
+        Configuration { owners, ..Configuration::initial(groups, self.shards as usize, domains) }
     }
 
-    /// The page does not lead with metrics, since this lab is queried rather than benchmarked.
-    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
-        false
-    }
-
-    fn reports_client_metric(&self, keyword: &str) -> bool {
-        keywords::CLIENT_METRICS.contains(&keyword)
-    }
-
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "sql"
-    }
-
-    fn nodes(&self, common: &CommonConfig) -> u32 {
-        // In this lab, `common.nodes` is the number of shards.
-        common.nodes * self.replicas
-    }
-
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        Some(0)
-    }
-
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        false
+    /// The simulator charges per message entry, which in this lab is a row.
+    fn set_default_costs(&self, node: NodeId, builder: &mut Builder<'_, Process>) {
+        let stated = builder.world().cpu_load(node);
+        let per_message = stated.is_none().then_some(DEFAULT_MESSAGE_COST);
+        let per_entry = stated.is_none_or(|it| it.per_entry == Duration::ZERO).then_some(self.time_per_row);
+        builder.world().preset_costs(node, NodeCostChange { per_message, per_entry, ..NodeCostChange::default() });
     }
 }
 
 impl Setup for Spec {
-    type Built = SqlClusterHandle;
+    type Built = Rc<ClusterConfig>;
     type Process = Process;
     type Mode = NoMode;
-    type Command = SqlCommand;
+    type Command = Command;
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> SqlClusterHandle {
-        let CommonConfig { nodes, timeout_and_deadline: (attempt_timeout, _), .. } =
-            builder.cluster().common;
-        let bugs: Vec<Bug> = builder.bugs().collect();
-        let gateway = builder.register_node("gateway", Role::Controller);
-        let storage_nodes: Vec<NodeId> = (1..=nodes * self.replicas)
-            .map(|index| builder.register_node(&format!("n{index}"), Role::Storage))
-            .collect();
-        // The real-time limit on processing one event, which stops a long-running query.
-        let budget = builder.budget();
-        let gateway_config = GatewayConfig {
-            budget,
-            nodes: storage_nodes.as_slice().into(),
-            replicas: self.replicas,
-            hedge: self.hedge,
-            timeout: attempt_timeout,
-            allow_partial: self.allow_partial,
-            // This planted bug drops unresponsive shards' rows without marking the result partial.
-            omit_partial_flag: bugs.contains(&Bug::HiddenPartialResults),
-        };
-        builder.install(gateway, Config::Gateway(Rc::new(gateway_config)));
-        // With this planted bug, a shard acknowledges a write before it is durable.
-        let early_ack = bugs.contains(&Bug::EarlyAck);
-        // Only hedged reads are cancelled, and hedging needs a second replica.
-        let config = Config::Shard { early_ack, cancellable: self.replicas > 1, budget };
-        storage_nodes.iter().for_each(|shard| builder.install(*shard, config.clone()));
-        let world = builder.world();
-        for node in core::iter::once(gateway).chain(storage_nodes) {
-            // `cpu_load` is `Some` if the scenario set the node's CPU costs, which take precedence.
-            if world.cpu_load(node).is_none() {
-                // The simulator charges per message entry, which in this lab is a row.
-                let per_entry = Some(self.time_per_row);
-                world.preset_costs(node, NodeCostChange { per_entry, ..NodeCostChange::default() });
+    fn build(&self, builder: &mut Builder<'_, Process>) -> Rc<ClusterConfig> {
+        let gateways: Rc<[NodeId]> = self.gateway_names().map(|name| builder.register_node(&name, Role::Controller)).collect();
+        let storage_nodes: Rc<[NodeId]> = (1..=self.machines()).map(|number| builder.register_node(&format!("n{number}"), Role::Storage)).collect();
+        let controllers: Rc<[NodeId]> = self.controller_names().map(|name| builder.register_node(&name, Role::Controller)).collect();
+        let clients = builder.register_node(CLIENTS_NODE, Role::Client);
+        let nodes = [&gateways[..], &storage_nodes, &controllers, &[clients]].concat();
+        let readers = gateways.iter().filter(|_| self.max_staleness.is_some());
+        let pairs = readers.flat_map(|gateway| storage_nodes.iter().map(|node| (*gateway, *node)));
+        let config = Rc::new(ClusterConfig {
+            spec: *self,
+            distances: pairs.map(|(gateway, node)| ((gateway, node), builder.max_round_trip(&[gateway, node]))).collect(),
+            round_trip: builder.max_round_trip(&nodes),
+            layout: ClusterLayout {
+                initial_config: Rc::new(self.initial_configuration(&storage_nodes, failure_domains(builder))),
+                round_trip: builder.max_round_trip(&[&storage_nodes[..], &controllers].concat()),
+                controllers,
+                storage_nodes,
+            },
+            gateways,
+            clients,
+            bugs: builder.bugs().collect(),
+            budget: builder.budget(),
+        });
+        for node in nodes {
+            builder.install(node, Rc::clone(&config));
+            if node != clients {
+                self.set_default_costs(node, builder);
             }
         }
-        SqlClusterHandle { gateway, clients: Clients::default() }
+        config
     }
 
-    fn coordinator(handle: &SqlClusterHandle) -> NodeId {
-        handle.gateway
+    fn coordinator(config: &Rc<ClusterConfig>) -> NodeId { config.gateways[0] }
+
+    fn apply_change(&self, config: &Rc<ClusterConfig>, change: &TopologyChange, builder: &mut Builder<'_, Process>) {
+        let existing = builder.nodes_with_role(Role::Storage).len();
+        config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), Request::Controller);
+        for node in builder.nodes_with_role(Role::Storage).into_iter().skip(existing) {
+            self.set_default_costs(node, builder);
+        }
     }
 }
 
 impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        let mut spec = Self::default();
-        // The per-attempt timeout and the overall deadline.
-        let timeout_and_deadline = (Duration::seconds(1), Duration::seconds(1));
+        let spec = Self::parse_options(reader)?;
         // The SQL engine places rows itself, so the strategy is unused.
-        let mut common = CommonConfig {
-            nodes: 4,
-            timeout_and_deadline,
-            ..CommonConfig::new(Strategy::Directory)
-        };
-        while reader.peek().is_some() {
-            spec.parse_option(reader, &mut common)?;
-            if !reader.accept(",") {
-                break;
-            }
-        }
-        if spec.hedge.is_some() && spec.replicas == 1 {
-            let message = "`hedge` requires more than one replica; add `2 replicas`";
-            return reader.fail(String::from(message));
-        }
-        Ok((spec, common))
+        Ok((spec, CommonConfig { nodes: spec.machines(), ..CommonConfig::new(Strategy::Directory) }))
     }
 }
 
 impl CommandHooks for Spec {
-    fn parse_command(
-        _: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, SqlCommand)> {
-        // An empty target list means all nodes; `command_request` then selects the gateway.
-        Ok((Vec::new(), command::parse_command(reader)?))
+    fn parse_command(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Command)> {
+        let command = match keyword {
+            "run" => Command::Run(command::parse_command(reader)?),
+            "workload" => Command::Workload(TrafficSpec::parse(reader)?.map(Rc::new)),
+            _ => Command::Admin(admin::parse(keyword, reader)?),
+        };
+        // An empty target list means all nodes, among which `command_request` selects.
+        Ok((Vec::new(), command))
     }
 
-    fn session(command: &SqlCommand) -> Option<&str> {
-        Some(&command.client)
+    fn session(command: &Command) -> Option<&str> {
+        if let Command::Run(run) = command { Some(&run.client) } else { None }
     }
 
-    fn set_session(command: &mut SqlCommand, client: &str) {
-        command.client = client.into();
+    fn set_session(command: &mut Command, client: &str) {
+        if let Command::Run(run) = command {
+            run.client = client.into();
+        }
     }
 
-    fn command_request(
-        command: &SqlCommand,
-        handle: &mut SqlClusterHandle,
-        cluster: ClusterView<'_, Process>,
-        node: NodeId,
-    ) -> Option<Request> {
-        let is_gateway = matches!(cluster.config(node), Some(Config::Gateway(_)));
-        // `record_request` returns the status that the client had before this command.
-        is_gateway.then(|| Request::Run(command.clone(), handle.clients.record_request(command)))
+    fn command_request(command: &Command, config: &mut Rc<ClusterConfig>, cluster: ClusterView<'_, Process>, node: NodeId) -> Option<Request> {
+        match command {
+            Command::Admin(command) => config.layout.admin_command(command, &cluster, node).map(|(id, command)| Request::Controller(id, command)),
+            _ if node != config.clients => None,
+            Command::Run(run) => Some(Request::Run(run.clone())),
+            Command::Workload(spec) => Some(Request::Workload(spec.clone())),
+        }
+    }
+
+    fn referenced_nodes(command: &Command) -> (Vec<&str>, bool) {
+        match command {
+            Command::Admin(ShardAdminCommand::Drain { node, .. }) => (vec![node], true),
+            _ => (Vec::new(), false),
+        }
+    }
+
+    fn restores_initial_state(command: &Command, _: &CommonConfig, _: &dyn Fn(&str) -> Vec<String>) -> Option<bool> {
+        if let Command::Admin(command) = command { command.restores_default() } else { None }
+    }
+}
+
+impl InspectionHooks for Spec {
+    fn leader_rank(process: &Process) -> Option<u32> {
+        let Process::Server(server) = process else { return None };
+        Some(server.data_groups_led()).filter(|count| *count > 0)
+    }
+
+    fn group_leader_term(process: &Process, name: &str) -> Option<u32> {
+        let Process::Server(server) = process else { return None };
+        Some(server.leader_term(parse_group_or_controller(name)?)?.0)
     }
 }
 
 impl RequestHooks for Spec {}
-
-impl InspectionHooks for Spec {}
 
 impl MetricHooks for Spec {}

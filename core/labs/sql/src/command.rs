@@ -3,6 +3,8 @@
 //! In `ann: run "select count(*) from orders"`, the client `ann` sends a query. Adjacent string
 //! literals are joined with newlines.
 
+use shardlab_sharding::admin::ShardAdminCommand;
+use shardlab_workload::TrafficSpec;
 use super::inspect::TableView;
 use alloc::format;
 use alloc::rc::Rc;
@@ -16,6 +18,11 @@ use shardlab_sql::plan::Function;
 pub use shardlab_sql::schema_import::{ImportWarning, import_schema, needs_import};
 
 const MAX_COMPLETIONS: usize = 8;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Command { Run(SqlCommand),
+/// `None` stops the workload.
+Workload(Option<Rc<TrafficSpec>>), Admin(ShardAdminCommand) }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SqlCommand {

@@ -1,10 +1,14 @@
 //! Formats the SQL lab's messages, timers and trace events.
-//!
-//! One *gateway* node queues the clients' statements and sends requests to the shards. A slow read
-//! is *hedged* by also sending it to a second replica. A *lane* is a category of timeline events;
-//! the `Network` lane also takes routine events that involve no message.
 
-use super::message::{StatementOutcome, StatementResult};
+use alloc::collections::BTreeSet;
+use crate::event::Peer;
+use crate::message::ShardCall;
+use shardlab_sharding::display as sharding;
+use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
+use shardlab_sql::metadata::MetadataRequest;
+use shardlab_sql::txn::Outcome;
+use shardlab_workload::TrafficEvent;
+use super::event::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
 use alloc::format;
 use alloc::rc::Rc;
@@ -37,89 +41,125 @@ pub fn abbreviate(text: &str) -> String {
     }
 }
 
-fn shard_request(shard_request: &ShardRequest) -> String {
-    match shard_request {
-        ShardRequest::DefineTable(table) => format!("define table {}", table.name),
-        ShardRequest::DropTable(table) => format!("drop table {table}"),
-        ShardRequest::Run { .. } if shard_request.row_count() == 0 => {
-            String::from("execute plan fragment")
-        }
-        ShardRequest::Run { .. } => {
-            format!(
-                "execute plan fragment with {} of input",
-                pluralize(shard_request.row_count(), "row")
-            )
-        }
-        ShardRequest::Probe { table, keys, .. } => {
-            format!("probe {table} for {}", pluralize(keys.len(), "key"))
-        }
-        ShardRequest::Write { table, deleted_row_ids, inserted } => {
-            let (deleted, inserted) =
-                (pluralize(deleted_row_ids.len(), "row"), pluralize(inserted.len(), "row"));
-            format!("{table}: delete {deleted}, insert {inserted}")
-        }
-        ShardRequest::InTransaction(txn, request) => {
-            format!("transaction {}: {}", txn.txn_id, self::shard_request(request))
-        }
-        // A shard discards the writes that a prepare does not list, so an empty list rolls back.
-        ShardRequest::Prepare { txn_id, write_ids } if write_ids.is_empty() => {
-            format!("transaction {txn_id}: roll back")
-        }
-        ShardRequest::Prepare { txn_id, .. } => format!("transaction {txn_id}: prepare"),
-        ShardRequest::Commit { txn_id, .. } => format!("transaction {txn_id}: commit"),
-    }
-}
+pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
+match request {
+ShardRequest::Run { .. } => "read",
+ShardRequest::Probe { .. } => "probe",
+ShardRequest::AwaitLock(_) => "await lock",
+ShardRequest::Changes { .. } => "read changes",
+ShardRequest::Export { .. } => "export",
+ShardRequest::Verify { .. } => "verify",
+ShardRequest::Lock { .. } => "lock",
+ShardRequest::Write { .. } | ShardRequest::Modify(_) => "write",
+ShardRequest::Release => "release",
+ShardRequest::Prepare => "prepare",
+ShardRequest::Commit { .. } | ShardRequest::Finish(Outcome::Committed(_)) => "commit",
+ShardRequest::Finish(Outcome::Aborted) => "abort",
+ShardRequest::Fence(_) => "fence",
+ShardRequest::Import(_) => "import",
+ShardRequest::StageSchema { .. } => "stage schema",
+}}
+
+pub(crate) fn shard_call(call: &ShardCall) -> String {
+let (kind, rows) = (request_kind(&call.request), call.size.rows);
+let action = match &call.request {
+ShardRequest::Run { .. } if rows == 0 => "execute plan fragment".into(),
+ShardRequest::Run { .. } => format!("execute plan fragment with {} of input", pluralize(rows, "row")),
+ShardRequest::Probe { table, .. } => format!("probe {table} for {}", pluralize(rows, "key")),
+ShardRequest::Lock { locks, .. } => format!("acquire {}", pluralize(locks.len(), "lock")),
+ShardRequest::Modify(it) => format!("{} {}", if it.assigned.is_some() { "update" } else { "delete from" }, it.table.name),
+ShardRequest::Commit { one_phase: false, timestamp, .. } => format!("record the commit at {timestamp}"),
+_ if rows > 0 => format!("{kind} {}", pluralize(rows, "row")),
+_ => kind.into(),
+};
+let phase = if call.request.commits_in_one_phase() { " (one-phase commit)" } else { "" };
+match call.is_stale_read() {
+true => format!("follower read of s{} at {}: {action}", call.shard.0, call.context.snapshot),
+false => format!("transaction {} on s{}: {action}{phase}", call.context.txn.id, call.shard.0),
+}}
+
+fn metadata_request(request: &MetadataRequest) -> &'static str {
+match request {
+MetadataRequest::Timestamp => "get a timestamp",
+MetadataRequest::Begin(_) => "begin a transaction",
+MetadataRequest::Certify { .. } => "certify reads and writes",
+MetadataRequest::SafeSnapshot(_) => "get a safe snapshot",
+MetadataRequest::CommitSerializable(_) => "certify a commit",
+MetadataRequest::Abort(_) => "abort a transaction",
+MetadataRequest::WaitFor { .. } => "update the waits-for graph",
+MetadataRequest::Allocate { .. } => "reserve sequence values",
+MetadataRequest::RegisterPrepared { .. } => "register a prepared transaction",
+MetadataRequest::DecidePrepared { .. } | MetadataRequest::ForgetPrepared(_) => "finish a prepared transaction",
+MetadataRequest::LockSchema(_) | MetadataRequest::ContinueSchemaChange { .. } => "hold the schema lock",
+MetadataRequest::Drain(_) => "drain transactions",
+MetadataRequest::CommitSchema { .. } => "commit the catalog",
+MetadataRequest::CancelSchemaChange => "cancel resharding",
+MetadataRequest::AdvanceFeed { .. } => "get or advance a change feed cursor",
+MetadataRequest::Heartbeat(_) => "gateway heartbeat",
+MetadataRequest::Retention => "get the GC horizon",
+}}
 
 #[must_use]
-pub fn message(message: &Message, _: &NodeTable) -> String {
-    match message {
-        Message::Request(request) => shard_request(&request.payload),
-        Message::Response(response) => match &*response.payload {
-            ShardResponse::Done => String::from("done"),
-            ShardResponse::Rows(_) | ShardResponse::PartialAggregates(_) => {
-                let scanned = pluralize(response.rows_scanned, "row");
-                format!(
-                    "{} returned, {scanned} scanned",
-                    pluralize(response.payload.row_count(), "row")
-                )
-            }
-            ShardResponse::Failed(error) => error.to_string(),
-        },
-        // A shard sends this to itself, to model the time spent scanning.
-        Message::Scan(batch) => format!("scan {}", pluralize(batch.rows, "row")),
-        Message::Cancel(_) => String::from("cancel hedged read"),
-    }
+pub fn message(message: &Message, nodes: &NodeTable) -> String {
+match message {
+Message::Sharding(message) => sharding::message(message, nodes),
+Message::Statement(request) => format!("{}: {}", request.client, abbreviate(&request.text)),
+Message::Result { outcome, .. } => format!("{}: {}", outcome.client, describe_outcome(outcome)),
+Message::Shard(_, call) => shard_call(call),
+Message::ShardReply(reply) => match (&reply.response, reply.response.outcome()) {
+(_, Some(Outcome::Committed(timestamp))) => format!("committed at {timestamp}"),
+(_, Some(Outcome::Aborted)) => "aborted".into(),
+(ShardResponse::Failed(error), _) => error.to_string(),
+(ShardResponse::Blocked(_), _) => "queued for a lock".into(),
+(ShardResponse::Conflict, _) => "conflict".into(),
+(ShardResponse::Done | ShardResponse::Receipt(_) | ShardResponse::Locks(_), _) => "done".into(),
+_ => format!("{} returned, {} scanned", pluralize(reply.size.rows, "row"), pluralize(reply.rows_scanned, "row")),
+},
+Message::Metadata(calls) => {
+let kinds: BTreeSet<&str> = calls.iter().flat_map(|it| &*it.requests).map(metadata_request).collect();
+Vec::from_iter(kinds).join(", ")
 }
+Message::MetadataReplies(batch) => {
+let latest = batch.replies.iter().flat_map(|(_, replies)| replies).map(|it| it.now).max();
+format!("timestamp {}", latest.unwrap_or_default())
+}
+Message::Abandoned(txns) => format!("resolve {}", pluralize(txns.len(), "abandoned transaction")),
+Message::ReportNow(_) => "report open transactions".into(),
+Message::Work { rows, .. } => format!("process {}", pluralize(*rows, "row")),
+Message::Cancel(_) => "cancel hedged read".into(),
+Message::Ping(_) | Message::Pong(_) | Message::NotLeader { .. } | Message::NotServed { .. } => message.kind().into(),
+}}
 
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Timeout(_) => "statement timeout",
-        Timer::Retransmit(_) => "retransmit to unresponsive shards",
-        Timer::Hedge(_) => "send hedged read",
+        Timer::Sharding(timer) => sharding::timer(timer), Timer::Tick => "heartbeat", Timer::Task(_) => "retry or statement timeout", Timer::Workload => "next transaction",
     }
 }
 
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::Run(command, _) => format!("{}: {}", command.client, abbreviate(&command.text)),
+        Request::Workload(spec) => spec.as_ref().map_or_else(|| "stop the workload".into(), |spec| format!("start the workload: {}", spec.summary())), Request::Controller(_, command) => sharding::controller_command(command), Request::Run(command) => format!("{}: {}", command.client, abbreviate(&command.text)),
     }
 }
 
-/// Formats zero-based node indexes as names: `[0, 2]` becomes `n1 and n3`.
+fn no_response(peers: &[Peer]) -> String {
+let name = |peer: &Peer| match peer { Peer::Shard(shard) => format!("s{}", shard.0), Peer::Controller => "the controller".into(), Peer::Gateway => "the gateway".into() };
+match &peers.iter().map(name).collect::<Vec<String>>()[..] {
+[first @ .., last] if !first.is_empty() => format!("{} and {last} are unresponsive", first.join(", ")),
+names => format!("{} is unresponsive", names.concat()),
+}}
+
 #[must_use]
-pub fn node_names(node_indexes: &[u32]) -> String {
-    let names: Vec<String> = node_indexes.iter().map(|index| format!("n{}", index + 1)).collect();
-    match names.as_slice() {
-        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
-        _ => names.join(""),
-    }
-}
-
-fn is_or_are(nodes: &[u32]) -> &'static str {
-    if nodes.len() == 1 { "is" } else { "are" }
-}
+pub fn describe_progress(progress: &ReshardProgress) -> String {
+let copied = pluralize(progress.copied_rows, "row");
+match progress.phase {
+ReshardPhase::Copy => format!("copying: {} scanned, {copied} copied", pluralize(progress.scanned_rows, "row")),
+ReshardPhase::CatchUp => format!("catching up: {} replayed", pluralize(progress.replayed_changes, "change")),
+ReshardPhase::Verify => format!("verifying {copied}"),
+ReshardPhase::CutOver => "cutting over".into(),
+}}
 
 #[must_use]
 pub fn describe_outcome(outcome: &StatementOutcome) -> String {
@@ -135,27 +175,13 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
         }
         StatementResult::Partial { reply, unresponsive } => {
             let rows = pluralize(reply.rows.len(), "row");
-            format!(
-                "partial result of {rows}: {} {} unresponsive",
-                node_names(unresponsive),
-                is_or_are(unresponsive)
-            )
+            format!("partial result of {rows}: {}", no_response(unresponsive))
         }
         StatementResult::Error(error) => error.to_string(),
         StatementResult::TimedOut(nodes) if nodes.is_empty() => {
             String::from("timed out in the queue")
         }
-        StatementResult::TimedOut(nodes) => {
-            format!("timed out: {} {} unresponsive", node_names(nodes), is_or_are(nodes))
-        }
-        // The statement timed out before these nodes acknowledged a write that will still complete.
-        StatementResult::Pending(nodes) => {
-            format!(
-                "write pending: {} {} unresponsive; retrying",
-                node_names(nodes),
-                is_or_are(nodes)
-            )
-        }
+        StatementResult::TimedOut(peers) => format!("timed out: {}", no_response(peers)), StatementResult::Unknown(peers) => format!("outcome unknown: {}", no_response(peers)),
     }
 }
 
@@ -164,9 +190,10 @@ fn join_names(clients: &[Rc<str>]) -> String {
 }
 
 #[must_use]
-pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
-    match event {
-        SqlEvent::Started { client, text } | SqlEvent::StartedInTxn { client, text, .. } => {
+pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
+let routine = |kind, text| EventDescription::new(TimelineLane::Network, kind, text);
+let operation = |kind, text| EventDescription::new(TimelineLane::Operation, kind, text);
+match event { SqlEvent::Sharding(event) => sharding::event(event, nodes), SqlEvent::Started { client, text } => {
             EventDescription::new(
                 TimelineLane::Network,
                 "statement-started",
@@ -177,7 +204,7 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
             let kind = match outcome.result {
                 StatementResult::Done(_) | StatementResult::Partial { .. } => "statement-completed",
                 StatementResult::Error(_) => "statement-failed",
-                StatementResult::TimedOut(_) | StatementResult::Pending(_) => "statement-timed-out",
+                StatementResult::TimedOut(_) | StatementResult::Unknown(_) => "statement-timed-out",
             };
             let StatementOutcome { client, text, latency, .. } = &**outcome;
             let text = format!(
@@ -197,25 +224,11 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
                 format!("{client} waits for the transaction of {blockers}: {}", abbreviate(text));
             EventDescription::new(TimelineLane::Operation, "blocked", text)
         }
-        // A statement was dropped from the gateway's queue, so its transaction cannot commit.
-        SqlEvent::Aborted { client, .. } => {
-            let text =
-                format!("aborts the transaction of {client}: one of its statements never ran");
-            EventDescription::new(TimelineLane::Operation, "aborted", text)
-        }
-        // The gateway restarted. The commits of `clients` were decided before the crash.
-        SqlEvent::Recovered(clients) if clients.is_empty() => EventDescription::new(
-            TimelineLane::Operation,
-            "aborted",
-            String::from("restart aborted all open transactions"),
-        ),
-        SqlEvent::Recovered(clients) => {
-            let text = format!(
-                "restart aborted open transactions, except the decided commits of {}",
-                join_names(clients)
-            );
-            EventDescription::new(TimelineLane::Operation, "aborted", text)
-        }
+        SqlEvent::Workload(event) => operation("workload", event.describe()),
+SqlEvent::Acknowledged(trace) => routine("acknowledged", format!("learns that transaction {} committed", trace.txn.unwrap_or_default())),
+SqlEvent::Deadlock(client) => operation("deadlock", format!("aborts the transaction of {client} to break a deadlock")),
+SqlEvent::Resolving(shard, txn) => operation("resolving", format!("resolves transaction {} of {}, abandoned on s{}", txn.id, txn.client, shard.0)),
+SqlEvent::Resharding { text, progress } => operation("resharding", format!("{} ({})", describe_progress(progress), abbreviate(text))),
     }
 }
 
@@ -223,40 +236,32 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {
-        SqlEvent::Started { .. }
-        | SqlEvent::StartedInTxn { .. }
-        | SqlEvent::Blocked { .. }
-        | SqlEvent::Recovered(_)
-        | SqlEvent::Aborted { .. } => None,
+        SqlEvent::Sharding(event) => sharding::trigger(event, node),
+SqlEvent::Resharding { progress, .. } => (progress.phase == ReshardPhase::CutOver).then_some(("cut-over", node)),
+SqlEvent::Started { .. } | SqlEvent::Workload(_) | SqlEvent::Acknowledged(_) | SqlEvent::Blocked { .. } | SqlEvent::Deadlock(_) | SqlEvent::Resolving(..) => None,
         SqlEvent::Completed(outcome) => match outcome.result {
             StatementResult::Done(_) | StatementResult::Partial { .. } => {
                 Some(("statement-completed", node))
             }
             StatementResult::Error(_) => None,
-            StatementResult::TimedOut(_) | StatementResult::Pending(_) => {
+            StatementResult::TimedOut(_) | StatementResult::Unknown(_) => {
                 Some(("statement-timed-out", node))
             }
         },
     }
 }
 
-/// Marks the timeline for aborts, gateway recoveries, and statements that fail, time out, block,
-/// are reported as pending or return partial results.
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
-    match event {
-        SqlEvent::Completed(outcome) => match outcome.result {
-            StatementResult::Done(_) => TimelineMarker::Hidden,
-            StatementResult::Error(_)
-            | StatementResult::TimedOut(_)
-            | StatementResult::Pending(_)
-            | StatementResult::Partial { .. } => TimelineMarker::LabelledWithNode,
-        },
-        SqlEvent::Started { .. } | SqlEvent::StartedInTxn { .. } => TimelineMarker::Hidden,
-        SqlEvent::Blocked { .. } | SqlEvent::Recovered(_) | SqlEvent::Aborted { .. } => {
-            TimelineMarker::LabelledWithNode
-        }
-    }
+let is_notable = match event {
+SqlEvent::Sharding(event) => return sharding::marker(event),
+SqlEvent::Completed(outcome) => !matches!(outcome.result, StatementResult::Done(_)),
+SqlEvent::Workload(event) => matches!(event, TrafficEvent::Started { .. } | TrafficEvent::SetupFailed { .. } | TrafficEvent::WrongResult { .. }),
+SqlEvent::Resharding { progress, .. } => progress.scanned_rows == 0 || progress.phase == ReshardPhase::CutOver,
+SqlEvent::Blocked { .. } => true,
+SqlEvent::Started { .. } | SqlEvent::Acknowledged(_) | SqlEvent::Deadlock(_) | SqlEvent::Resolving(..) => false,
+};
+if is_notable { TimelineMarker::LabelledWithNode } else { TimelineMarker::Hidden }
 }
 
 #[must_use]

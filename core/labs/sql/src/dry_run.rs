@@ -4,7 +4,9 @@
 //! has no network or clock, and its `ExecutionBudget` reports progress and can cancel it. The UI
 //! can thus learn what a statement costs before adding it to the scenario.
 
-use super::inspect::shard_store;
+use shardlab_sharding::configuration::ShardId;
+use shardlab_sql::metadata::Metadata;
+use super::inspect::{metadata, running_gateways, shard_store};
 use super::{Process, display};
 use alloc::format;
 use alloc::string::String;
@@ -16,27 +18,20 @@ use shardlab_sql::parse::parse;
 use shardlab_sql::{Cluster, Dialect, Progress, Reply, SqlResult};
 
 /// Runs SQL statements as `client`. Returns the first error or the last result; `None` if they do
-/// not parse, the gateway is down or a statement would block.
+/// not parse, a part of the cluster is down or a statement would block.
 #[must_use]
 pub fn run_on_copy(
     view: LabView<'_, Process>,
     (client, sql): (&str, &str),
     budget: &'static ExecutionBudget,
 ) -> Option<SqlResult<Reply>> {
-    let (mut gateway, mut shards) = (None, Vec::new());
-    for node in view.cluster.nodes() {
-        if let Some(Process::Gateway(process)) = view.cluster.machine(node) {
-            gateway = Some(process);
-        } else if view.cluster.node_table().get(node)?.role == Role::Storage {
-            shards.push(shard_store(view, node).cloned().unwrap_or_default());
-        }
-    }
-    // `engine` is the gateway's SQL state, such as the catalog. If the client's session is busy,
-    // `idle_session_id` returns an unused session.
-    let (engine, session) = (gateway?.engine().clone(), gateway?.idle_session_id(client));
-    // Storage nodes are ordered with the first replica of every shard first; keep only those.
-    shards.truncate(engine.settings.shards);
-    let (mut copy, mut last_result) = (Cluster::from_parts(engine, shards), None);
+    // A client that is new or busy gets an unused session.
+let connected = running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));
+let (gateway, session) = connected.or(running_gateways(view).next().zip(Some(u32::MAX)))?;
+let engine = gateway.engine().clone();
+let metadata = metadata(view).cloned().unwrap_or_else(|| Metadata::new(engine.settings.shards).into());
+let shards = (0..metadata.required_shards as u16).map(|id| shard_store(view, ShardId(id)).cloned()).collect::<Option<_>>()?;
+let (mut copy, mut last_result) = (Cluster::from_parts(engine, metadata, shards), None);
     copy.set_budget(Some(budget));
     for (statement, _) in parse(sql, Dialect::Postgres).ok()? {
         let Progress::Done(result) = copy.start(session, &statement) else { return None };

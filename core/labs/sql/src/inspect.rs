@@ -1,8 +1,14 @@
-//! View models of an SQL cluster: the gateway, which plans statements and holds the catalog, and
-//! the shards. A *partition* is the part of one table that one shard stores.
+//! View models of a SQL cluster. A *partition* is the part of one table that one shard stores.
 
+use crate::config::ClusterConfig;
+use crate::gateway::Gateway;
+use crate::machine::Durable;
+use crate::server::SqlServer;
+use shardlab_sharding::configuration::{CONTROLLER, ShardId};
+use shardlab_sharding::display::group_name;
+use shardlab_sql::metadata::Metadata;
 use super::Process;
-use super::machine::{Config, SqlDurableState};
+
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -27,32 +33,22 @@ fn describe_tables(shard_store: &ShardStore) -> String {
 pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     match process {
         Process::Gateway(gateway) => {
-            let (in_flight, waiting) = gateway.statement_counts();
+            let (in_flight, waiting) = gateway.task_counts();
             Vec::from([
                 (String::from("In flight"), pluralize(in_flight, "statement")),
-                (String::from("Queued"), pluralize(waiting, "statement")),
+                (String::from("Background"), pluralize(waiting, "task")),
             ])
         }
-        Process::Shard(shard) => Vec::from([
-            (String::from("Tables"), describe_tables(shard.store())),
-            (String::from("In progress"), pluralize(shard.pending_reads(), "read")),
-        ]),
+        Process::Clients(clients) => Vec::from([(String::from("Queued"), pluralize(clients.queued_statements(), "statement"))]),
+Process::Server(server) => server.replicas().flat_map(|(group, replica)| {
+let role = (group_name(group), format!("{:?} in term {}", replica.node().role(), replica.node().term().0));
+[role].into_iter().chain(replica.state().store.shards().map(|(id, shard)| (format!("s{}", id.0), describe_tables(&shard.data))))
+}).collect(),
     }
 }
 
-/// Describes the durable state of a node that is down.
 #[must_use]
-pub fn describe_disk(config: &Config, durable: &SqlDurableState) -> Option<String> {
-    match config {
-        Config::Gateway(_) => Some(String::from("catalog")),
-        Config::Shard { .. } => Some(
-            durable
-                .shard
-                .as_ref()
-                .map_or_else(|| String::from("empty"), |it| describe_tables(&it.store)),
-        ),
-    }
-}
+pub fn describe_disk(_: &Rc<ClusterConfig>, durable: &Durable) -> Option<String> { (!durable.groups.is_empty()).then(|| pluralize(durable.groups.len(), "Raft log")) }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SqlClusterView {
@@ -97,24 +93,30 @@ pub struct TableView {
     pub total_rows: u64,
 }
 
-/// A shard's store, read from its disk if the node is down.
-pub(super) fn shard_store(view: LabView<'_, Process>, node: NodeId) -> Option<&ShardStore> {
-    match view.cluster.machine(node) {
-        Some(Process::Shard(shard)) => Some(shard.store()),
-        Some(Process::Gateway(_)) => None,
-        None => view
-            .cluster
-            .durable(node)
-            .and_then(|durable| durable.shard.as_ref())
-            .map(|state| &state.store),
-    }
+fn server(view: LabView<'_, Process>, node: NodeId) -> Option<&SqlServer> { if let Process::Server(server) = view.cluster.machine(node)? { Some(server) } else { None } }
+
+pub(crate) fn running_gateways(view: LabView<'_, Process>) -> impl Iterator<Item = &Gateway> {
+view.cluster.nodes().filter_map(move |node| if let Process::Gateway(gateway) = view.cluster.machine(node)? { Some(&**gateway) } else { None })
+}
+
+/// The most advanced copy of a shard on a running node.
+#[must_use]
+pub fn shard_store(view: LabView<'_, Process>, shard: ShardId) -> Option<&ShardStore> {
+let replicas = view.cluster.nodes().filter_map(|node| server(view, node)).flat_map(SqlServer::replicas).map(|(_, replica)| replica);
+let latest = replicas.filter(|it| it.state().store.serves(shard)).max_by_key(|it| (it.state().store.epoch(), it.node().applied_index()))?;
+latest.state().store.served_shard(shard)
+}
+
+/// The latest metadata on a running controller; `None` before the first schema change.
+#[must_use]
+pub fn metadata(view: LabView<'_, Process>) -> Option<&Rc<Metadata>> {
+view.cluster.nodes().filter_map(|node| server(view, node)?.store(CONTROLLER)?.state.metadata.as_ref()).max_by_key(|it| it.revision)
 }
 
 /// Rows and bytes of a table on one node.
 fn table_size(view: LabView<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
-    shard_store(view, node)
-        .and_then(|shard_store| shard_store.partition(table))
-        .map_or((0, 0), |partition| (partition.len() as u64, partition.bytes))
+    let shards = server(view, node).into_iter().flat_map(SqlServer::replicas).flat_map(|(_, it)| it.state().store.shards());
+shards.filter_map(|(_, it)| it.data.partition(table)).fold((0, 0), |(rows, bytes), it| (rows + it.len() as u64, bytes + it.bytes))
 }
 
 fn describe_open_transaction((client, blockers): &(Rc<str>, Vec<Rc<str>>)) -> String {
@@ -196,8 +198,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     let shard = |node: &NodeId| {
         let machine = view.cluster.machine(*node);
         let pending_reads = match machine {
-            Some(Process::Shard(shard)) => shard.pending_reads(),
-            Some(Process::Gateway(_)) | None => 0,
+            Some(Process::Server(server)) => server.handler.pending_requests(), _ => 0,
         };
         SqlShardView { name: name(*node), is_up: machine.is_some(), pending_reads }
     };
@@ -207,7 +208,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
         shards: storage_nodes.iter().map(shard).collect(),
         replicas,
         tables,
-        statement_counts: running_gateway.map_or((0, 0), |it| it.statement_counts()),
+        statement_counts: running_gateway.map_or((0, 0), |it| it.task_counts()),
         open_transaction_descriptions: running_gateway.map_or_else(Vec::new, |it| {
             it.clients_with_blockers().iter().map(describe_open_transaction).collect()
         }),

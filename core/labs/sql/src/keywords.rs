@@ -2,19 +2,29 @@
 //!
 //! A `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
 
+use shardlab_workload::keywords as workload;
 use shardlab_base::text::KeywordDoc;
 
 /// Keywords that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] = &[("sql", "a sharded SQL database with one gateway")];
+pub const STATEMENTS: &[KeywordDoc] = &[("sql", "a distributed SQL database: gateways, transactions and shards replicated by Raft")];
 
 pub const EXAMPLES: &[KeywordDoc] = &[("sql", "sql      a: 4 shards, row 1us")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("shards", "number of shards: 4 shards"),
-    ("replicas", "replicas per shard; writes go to all, reads to one: 2 replicas"),
+    ("shards", "initial number of logical shards: 4 shards"),
+("replicas", "replicas per Raft group: 3 replicas"),
+("groups", "number of Raft groups that hold the shards, by default one per shard: 2 groups"),
+("machines", "number of storage nodes, by default one per replica: 4 machines"),
+("gateways", "number of stateless nodes that plan and coordinate statements: 2 gateways"),
+("controllers", "replicas of the catalog, shard map and timestamp oracle: 3 controllers"),
+("election", "range of the Raft election timeout: election 1s..2s"),
+("heartbeat", "interval between Raft heartbeats: heartbeat 100ms"),
+("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
+("follower-reads", "autocommit queries read the nearest replica, at most this stale: follower-reads 1s"),
+("index-refresh", "interval at which asynchronous indexes apply their change feeds: index-refresh 2s"),
     (
         "hedge",
-        "delay or latency percentile after which a read is also sent to another replica: hedge \
+        "delay or latency percentile after which a follower read is also sent to another replica: hedge \
          10ms, hedge p95",
     ),
     ("partial", "return results without the rows of unresponsive shards, marked as partial"),
@@ -23,15 +33,18 @@ pub const OPTIONS: &[KeywordDoc] = &[
 ];
 
 pub const COMMANDS: &[KeywordDoc] =
-    &[("run", "a client sends SQL to the gateway: ann: run \"select count(*) from orders\"")];
+    &[workload::COMMAND, ("run", "a client sends SQL to a gateway: ann: run \"select count(*) from orders\"")];
 
 /// Events that `when` can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
     ("statement-completed", "a SQL statement returns a result"),
     ("statement-timed-out", "a SQL statement times out"),
+("shard-prepared", "a SQL shard prepares a transaction"),
+("commit-recorded", "a two-phase commit reaches its commit point at the primary shard"),
+("cut-over", "resharding has verified its copy and begins to cut over"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
+pub const METRICS: &[KeywordDoc] = &[workload::METRICS[4], workload::METRICS[5], workload::METRICS[6],
     ("shards-touched", "shards contacted by the last statement, overall or per client"),
     ("rows-moved", "rows transferred by the last statement, overall or per client"),
     ("bytes-moved", "bytes transferred by the last statement, overall or per client"),
@@ -46,14 +59,13 @@ pub const METRICS: &[KeywordDoc] = &[
     ("statement-timeouts", "statements that timed out, overall or per client"),
 ];
 
-pub const DURATION_METRICS: &[&str] = &["query-time"];
+pub const DURATION_METRICS: &[&str] = &["query-time", "longest-commit-gap"];
 
-/// Generic client metrics that this lab also reports.
-pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed"];
+
 
 pub const CORRECT_RESULTS: &str = "correct-results";
 
 pub const INVARIANTS: &[KeywordDoc] =
-    &[(CORRECT_RESULTS, "every result matches that of a single-node reference database")];
+    &[workload::INVARIANTS[0], workload::INVARIANTS[1], (CORRECT_RESULTS, "every result matches that of a single-node reference database")];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect correct-results";

@@ -1,29 +1,21 @@
-//! Sharded SQL on the simulated network: a gateway, shards and scripted clients.
+//! A distributed SQL database on the simulated network.
 //!
-//! `shardlab_sql` plans each statement as rounds of shard requests. This lab sends them as
-//! messages, and charges for bytes transferred and rows scanned.
+//! - `clients` run scripts and workloads over connections to the gateways.
+//! - Each `gateway` is stateless. It plans statements and coordinates their transactions.
+//! - Each `server` hosts Raft groups. Data groups hold the shards, and the controller group holds
+//!   the shard map, the catalog and the timestamp oracle.
 //!
-//! **Concurrency.** Outside transactions, queries run concurrently and a write runs alone, so
-//! execution is serializable.
-//!
-//! **Transactions.** Shards buffer uncommitted writes and the gateway holds all locks. Commit is
-//! two-phase: the shards prepare durably, the gateway persists its decision, then the shards apply
-//! it. An unresponsive shard aborts the transaction only before the decision. After a timeout or a
-//! gateway restart, the transaction's statements fail up to COMMIT or ROLLBACK (`client.rs`).
-//!
-//! **Timeouts.** A statement that times out fails and names the unresponsive shards. A write that
-//! can no longer be rolled back is instead reported as pending and retransmitted until every shard
-//! acknowledges it, while other statements wait. The gateway persists such a write before sending
-//! it, so it survives a crash.
-//!
-//! **Invariant:** every result matches that of a single-node database (`invariants.rs`).
+//! `shardlab_sql` defines the transaction protocol and `shardlab_sharding` replicates and moves the
+//! shards. This crate connects the two, and adds routing, timeouts, costs and checkers.
 #![no_std]
 
 extern crate alloc;
 
 pub mod bugs;
 pub mod build;
-pub mod client;
+pub mod clients;
+pub mod config;
+pub mod event;
 pub mod command;
 pub mod cost;
 pub mod display;
@@ -36,15 +28,16 @@ pub mod machine;
 pub mod message;
 pub mod metrics;
 mod read_cost;
-mod reference;
-pub mod shard;
+pub mod server;
+pub mod service;
 pub mod spec;
-mod statement;
+mod work;
 pub mod statement_view;
 pub mod view_model;
 
 pub use machine::Process;
-pub use message::{Message, Request, SqlEvent, Timer};
+pub use event::SqlEvent;
+pub use message::{Message, Request, Timer};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -56,7 +49,7 @@ impl Lab for Process {
     type Spec = Spec;
     type Event = SqlEvent;
     type Metrics = metrics::SqlMetrics;
-    type Monitor = invariants::ResultChecker;
+    type Monitor = invariants::Checkers;
     type Invariant = invariants::SqlInvariant;
     type Bug = bugs::Bug;
 

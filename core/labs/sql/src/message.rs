@@ -1,255 +1,255 @@
-//! Messages, timers and trace events of the SQL lab.
-//!
-//! The gateway is the node that plans statements and sends rounds of requests to the shards. The
-//! `Hash` implementations feed the trace hash, which verifies that runs are deterministic;
-//! `tagged!` implements `Hash` with a fixed number for each variant.
-//!
-//! A *hedge* repeats a slow read on another replica of the shard. It wins if it is answered first.
+//! Messages, timers and requests. Their `Hash` implementations feed the trace hash.
 
-use super::client::ClientStatus;
-use super::command::SqlCommand;
-use super::cost::StatementCost;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use alloc::collections::{BTreeSet};
+use crate::command::SqlCommand;
+use crate::event::StatementOutcome;
+use crate::service::SqlService;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
-use shardlab_base::{Duration, MessageClass};
-use shardlab_sql::distributed_planner::ExplainNode as Plan;
-use shardlab_sql::shard::{ShardRequest, ShardResponse};
-use shardlab_sql::{Reply, SqlError};
+use shardlab_base::{MessageClass, NodeId, Time};
+use shardlab_raft::host::GroupId;
+use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
+use shardlab_sharding::controller::ControllerCommand;
+use shardlab_sharding::message::{HEADER_BYTES, ShardingMessage, ShardingTimer};
+use shardlab_sql::Value;
+use shardlab_sql::metadata::{MetadataReply, MetadataRequest};
+use shardlab_sql::shard::{ShardRequest, ShardResponse, WireSize};
+use shardlab_sql::txn::{Timestamp, TxnContext, TxnRef};
+use shardlab_workload::TrafficSpec;
 
 #[derive(Clone, Debug)]
 pub enum Message {
-    Request(Rc<RequestEnvelope>),
-    Response(Rc<ResponseEnvelope>),
-    /// A shard's message to itself, which models the time spent scanning rows.
-    Scan(ScanBatch),
-    /// Cancels a read that another replica has answered.
-    Cancel(ShardRequestId),
+    /// Raft, configurations and migration.
+    Sharding(ShardingMessage<SqlService>),
+
+    Statement(Rc<StatementRequest>),
+    Result { connection: u32, seq: u64, outcome: Rc<StatementOutcome> },
+    Ping(Rc<Ping>),
+    /// A gateway's epoch, which grows whenever it forgets its connections.
+    Pong(u64),
+
+    Shard(GroupId, Rc<ShardCall>),
+    ShardReply(Rc<ShardReply>),
+    NotLeader { id: CallId, leader: Option<NodeId> },
+    /// The group does not serve the shard; `holder` probably does.
+    NotServed { id: CallId, holder: Option<Rc<ReplicaGroup>> },
+    /// Cancels a hedged read that another replica has answered.
+    Cancel(CallId),
+    /// Asks a gateway to resolve transactions that their own gateways have abandoned.
+    Abandoned(Rc<[(ShardId, TxnRef)]>),
+
+    Metadata(Rc<[MetadataCall]>),
+    MetadataReplies(Rc<MetadataReplies>),
+    /// Asks a gateway for a heartbeat that covers the transactions up to this timestamp.
+    ReportNow(Timestamp),
+
+    /// A node's message to itself, which is charged the CPU time for processing rows.
+    Work { id: u64, rows: u64 },
 }
 
-tagged!(Message { 0 Request(payload), 1 Response(payload), 2 Scan(payload), 3 Cancel(payload) });
+tagged!(Message {
+    0 Sharding(payload), 1 Statement(payload), 2 Result { connection, seq, outcome }, 3 Ping(payload),
+    4 Pong(payload), 5 Shard(group, call), 6 ShardReply(payload), 7 NotLeader { id, leader },
+    8 NotServed { id, holder }, 9 Cancel(payload), 10 Abandoned(payload), 11 Metadata(payload),
+    12 MetadataReplies(payload), 13 ReportNow(payload), 14 Work { id, rows },
+});
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ShardRequestId {
-    pub statement_id: u64,
+#[derive(Clone, Debug, Hash)]
+pub struct StatementRequest {
+    /// The gateway's epoch when the connection was opened.
+    pub epoch: u64,
+    pub connection: u32,
+    /// Grows with each statement, so that a retransmission is not executed again.
+    pub seq: u64,
+    pub client: Rc<str>,
+    pub text: Rc<str>,
+    /// A user will inspect the result, so the gateway records its plan and costs.
+    pub is_scripted: bool,
+}
+
+/// A keep-alive from the clients. Connections below `next_connection` that are not `open` are closed.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Ping {
+    pub booted_at: Time,
+    pub sent_at: Time,
+    pub next_connection: u32,
+    pub open: BTreeSet<u32>,
+}
+
+/// Identifies one request of one round of a gateway's task.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct CallId {
+    pub task: u64,
     pub round: u32,
-    /// Index of the request within its round.
     pub slot: u32,
 }
 
 #[derive(Clone, Debug)]
-pub struct RequestEnvelope {
-    pub request_id: ShardRequestId,
-    /// The gateway's sequence number for a round of writes, so that shards apply each once and in
-    /// order. `None` for a read.
-    pub write_seq: Option<u64>,
-    pub payload: Rc<ShardRequest>,
+pub struct ShardCall {
+    pub id: CallId,
+    pub shard: ShardId,
+    pub context: Rc<TxnContext>,
+    pub request: ShardRequest,
+    pub size: WireSize,
 }
 
-impl Hash for RequestEnvelope {
+impl ShardCall {
+    /// Whether a follower may serve the request.
+    pub(crate) fn is_stale_read(&self) -> bool {
+        self.context.txn.id == Timestamp::ZERO
+    }
+}
+
+impl Hash for ShardCall {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.request_id, self.write_seq, self.payload.row_count(), self.payload.bytes())
-            .hash(state);
+        (self.id, self.shard, self.context.txn.id, self.context.snapshot, self.size).hash(state);
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct ResponseEnvelope {
-    pub request_id: ShardRequestId,
-    pub payload: Rc<ShardResponse>,
+pub struct ShardReply {
+    pub id: CallId,
+    pub group: GroupId,
+    pub response: ShardResponse,
+    pub size: WireSize,
     pub rows_scanned: u64,
 }
 
-impl Hash for ResponseEnvelope {
+impl Hash for ShardReply {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.request_id, self.rows_scanned, self.payload.bytes()).hash(state);
-        match &*self.payload {
-            ShardResponse::Rows(rows) => rows.hash(state),
-            // The trace hash must not depend on the memory layout of rows.
-            ShardResponse::PartialAggregates(block) => {
-                block.rows().len().hash(state);
-                block.rows().for_each(|row| row.hash(state));
-            }
-            ShardResponse::Done | ShardResponse::Failed(_) => {}
-        }
+        (self.id, self.size, self.rows_scanned, self.response.outcome()).hash(state);
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ScanBatch {
-    pub request_id: ShardRequestId,
-    pub rows: u64,
+#[derive(Clone, Debug)]
+pub struct MetadataCall {
+    pub id: CallId,
+    pub requests: Rc<[MetadataRequest]>,
 }
 
+impl Hash for MetadataCall {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.id, self.requests.len()).hash(state);
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct MetadataReplies {
+    pub replies: Vec<(CallId, Vec<MetadataReply>)>,
+    /// The latest assignment of shards to groups.
+    pub configuration: Rc<Configuration>,
+}
+
+impl Hash for MetadataReplies {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.replies.iter().for_each(|(id, replies)| (id, replies.last().map(|it| it.now)).hash(state));
+    }
+}
+
+/// The simulated size of one element of a list in a message.
+const ITEM_BYTES: u64 = 16;
+
 impl Message {
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        match self {
+            Self::Sharding(message) => message.bytes(),
+            Self::Statement(request) => HEADER_BYTES + request.text.len() as u64,
+            Self::Result { outcome, .. } => {
+                let rows = outcome.result.reply().into_iter().flat_map(|reply| &reply.rows);
+                HEADER_BYTES + rows.flat_map(|row| row.iter()).map(Value::size_bytes).sum::<u64>()
+            }
+            Self::Shard(_, call) => call.size.bytes,
+            Self::ShardReply(reply) => reply.size.bytes,
+            Self::Work { .. } => 0,
+            _ => HEADER_BYTES + ITEM_BYTES * self.entry_count(),
+        }
+    }
+
+    /// The number of items for which the receiver is charged. Rows are charged through `Work`.
+    #[must_use]
+    pub fn entry_count(&self) -> u64 {
+        match self {
+            Self::Sharding(message) => message.entry_count(),
+            Self::Metadata(calls) => calls.iter().flat_map(|it| &*it.requests).map(|it| it.item_count() as u64).sum(),
+            Self::MetadataReplies(batch) => batch.replies.len() as u64,
+            Self::Abandoned(txns) => txns.len() as u64,
+            Self::Work { rows, .. } => *rows,
+            _ => 0,
+        }
+    }
+
     /// The message's label in traces.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Request(request) if request.write_seq.is_some() => "write",
-            Self::Request(_) => "read",
-            Self::Response(_) => "response",
-            Self::Scan(_) => "scan",
+            Self::Sharding(message) => message.kind(),
+            Self::Statement(_) => "statement",
+            Self::Result { .. } => "result",
+            Self::Ping(_) | Self::Pong(_) => "keep-alive",
+            Self::Shard(_, call) => crate::display::request_kind(&call.request),
+            Self::ShardReply(_) => "response",
+            Self::NotLeader { .. } => "not leader",
+            Self::NotServed { .. } => "not served",
             Self::Cancel(_) => "cancel",
+            Self::Abandoned(_) => "abandoned",
+            Self::Metadata(_) | Self::ReportNow(_) => "metadata",
+            Self::MetadataReplies(_) => "timestamp",
+            Self::Work { .. } => "scan",
         }
     }
 
-    /// The message's shape in diagrams. Scans and cancellations are only drawn like heartbeats.
+    /// The message's shape in diagrams.
     #[must_use]
     pub fn class(&self) -> MessageClass {
         match self {
-            Self::Request(request) if request.write_seq.is_some() => MessageClass::Data,
-            Self::Request(_) => MessageClass::Request,
-            Self::Response(response) if matches!(*response.payload, ShardResponse::Failed(_)) => {
-                MessageClass::Reject
-            }
-            Self::Response(_) => MessageClass::Response,
-            Self::Scan(_) => MessageClass::Heartbeat,
-            Self::Cancel(_) => MessageClass::Heartbeat,
+            Self::Sharding(message) => message.class(),
+            Self::Shard(_, call) if !call.request.is_read() => MessageClass::Data,
+            Self::Statement(_) | Self::Shard(..) => MessageClass::Request,
+            Self::ShardReply(reply) if matches!(reply.response, ShardResponse::Failed(_)) => MessageClass::Reject,
+            Self::Result { .. } | Self::ShardReply(_) => MessageClass::Response,
+            Self::NotLeader { .. } | Self::NotServed { .. } => MessageClass::Reject,
+            Self::Abandoned(_) | Self::Metadata(_) | Self::MetadataReplies(_) | Self::ReportNow(_) => MessageClass::Control,
+            Self::Ping(_) | Self::Pong(_) | Self::Cancel(_) | Self::Work { .. } => MessageClass::Heartbeat,
         }
     }
 }
 
+impl From<ShardingMessage<SqlService>> for Message {
+    fn from(message: ShardingMessage<SqlService>) -> Self {
+        Self::Sharding(message)
+    }
+}
+
+/// A command from the scenario to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// A client runs SQL, starting from the given transaction status.
-    Run(SqlCommand, ClientStatus),
+    Run(SqlCommand),
+    /// Starts or replaces the workload; `None` stops it.
+    Workload(Option<Rc<TrafficSpec>>),
+    /// A controller command and its unique ID.
+    Controller(u64, Rc<ControllerCommand>),
 }
 
-impl Hash for Request {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        // The status follows from earlier requests, which are hashed already. 0 is the variant tag.
-        let Self::Run(command, _) = self;
-        (0_u8, command).hash(state);
-    }
-}
+tagged!(Request { 0 Run(payload), 1 Workload(payload), 2 Controller(id, command) });
 
-/// Gateway timers, keyed by statement ID. Shards have none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    Timeout(u64),
-    Retransmit(u64),
-    Hedge(u64),
+    Sharding(ShardingTimer),
+    /// A gateway's heartbeat or the clients' keep-alive.
+    Tick,
+    /// A gateway's task must retransmit, wake up or time out.
+    Task(u64),
+    /// The workload's next arrival or retry.
+    Workload,
 }
 
-tagged!(Timer { 0 Timeout(payload), 1 Retransmit(payload), 2 Hedge(payload) });
+tagged!(Timer { 0 Sharding(payload), 1 Tick, 2 Task(payload), 3 Workload });
 
-#[derive(Clone, Debug)]
-pub enum SqlEvent {
-    /// A statement started outside any transaction, even an implicit one.
-    Started { client: Rc<str>, text: Rc<str> },
-    /// A statement finished or timed out.
-    Completed(Rc<StatementOutcome>),
-    /// A statement started in a transaction, which is implicit if it spans only that statement.
-    /// `seq` orders the gateway's events; see `StatementOutcome::seq`.
-    StartedInTxn { client: Rc<str>, text: Rc<str>, is_implicit: bool, seq: u64 },
-    /// A statement waits for a lock held by the `blockers` clients.
-    Blocked { client: Rc<str>, text: Rc<str>, blockers: Rc<[Rc<str>]> },
-    /// The gateway restarted. The listed clients' commits were decided before the crash and will
-    /// complete; other open transactions are lost.
-    Recovered(Rc<[Rc<str>]>),
-    /// A transaction failed because one of its statements was dropped, unexecuted, from the
-    /// gateway's queue of waiting statements.
-    Aborted {
-        client: Rc<str>,
-        /// The dropped statement would have ended the transaction block, as COMMIT does.
-        ends_block: bool,
-        /// The gateway's event sequence number.
-        seq: u64,
-    },
-}
-
-tagged!(SqlEvent {
-    0 Started { client, text }, 1 Completed(payload), 2 StartedInTxn { client, text, is_implicit, seq }, 3 Blocked { client, text, blockers }, 4 Recovered(payload),
-    5 Aborted { client, ends_block, seq },
-});
-
-#[derive(Clone, Debug)]
-pub struct StatementOutcome {
-    pub client: Rc<str>,
-    pub text: Rc<str>,
-    /// Includes time spent queued.
-    pub latency: Duration,
-    pub result: StatementResult,
-    /// `None` outside a transaction, `Some(true)` in a single-statement one, `Some(false)` in an
-    /// explicit transaction block.
-    pub implicit_txn: Option<bool>,
-    /// The position of this event in the gateway's execution order. The trace's order can differ,
-    /// because some events are emitted only after a disk write completes.
-    pub seq: u64,
-    /// The statement was earlier reported as `StatementResult::Pending` or resumed after a restart.
-    pub was_pending: bool,
-    pub cost: StatementCost,
-    pub hedge_stats: HedgeStats,
-    pub plan: Option<Rc<Plan>>,
-}
-
-impl Hash for StatementOutcome {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.client, &self.text, self.latency, self.was_pending, &self.cost).hash(state);
-        if !self.hedge_stats.hedges.is_empty() {
-            self.hedge_stats.hedges.hash(state);
-        }
-        match &self.result {
-            StatementResult::Done(reply) => (0_u8, &reply.command_tag, &reply.rows).hash(state),
-            StatementResult::Error(error) => (1_u8, error.state.code()).hash(state),
-            StatementResult::TimedOut(shards) => (2_u8, shards).hash(state),
-            StatementResult::Pending(shards) => (3_u8, shards).hash(state),
-            StatementResult::Partial { reply, unresponsive: shards } => {
-                (4_u8, &reply.rows, shards).hash(state);
-            }
-        }
-    }
-}
-
-#[derive(Clone, Debug)]
-pub enum StatementResult {
-    Done(Reply),
-    Error(SqlError),
-    /// Timed out without effect. Lists the unresponsive node indexes; empty if it only waited in
-    /// the queue.
-    TimedOut(Vec<u32>),
-    /// Timed out before these nodes acknowledged a write, which will still complete.
-    Pending(Vec<u32>),
-    /// The result lacks the rows of these unresponsive nodes.
-    Partial {
-        reply: Reply,
-        unresponsive: Vec<u32>,
-    },
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HedgeStats {
-    /// Replicas per shard.
-    pub replicas: u32,
-    /// Number of shard reads, hedged or not.
-    pub reads: u32,
-    /// The shard of each hedged read, and whether the hedge won.
-    pub hedges: Vec<(u32, bool)>,
-}
-
-impl StatementResult {
-    /// The complete or partial reply, if any.
-    #[must_use]
-    pub fn reply(&self) -> Option<&Reply> {
-        match self {
-            Self::Done(reply) | Self::Partial { reply, .. } => Some(reply),
-            Self::Error(_) | Self::TimedOut(_) | Self::Pending(_) => None,
-        }
-    }
-}
-
-impl StatementOutcome {
-    /// Whether the statement timed out.
-    #[must_use]
-    pub fn is_timed_out(&self) -> bool {
-        matches!(self.result, StatementResult::TimedOut(_) | StatementResult::Pending(_))
-    }
-
-    /// Whether the statement ran a plan and returned a result set.
-    #[must_use]
-    pub fn is_query(&self) -> bool {
-        self.plan.is_some() && self.result.reply().is_some_and(|reply| !reply.columns.is_empty())
+impl From<ShardingTimer> for Timer {
+    fn from(timer: ShardingTimer) -> Self {
+        Self::Sharding(timer)
     }
 }

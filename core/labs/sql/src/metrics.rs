@@ -6,7 +6,8 @@
 //! nodes. A *query* is a statement that returned a result set. A `keyword` is a metric's name in a
 //! scenario; `keywords::METRICS` describes them.
 
-use super::message::{SqlEvent, StatementOutcome, StatementResult};
+use shardlab_workload::TrafficMetrics;
+use super::event::{SqlEvent, StatementOutcome, StatementResult};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
@@ -30,7 +31,7 @@ pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
     stats_by_client: Vec<(Rc<str>, StatementStats)>,
-    total: StatementStats,
+    total: StatementStats, pub workload: TrafficMetrics,
     first_timeout_seq: Option<u32>,
 }
 
@@ -53,7 +54,7 @@ impl StatementStats {
     fn add(&mut self, completed: &CompletedStatement) {
         let outcome = &completed.outcome;
         self.timeouts += u64::from(outcome.is_timed_out());
-        if outcome.is_query() && !outcome.was_pending {
+        if outcome.result.reply().is_some() {
             self.query_latencies.add(outcome.latency);
         }
         self.partial_results +=
@@ -147,18 +148,16 @@ impl MetricsCollector for SqlMetrics {
         event: &SqlEvent,
         common: &mut CommonMetrics,
     ) {
-        let SqlEvent::Completed(outcome) = event else { return };
+        if let SqlEvent::Workload(event) = event { self.workload.observe(at, event); } let SqlEvent::Completed(outcome) = event else { return };
         let bucket = common.series.bucket_mut(at);
         match outcome.result {
-            StatementResult::Done(_) | StatementResult::Partial { .. } if !outcome.was_pending => {
+            StatementResult::Done(_) | StatementResult::Partial { .. } => {
                 bucket.succeeded += 1;
                 bucket.latency_sum += outcome.latency.0;
                 bucket.latency_max = bucket.latency_max.max(outcome.latency.0);
             }
-            StatementResult::Done(_)
-            | StatementResult::Partial { .. }
-            | StatementResult::Error(_) => {}
-            StatementResult::TimedOut(_) | StatementResult::Pending(_) => bucket.failed += 1,
+            StatementResult::Error(_) => {}
+            StatementResult::TimedOut(_) | StatementResult::Unknown(_) => bucket.failed += 1,
         }
         self.add(CompletedStatement { at, seq, outcome: outcome.clone() });
     }
@@ -169,7 +168,7 @@ impl MetricsCollector for SqlMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let values = clusters.clone().filter_map(|metrics| metrics.total.metric(keyword, now));
+        let values = clusters.clone().filter_map(|metrics| metrics.workload.get(keyword, now).filter(|_| metrics.workload.has_started()).or_else(|| metrics.total.metric(keyword, now)));
         values.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
     }
 
@@ -178,22 +177,14 @@ impl MetricsCollector for SqlMetrics {
         match event {
             SqlEvent::Completed(outcome) => match outcome.result {
                 StatementResult::Done(_) | StatementResult::Partial { .. }
-                    if outcome.is_query() =>
+                     =>
                 {
                     Some(AttemptOutcome::Succeeded(outcome.latency))
                 }
-                StatementResult::TimedOut(_) | StatementResult::Pending(_) => {
+                StatementResult::TimedOut(_) | StatementResult::Unknown(_) => {
                     Some(AttemptOutcome::Failed)
                 }
-                StatementResult::Done(_)
-                | StatementResult::Partial { .. }
-                | StatementResult::Error(_) => None,
-            },
-            SqlEvent::Started { .. }
-            | SqlEvent::StartedInTxn { .. }
-            | SqlEvent::Blocked { .. }
-            | SqlEvent::Recovered(_)
-            | SqlEvent::Aborted { .. } => None,
+                StatementResult::Error(_) => None }, _ => None,
         }
     }
 

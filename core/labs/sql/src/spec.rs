@@ -1,13 +1,16 @@
-//! Cluster options: `4 shards, 2 replicas, hedge 10ms, row 1us, timeout 500ms`.
+//! Cluster options: `16 shards, 4 groups, 3 replicas, 2 gateways, follower-reads 1s`.
 
 use alloc::format;
+use alloc::string::String;
 use shardlab_base::Duration;
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_runtime::lab::CommonConfig;
+use shardlab_raft::timing::TimingOptions;
+use shardlab_sql::limits;
 
-pub const MAX_SHARDS: u64 = 64;
-pub const MAX_REPLICAS: u64 = 3;
-pub const MAX_NODES: u32 = 128;
+pub const MAX_GROUPS: u32 = 64;
+pub const MAX_REPLICAS: u32 = 7;
+pub const MAX_GATEWAYS: u32 = 64;
+pub const MAX_MACHINES: u32 = 192;
 
 /// When to send a read to a second replica (Dean and Barroso, "The Tail at Scale", 2013).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,83 +20,159 @@ pub enum HedgePolicy {
     Quantile(u32),
 }
 
-/// SQL-specific options. `CommonConfig` holds the timeout and, in `nodes`, the shard count.
+/// Options that are `None` are derived from the others, or from the network's latency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Simulated time to process one row; the `row` option.
-    pub time_per_row: Duration,
-    /// Replicas per shard.
+    /// The initial number of logical shards.
+    pub shards: u32,
+    groups: Option<u32>,
+    machines: Option<u32>,
+    controllers: Option<u32>,
+    /// Replicas per group.
     pub replicas: u32,
+    pub gateways: u32,
+    pub time_per_row: Duration,
+    pub timeout: Option<Duration>,
+    pub timing: TimingOptions,
+    /// The staleness bound of follower reads; `None` if only leaders serve reads.
+    pub max_staleness: Option<Duration>,
     pub hedge: Option<HedgePolicy>,
     /// If some shards do not respond, return the other shards' rows and mark the result as partial.
     pub allow_partial: bool,
+    /// The interval at which asynchronous indexes consume their change feeds.
+    pub index_refresh: Duration,
+    /// The Raft log size that triggers a snapshot.
+    pub max_log_bytes: u64,
 }
 
 impl Default for Spec {
     fn default() -> Self {
-        Self { time_per_row: Duration::micros(1), replicas: 1, hedge: None, allow_partial: false }
+        Self {
+            shards: 4,
+            groups: None,
+            machines: None,
+            controllers: None,
+            replicas: 1,
+            gateways: 1,
+            time_per_row: Duration::micros(1),
+            timeout: None,
+            timing: TimingOptions::default(),
+            max_staleness: None,
+            hedge: None,
+            allow_partial: false,
+            index_refresh: Duration::seconds(2),
+            max_log_bytes: 1 << 20,
+        }
     }
 }
 
+/// The first node of a role has the role's name, and the others are numbered from 2.
+fn role_names(role: &str, count: u32) -> impl Iterator<Item = String> {
+    (1..=count).map(move |number| if number == 1 { role.into() } else { format!("{role}{number}") })
+}
+
 impl Spec {
-    pub fn parse_option(
-        &mut self,
-        reader: &mut Reader<'_, '_>,
-        common: &mut CommonConfig,
-    ) -> ParseResult<()> {
-        match reader.peek_text() {
-            "row" => {
-                reader.next_token();
-                self.time_per_row = reader.duration("a processing time per row")?;
-                if self.time_per_row > Duration::seconds(1) {
-                    return reader.expected("a processing time of at most 1s per row");
-                }
+    /// The initial number of Raft groups: by default one per shard, or per machine if fewer.
+    #[must_use]
+    pub fn groups(&self) -> u32 {
+        self.groups.unwrap_or(self.shards.min(self.machines.unwrap_or(MAX_GROUPS)).min(MAX_GROUPS))
+    }
+
+    /// The initial number of storage nodes: by default one per replica.
+    #[must_use]
+    pub fn machines(&self) -> u32 {
+        self.machines.unwrap_or(self.groups() * self.replicas)
+    }
+
+    pub(crate) fn gateway_names(&self) -> impl Iterator<Item = String> {
+        role_names("gateway", self.gateways)
+    }
+
+    pub(crate) fn controller_names(&self) -> impl Iterator<Item = String> {
+        role_names("controller", self.controllers.unwrap_or(if self.replicas == 1 { 1 } else { 3 }))
+    }
+
+    pub(crate) fn parse_options(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
+        let mut spec = Self::default();
+        while reader.peek().is_some() {
+            spec.parse_option(reader)?;
+            if !reader.accept(",") {
+                break;
             }
-            "hedge" => {
-                reader.next_token();
-                self.hedge = Some(Self::parse_hedge(reader)?);
+        }
+        // Only a follower can answer a hedged read.
+        spec.max_staleness = spec.max_staleness.or(spec.hedge.map(|_| Duration::seconds(1)));
+        spec.validate().or_else(|message| reader.fail(message)).map(|()| spec)
+    }
+
+    fn validate(&self) -> Result<(), String> {
+        Err(match () {
+            () if self.hedge.is_some() && self.replicas == 1 => "`hedge` requires more than one replica; add `3 replicas`".into(),
+            () if self.groups() > self.shards => format!("{0} groups need at least {0} shards", self.groups()),
+            () if self.machines() < self.replicas => format!("{0} replicas need at least {0} machines", self.replicas),
+            () if self.machines() > MAX_MACHINES => format!("a cluster can have at most {MAX_MACHINES} machines"),
+            () => return Ok(()),
+        })
+    }
+
+    fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        if matches!(reader.peek_text(), "election" | "heartbeat") {
+            self.timing.parse_option(reader)?;
+        } else if reader.accept("row") {
+            self.time_per_row = reader.duration("a processing time per row")?;
+            if self.time_per_row > Duration::seconds(1) {
+                return reader.expected("a processing time of at most 1s per row");
             }
-            "partial" => {
-                reader.next_token();
-                self.allow_partial = true;
-            }
-            "timeout" => {
-                reader.next_token();
-                let timeout = reader.duration("a statement timeout")?;
-                if timeout < Duration::millis(1) {
-                    return reader.expected("a timeout of at least 1ms");
-                }
-                // The per-attempt timeout and the overall deadline are the same.
-                common.timeout_and_deadline = (timeout, timeout);
-            }
-            _ => {
-                let count = reader.count("a shard or replica count", 1, MAX_SHARDS)? as u32;
-                if reader.accept("replicas") || reader.accept("replica") {
-                    self.replicas = count;
-                } else if reader.accept("shards") || reader.accept("shard") {
-                    common.nodes = count;
-                } else {
-                    return reader.expected_next("`shards` or `replicas`");
-                }
-                if u64::from(self.replicas) > MAX_REPLICAS {
-                    return reader
-                        .fail(format!("a shard can have at most {MAX_REPLICAS} replicas"));
-                }
-                if self.replicas * common.nodes > MAX_NODES {
-                    return reader.fail(format!("a cluster can have at most {MAX_NODES} nodes"));
-                }
-            }
+        } else if reader.accept("hedge") {
+            self.hedge = Some(parse_hedge(reader)?);
+        } else if reader.accept("partial") {
+            self.allow_partial = true;
+        } else if reader.accept("timeout") {
+            self.timeout = Some(parse_interval(reader, "a statement timeout")?);
+        } else if reader.accept("follower-reads") {
+            self.max_staleness = Some(parse_interval(reader, "a staleness bound")?);
+        } else if reader.accept("index-refresh") {
+            self.index_refresh = parse_interval(reader, "a refresh interval")?;
+        } else if reader.accept("snapshot") {
+            reader.accept("every");
+            self.max_log_bytes = reader.bytes("a log size")?;
+        } else {
+            self.parse_count(reader)?;
         }
         Ok(())
     }
 
-    /// Parses a delay (`10ms`) or a percentile (`p95`).
-    fn parse_hedge(reader: &mut Reader<'_, '_>) -> ParseResult<HedgePolicy> {
-        for (keyword, permille) in [("p50", 500), ("p90", 900), ("p95", 950), ("p99", 990)] {
-            if reader.accept(keyword) {
-                return Ok(HedgePolicy::Quantile(permille));
-            }
-        }
-        reader.duration("a latency percentile (`p95`) or a hedge delay").map(HedgePolicy::After)
+    fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let count = reader.count("a count, as in `4 shards`,", 1, limits::MAX_SHARDS as u64)? as u32;
+        let noun = reader.peek_text();
+        let (field, max) = match noun.strip_suffix('s').unwrap_or(noun) {
+            "shard" => (&mut self.shards, limits::MAX_SHARDS as u32),
+            "replica" => (&mut self.replicas, MAX_REPLICAS),
+            "gateway" => (&mut self.gateways, MAX_GATEWAYS),
+            "group" => (self.groups.insert(count), MAX_GROUPS),
+            "machine" => (self.machines.insert(count), MAX_MACHINES),
+            "controller" => (self.controllers.insert(count), MAX_REPLICAS),
+            _ => return reader.expected_next("`shards`, `replicas`, `gateways`, `groups`, `machines` or `controllers`"),
+        };
+        *field = count;
+        reader.next_token();
+        if count > max { reader.fail(format!("expected at most {max} {noun}, found {count}")) } else { Ok(()) }
     }
+}
+
+fn parse_interval(reader: &mut Reader<'_, '_>, description: &str) -> ParseResult<Duration> {
+    match reader.duration(description)? {
+        interval if interval < Duration::millis(1) => reader.expected(&format!("{description} of at least 1ms")),
+        interval => Ok(interval),
+    }
+}
+
+/// Parses a delay (`10ms`) or a percentile (`p95`).
+fn parse_hedge(reader: &mut Reader<'_, '_>) -> ParseResult<HedgePolicy> {
+    for (keyword, permille) in [("p50", 500), ("p90", 900), ("p95", 950), ("p99", 990)] {
+        if reader.accept(keyword) {
+            return Ok(HedgePolicy::Quantile(permille));
+        }
+    }
+    reader.duration("a latency percentile (`p95`) or a hedge delay").map(HedgePolicy::After)
 }

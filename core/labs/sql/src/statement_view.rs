@@ -4,9 +4,11 @@
 //! cost of one stage or shard: its `index` is a stage in `StatementCost::stages`, and a shard in
 //! the other lists. A slow read is *hedged* by sending it to a second replica too.
 
+use crate::event::Peer;
+use shardlab_sharding::configuration::ShardId;
 use super::cost::{CostEntry, StatementCost};
 use super::display;
-use super::message::StatementResult;
+use super::event::StatementResult;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -37,8 +39,8 @@ impl CompletionStatus {
             StatementResult::Done(_) => Self::Succeeded,
             StatementResult::Partial { .. } => Self::Partial,
             StatementResult::Error(_) => Self::Failed,
-            // `Pending` is a write that timed out but will still complete.
-            StatementResult::TimedOut(_) | StatementResult::Pending(_) => Self::TimedOut,
+            
+            StatementResult::TimedOut(_) | StatementResult::Unknown(_) => Self::TimedOut,
         }
     }
 }
@@ -120,11 +122,11 @@ impl StatementView {
     #[must_use]
     pub fn new(completed: &CompletedStatement) -> Self {
         let outcome = &*completed.outcome;
-        let unresponsive_nodes: &[u32] = match &outcome.result {
+        let unresponsive: &[Peer] = match &outcome.result {
             StatementResult::Done(_) | StatementResult::Error(_) => &[],
             StatementResult::Partial { unresponsive: nodes, .. }
             | StatementResult::TimedOut(nodes)
-            | StatementResult::Pending(nodes) => nodes,
+            | StatementResult::Unknown(nodes) => nodes,
         };
         let message = match &outcome.result {
             StatementResult::Error(error) => error.render(&outcome.text),
@@ -145,19 +147,12 @@ impl StatementView {
             flatten_plan(tree, 0, cost, &mut plan);
         }
         let slowest = cost.slowest().map(|entry| entry.index);
-        let replicas_per_shard = outcome.hedge_stats.replicas.max(1);
-        // A shard is labeled with its nodes. Replica `r` of shard `s` has node index
-        // `s + r * shard_count`, and node names count from `n1`.
-        let name = |index: u32| {
-            let nodes =
-                (0..replicas_per_shard).map(|it| format!("n{}", index + it * cost.shard_count + 1));
-            nodes.collect::<Vec<_>>().join(" ")
-        };
+        
         let shard_view = |index: u32| ShardCostView {
-            name: name(index),
+            name: format!("s{index}"),
             cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
             is_slowest: slowest == Some(index),
-            timed_out: unresponsive_nodes.iter().any(|node| node % cost.shard_count == index),
+            timed_out: unresponsive.contains(&Peer::Shard(ShardId(index as u16))),
             hedge_won: outcome
                 .hedge_stats
                 .hedges

@@ -9,7 +9,7 @@
 use crate::Process;
 use crate::dry_run::run_on_copy;
 use crate::inspect::{self, SqlClusterView};
-use crate::message::{SqlEvent, StatementOutcome};
+use crate::event::{SqlEvent, StatementOutcome};
 use crate::metrics::CompletedStatement;
 use crate::statement_view::{self, CompletionStatus, StatementView};
 use alloc::string::{String, ToString};

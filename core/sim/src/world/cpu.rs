@@ -34,7 +34,8 @@ pub struct CpuLoad {
     pub busy_time: Duration,
     /// Service time per message.
     pub per_message: Duration,
-}
+/// Additional service time per item in a message.
+pub per_entry: Duration }
 
 #[derive(Clone, Debug)]
 struct QueuedMessage<M: Machine> {
@@ -108,7 +109,7 @@ impl<M: Machine> World<M> {
             queue_len,
             peak_queue_len: cpu.peak_queue_len,
             busy_time: cpu.busy_time + elapsed,
-            per_message: cpu.per_message,
+            per_message: cpu.per_message, per_entry: cpu.per_entry,
         })
     }
 

@@ -6,7 +6,7 @@
 
 use super::state::{JobState, ShardRequests};
 use super::transaction::{Transaction, TxnStatus};
-use super::{CommitInfo, Gateway, Responses};
+use super::{CommitInfo, Gateway, Job, Responses};
 use crate::SqlResult;
 use crate::metadata::{MetadataRequest, MetadataResponse, Participants, PreparedTxn};
 use crate::shard::{ShardRequest, ShardResponse};
@@ -172,36 +172,25 @@ impl Gateway {
         txn.notifications =
             is_known_to_service.then_some(MetadataRequest::Abort(id)).into_iter().collect();
         if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
-            self.resolve(txn);
+            let state = resolve(&txn); self.spawn(txn, state);
         } else if is_known_to_service || !txn.participants.all.is_empty() {
             let requests = finish_requests(&txn, Outcome::Aborted, None);
             self.spawn(txn, JobState::send(requests, JobState::Exit));
         }
     }
 
-    /// Queues a background job that ends another gateway's abandoned transaction on `shard`.
-    pub fn resolve_abandoned(&mut self, shard: usize, txn: &TxnRef) {
+    /// A background job that ends another gateway's abandoned transaction on `shard`.
+    #[must_use] pub fn resolver(&self, shard: usize, txn: &TxnRef) -> Job {
         let ignores_record = self.settings.bugs.abort_without_record;
-        self.resolve(Transaction {
+        let stub = Transaction {
             id: Some(txn.id),
             primary: if ignores_record { Some(shard) } else { txn.primary },
             is_schema_change: txn.primary.is_none(),
             participants: Participants { all: [shard].into(), ..Participants::default() },
-            ..Transaction::default()
-        });
+            ..Transaction::default() }; Job::background(Rc::clone(&txn.client), resolve(&stub), stub)
     }
 
-    /// Aborts the transaction at its record unless it has committed there, and spreads the outcome.
-    fn resolve(&mut self, txn: Transaction) {
-        let next = JobState::Cleanup(Cleanup::Resolving);
-        let state = match txn.primary {
-            Some(primary) => {
-                JobState::send(vec![(primary, ShardRequest::Finish(Outcome::Aborted))], next)
-            }
-            None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next),
-        };
-        self.spawn(txn, state);
-    }
+
 
     pub(super) fn advance_cleanup(
         &mut self,
@@ -228,3 +217,13 @@ impl Gateway {
         }
     }
 }
+
+    /// Aborts the transaction at its record unless it has committed there, and spreads the outcome.
+    fn resolve(txn: &Transaction) -> JobState {
+        let next = JobState::Cleanup(Cleanup::Resolving);
+        match txn.primary {
+            Some(primary) => {
+                JobState::send(vec![(primary, ShardRequest::Finish(Outcome::Aborted))], next)
+            }
+            None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next), }
+    }

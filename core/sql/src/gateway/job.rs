@@ -100,7 +100,9 @@ impl Job {
         }
     }
 
-    fn in_state(owner: Owner, state: JobState) -> Self {
+    pub(super) fn background(client: Rc<str>, state: JobState, txn: Transaction) -> Self { Self::in_state(Owner::Background(Box::new(Session { client, txn, ..Session::default() })), state) }
+
+fn in_state(owner: Owner, state: JobState) -> Self {
         Self {
             state,
             owner,
@@ -129,7 +131,11 @@ impl Job {
         &self.trace
     }
 
-    /// The progress of a resharding statement.
+    /// Whether the outstanding requests belong to a SELECT that takes no locks.
+#[must_use]
+pub fn is_plain_query(&self) -> bool { matches!(self.state, JobState::Read(_, Continuation::Return(_))) }
+
+/// The progress of a resharding statement.
     #[must_use]
     pub fn progress(&self) -> Option<ReshardProgress> {
         self.progress
@@ -388,9 +394,7 @@ impl Job {
 impl Gateway {
     /// Queues a background job on behalf of `txn`.
     pub(super) fn spawn(&mut self, txn: Transaction, state: JobState) {
-        let session =
-            Session { client: Rc::clone(&self.session.client), txn, ..Session::default() };
-        self.background_jobs.push_back(Job::in_state(Owner::Background(Box::new(session)), state));
+        self.background_jobs.push_back(Job::background(Rc::clone(&self.session.client), state, txn));
     }
 
     /// A schema change waits for open transactions, unless their gateway's lease has expired.

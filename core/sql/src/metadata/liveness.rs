@@ -21,15 +21,15 @@ impl MetadataService {
         self.expire_txns(now);
         MetadataResponse::Gossip {
             estimates: Rc::clone(&self.estimates),
-            decided: self.decided_prepared(),
+            decided: self.decided_prepared(), is_worker: self.current_reports(now).next().is_some_and(|it| Rc::ptr_eq(it, report)),
         }
     }
 
     /// The reports of the gateways whose lease has not expired.
-    pub(super) fn current_reports(&self, now: Time) -> impl Iterator<Item = &GatewayReport> {
+    pub(super) fn current_reports(&self, now: Time) -> impl Iterator<Item = &Rc<GatewayReport>> {
         let current =
             self.reports.iter().filter(move |(at, _)| now.since(*at) <= self.config.gateway_lease);
-        current.map(|(_, report)| &**report)
+        current.map(|(_, report)| report)
     }
 
     /// Recomputes the live set. Within a term, a transaction that has left it never returns.

@@ -4,6 +4,7 @@
 //! were applied, which both repairs that scan and transfers the old versions. `TxnState` follows at
 //! cut-over.
 
+use core::hash::{Hash, Hasher};
 use super::partition::row_id;
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{Change, SchemaOp, ShardStore, TxnState};
@@ -38,6 +39,8 @@ pub struct TransferBatch {
     /// Changes up to this sequence number are sent only as old versions, and are not replayed.
     scan_seq: u64,
 }
+
+impl Hash for TransferBatch { fn hash<H: Hasher>(&self, state: &mut H) { (self.schema.is_some(), self.rows.len(), self.changes.len()).hash(state); } }
 
 impl TransferBatch {
     /// The number of rows from the initial scan.
@@ -89,16 +92,12 @@ impl ShardStore {
             };
         }
         batch.scan_seq = cursor.scan_seq;
-        match cursor.scan_position.take() {
-            Some(position) => {
+        if let Some(position) = cursor.scan_position.take() {
                 cursor.scan_position = self.scan_into(&mut batch, &position, max_bytes);
                 cursor.round += u32::from(cursor.scan_position.is_none());
             }
-            None => {
-                cursor.sent_seq = self.changes_into(&mut batch, cursor.sent_seq, max_bytes);
-                cursor.round += u32::from(cursor.sent_seq == state.last_seq);
-            }
-        }
+            if cursor.scan_position.is_none() && batch.rows.is_empty() { cursor.sent_seq = self.changes_into(&mut batch, cursor.sent_seq, max_bytes);
+                cursor.round += u32::from(cursor.sent_seq == state.last_seq); }
         Some((batch, cursor))
     }
 

@@ -1,11 +1,9 @@
-//! The client side of SQL sessions, which survives gateway crashes.
+//! A script's view of its transaction.
 //!
-//! A real driver learns from its broken connection that its transaction is lost. Scripted clients
-//! have no connection and do not wait for responses, so each request says whether it continues a
-//! transaction block. The gateway rejects a statement whose block it does not know instead of
-//! running it in autocommit mode.
+//! A script does not react to errors. If its transaction is lost, the remaining statements of the
+//! block must fail instead of running in autocommit mode.
 
-use super::command::SqlCommand;
+use shardlab_sql::{SqlError, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_sql::Dialect;
@@ -18,7 +16,7 @@ pub const TRANSACTION_LOST: &str =
 
 /// A session's transaction status, as implied by the statements that its client has sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ClientStatus {
+pub(super) struct ClientStatus {
     /// The client has sent BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
     pub(super) in_txn_block: bool,
     /// The client has set a savepoint in this or an earlier block. The flag is never cleared: an
@@ -45,7 +43,7 @@ impl ClientStatus {
 }
 
 /// Whether a statement ends its transaction block, even if it fails.
-pub(super) fn ends_txn_block(statement: &Statement) -> bool {
+fn ends_txn_block(statement: &Statement) -> bool {
     matches!(
         statement,
         Statement::Transaction(
@@ -56,18 +54,15 @@ pub(super) fn ends_txn_block(statement: &Statement) -> bool {
     )
 }
 
-/// The clients of one gateway, by name.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Clients(BTreeMap<Rc<str>, ClientStatus>);
+/// Whether the statement may have committed something if its connection broke.
+pub(super) fn may_commit(text: &str, in_block: bool) -> bool {
+use TransactionControl::{Commit, FinishPrepared, Prepare};
+parse(text, Dialect::Postgres).unwrap_or_default().iter().any(|(statement, _)| match statement {
+Statement::Transaction(control) => matches!(control, Commit | Prepare(_) | FinishPrepared { .. }),
+Statement::Query(_) | Statement::Explain(..) | Statement::Set { .. } => false,
+_ => !in_block,
+})}
 
-impl Clients {
-    /// Records a request, whether or not it arrives, and returns the client's status before it.
-    pub(super) fn record_request(&mut self, command: &SqlCommand) -> ClientStatus {
-        let status = self.0.entry(command.client.clone()).or_default();
-        let before = *status;
-        for (statement, _) in parse(&command.text, Dialect::Postgres).unwrap_or_default() {
-            status.record_sent(&statement);
-        }
-        before
-    }
+pub(super) fn transaction_lost() -> SqlError {
+SqlError::new(SqlState::ConnectionFailure, TRANSACTION_LOST).hint("the connection to the gateway broke or BEGIN never ran; roll back and retry")
 }

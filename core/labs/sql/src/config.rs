@@ -1,0 +1,71 @@
+//! The static configuration that all nodes of a cluster share.
+
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::collections::{BTreeMap};
+use crate::Spec;
+use crate::bugs::Bug;
+use shardlab_base::{BudgetRef, Duration, NodeId};
+use shardlab_sharding::build::ClusterLayout;
+use shardlab_sql::Settings;
+use shardlab_sql::bugs::PlantedBugs;
+use shardlab_sql::metadata::ServiceConfig;
+
+#[derive(Clone, Debug)]
+pub struct ClusterConfig {
+    pub spec: Spec,
+    pub layout: ClusterLayout,
+    pub gateways: Rc<[NodeId]>,
+    /// The node that hosts all clients.
+    pub clients: NodeId,
+    /// The longest round trip between any two nodes, which scales the default timeouts.
+    pub round_trip: Duration,
+    /// With follower reads, the round trip from each gateway to each initial storage node.
+    pub distances: BTreeMap<(NodeId, NodeId), Duration>,
+    pub bugs: Vec<Bug>,
+    /// The real-time limit on one event. The runtime discards an event that exceeds it, so it never
+    /// decides the result of a Raft entry.
+    pub budget: BudgetRef,
+}
+
+impl ClusterConfig {
+    pub(crate) fn has_bug(&self, bug: Bug) -> bool {
+        self.bugs.contains(&bug)
+    }
+
+    fn round_trips(&self, count: u64) -> Duration {
+        Duration(self.round_trip.0.saturating_mul(count))
+    }
+
+    /// The interval of gateway heartbeats, client keep-alives and shard maintenance.
+    pub(crate) fn tick(&self) -> Duration {
+        Duration::millis(100).max(self.round_trip)
+    }
+
+    pub(crate) fn ticks(&self, count: u64) -> Duration {
+        Duration(self.tick().0.saturating_mul(count))
+    }
+
+    pub(crate) fn statement_timeout(&self) -> Duration {
+        self.spec.timeout.unwrap_or_else(|| Duration::seconds(1).max(self.round_trips(40)))
+    }
+
+    pub(crate) fn retransmit_timeout(&self) -> Duration {
+        Duration::millis(100).min(self.statement_timeout().scaled(25)).max(self.round_trips(3))
+    }
+
+    pub(crate) fn service_config(&self) -> ServiceConfig {
+        let drain_timeout = Duration::millis(500).max(self.round_trips(40));
+        ServiceConfig { gateways: self.gateways.len(), gateway_lease: self.ticks(10), drain_timeout }
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        let bugs = PlantedBugs {
+            read_past_prepared: self.has_bug(Bug::ReadPastPrepared),
+            abort_without_record: self.has_bug(Bug::AbortWithoutRecord),
+            reapply_retransmissions: self.has_bug(Bug::ReapplyRetransmissions),
+            skip_final_catch_up: self.has_bug(Bug::SkipFinalCatchUp),
+        };
+        Settings { shards: self.spec.shards as usize, budget: self.budget, bugs, ..Settings::default() }
+    }
+}

@@ -1,0 +1,135 @@
+//! Trace events, and the outcomes of statements.
+
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use crate::cost::StatementCost;
+use crate::service::SqlService;
+use core::hash::{Hash, Hasher};
+use shardlab_base::Duration;
+use shardlab_base::hash::tagged;
+use shardlab_sharding::configuration::ShardId;
+use shardlab_sharding::message::ShardingEvent;
+use shardlab_sql::distributed_planner::ExplainNode;
+use shardlab_sql::gateway::{ReshardProgress, TxnTrace};
+use shardlab_sql::txn::TxnRef;
+use shardlab_sql::{Reply, SqlError, SqlResult, SqlState};
+use shardlab_workload::TrafficEvent;
+
+#[derive(Clone, Debug)]
+pub enum SqlEvent {
+    /// Elections, migrations, and each log entry that a replica applies.
+    Sharding(ShardingEvent<SqlService>),
+    /// A scripted client queued a statement.
+    Started { client: Rc<str>, text: Rc<str> },
+    /// A scripted statement, or a resharding that the cluster started itself, has ended.
+    Completed(Rc<StatementOutcome>),
+    Workload(TrafficEvent),
+    /// A workload client was told that its transaction committed.
+    Acknowledged(Rc<TxnTrace>),
+    /// A scripted statement waits for a lock behind these clients, or for a schema change.
+    Blocked { client: Rc<str>, text: Rc<str>, blockers: Rc<[Rc<str>]> },
+    /// The deadlock detector chose this client's transaction as the victim.
+    Deadlock(Rc<str>),
+    /// A gateway began to resolve another gateway's transaction on this shard.
+    Resolving(ShardId, TxnRef),
+    Resharding { text: Rc<str>, progress: ReshardProgress },
+}
+
+tagged!(SqlEvent {
+    0 Sharding(payload), 1 Started { client, text }, 2 Completed(payload), 3 Workload(payload),
+    4 Acknowledged(payload), 5 Blocked { client, text, blockers }, 6 Deadlock(payload),
+    7 Resolving(shard, txn), 8 Resharding { text, progress },
+});
+
+#[derive(Clone, Debug)]
+pub struct StatementOutcome {
+    pub client: Rc<str>,
+    pub text: Rc<str>,
+    /// As measured by the client, including time spent behind its earlier requests.
+    pub latency: Duration,
+    pub result: StatementResult,
+    /// Whether the session is in a transaction block after the statement.
+    pub in_block: bool,
+    pub trace: TxnTrace,
+    pub cost: StatementCost,
+    pub hedge_stats: HedgeStats,
+    pub plan: Option<Rc<ExplainNode>>,
+}
+
+impl Hash for StatementOutcome {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.latency, &self.trace, &self.cost).hash(state);
+        match &self.result {
+            StatementResult::Done(reply) => (0_u8, &reply.command_tag, &reply.rows).hash(state),
+            StatementResult::Error(error) => (1_u8, error.state.code()).hash(state),
+            StatementResult::TimedOut(peers) => (2_u8, peers).hash(state),
+            StatementResult::Unknown(peers) => (3_u8, peers).hash(state),
+            StatementResult::Partial { reply, unresponsive } => (4_u8, &reply.rows, unresponsive).hash(state),
+        }
+    }
+}
+
+/// A part of the cluster that did not respond.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Peer {
+    Shard(ShardId),
+    Controller,
+    Gateway,
+}
+
+tagged!(Peer { 0 Shard(payload), 1 Controller, 2 Gateway });
+
+#[derive(Clone, Debug)]
+pub enum StatementResult {
+    Done(Reply),
+    Error(SqlError),
+    /// Timed out without effect. The list is empty if the statement never left the client's queue.
+    TimedOut(Vec<Peer>),
+    /// Timed out or lost its connection while committing, so it may have taken effect.
+    Unknown(Vec<Peer>),
+    /// The result lacks the rows of these shards.
+    Partial { reply: Reply, unresponsive: Vec<Peer> },
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HedgeStats {
+    /// Number of shard reads, hedged or not.
+    pub reads: u32,
+    /// The shard of each hedged read, and whether the second replica answered first.
+    pub hedges: Vec<(u32, bool)>,
+}
+
+impl StatementResult {
+    /// The complete or partial reply, if any.
+    #[must_use]
+    pub fn reply(&self) -> Option<&Reply> {
+        match self {
+            Self::Done(reply) | Self::Partial { reply, .. } => Some(reply),
+            Self::Error(_) | Self::TimedOut(_) | Self::Unknown(_) => None,
+        }
+    }
+}
+
+impl StatementOutcome {
+    /// An outcome without measurements.
+    pub(crate) fn new(client: Rc<str>, text: Rc<str>, result: StatementResult) -> Self {
+        let (trace, cost, hedge_stats) = Default::default();
+        Self { client, text, latency: Duration::ZERO, result, in_block: false, trace, cost, hedge_stats, plan: None }
+    }
+
+    /// The result as a database driver would report it.
+    pub fn to_sql_result(&self) -> SqlResult<Reply> {
+        let error = |state| Err(SqlError::new(state, crate::display::describe_outcome(self)));
+        match &self.result {
+            StatementResult::Done(reply) => Ok(reply.clone()),
+            StatementResult::Error(error) => Err(error.clone()),
+            StatementResult::TimedOut(_) | StatementResult::Partial { .. } => error(SqlState::QueryCanceled),
+            StatementResult::Unknown(_) => error(SqlState::StatementCompletionUnknown),
+        }
+    }
+
+    #[must_use]
+    pub fn is_timed_out(&self) -> bool {
+        matches!(self.result, StatementResult::TimedOut(_) | StatementResult::Unknown(_))
+    }
+}

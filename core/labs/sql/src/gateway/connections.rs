@@ -1,0 +1,138 @@
+//! The gateway's side of client connections, which stand in for TCP.
+//!
+//! **Invariant:** a statement runs at most once, and never in a session other than the one that ran
+//! the connection's earlier statements.
+
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::collections::{BTreeMap};
+use super::Gateway;
+use super::task::Origin;
+use crate::Message;
+use crate::event::{StatementOutcome, StatementResult};
+use crate::machine::ProcessContext;
+use crate::message::{Ping, StatementRequest};
+use shardlab_base::Time;
+use shardlab_sql::gateway::Job;
+use shardlab_sql::parse::parse;
+use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
+
+/// All connections are closed after this many ticks without a keep-alive.
+const IDLE_TICKS: u64 = 10;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Connections {
+    /// Requests from connections of another epoch are refused.
+    epoch: u64,
+    /// By ID, which is also the engine's session ID.
+    open: BTreeMap<u32, Connection>,
+    last_ping: Rc<Ping>,
+    last_heard: Time,
+}
+
+#[derive(Clone, Debug)]
+struct Connection {
+    request: Rc<StatementRequest>,
+    /// `None` while the request is running.
+    outcome: Option<Rc<StatementOutcome>>,
+}
+
+impl Ping {
+    fn has_closed(&self, connection: u32) -> bool {
+        connection < self.next_connection && !self.open.contains(&connection)
+    }
+}
+
+pub(super) fn new_job(request: &StatementRequest) -> SqlResult<Job> {
+    let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
+    let [(statement, _)] = statements.map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;
+    Ok(Job::new(request.connection, Rc::new(statement)))
+}
+
+impl Gateway {
+    pub(super) fn on_statement(&mut self, request: Rc<StatementRequest>, ctx: &mut ProcessContext<'_>) {
+        let (connections, id) = (&mut self.connections, request.connection);
+        if request.epoch != connections.epoch || connections.last_ping.has_closed(id) {
+            return ctx.send(self.config.clients, Message::Pong(connections.epoch));
+        }
+        connections.last_heard = ctx.now;
+        match connections.open.get(&id) {
+            Some(Connection { request: last, outcome: Some(outcome) }) if last.seq == request.seq => {
+                return ctx.send(self.config.clients, Message::Result { connection: id, seq: last.seq, outcome: Rc::clone(outcome) });
+            }
+            Some(connection) if connection.request.seq >= request.seq => return,
+            Some(_) => {}
+            None => self.engine.open_session(id, Rc::clone(&request.client)),
+        }
+        connections.open.insert(id, Connection { request: Rc::clone(&request), outcome: None });
+        self.update_stale_snapshot(ctx.now);
+        match new_job(&request) {
+            Ok(job) => self.start_task(job, Origin::Client(request), ctx),
+            Err(error) => {
+                self.engine.fail_session(id);
+                self.reply(id, StatementOutcome::new(request.client.clone(), request.text.clone(), StatementResult::Error(error)), ctx);
+            }
+        }
+    }
+
+    pub(super) fn reply(&mut self, id: u32, outcome: StatementOutcome, ctx: &mut ProcessContext<'_>) {
+        let Some(connection) = self.connections.open.get_mut(&id) else { return };
+        let outcome = Rc::new(StatementOutcome { in_block: self.engine.in_transaction_block(id), ..outcome });
+        connection.outcome = Some(Rc::clone(&outcome));
+        ctx.send(self.config.clients, Message::Result { connection: id, seq: connection.request.seq, outcome });
+    }
+
+    pub(super) fn on_ping(&mut self, ping: Rc<Ping>, ctx: &mut ProcessContext<'_>) {
+        if ping.sent_at < self.connections.last_ping.sent_at {
+            return;
+        }
+        let has_restarted = ping.booted_at != self.connections.last_ping.booted_at;
+        self.close_connections(|id| ping.has_closed(id), ctx);
+        (self.connections.last_ping, self.connections.last_heard) = (ping, ctx.now);
+        match has_restarted {
+            true => self.reset_connections(ctx),
+            false => ctx.send(self.config.clients, Message::Pong(self.connections.epoch)),
+        }
+    }
+
+    pub(super) fn expire_connections(&mut self, ctx: &mut ProcessContext<'_>) {
+        if !self.connections.open.is_empty() && ctx.now.since(self.connections.last_heard) > self.config.ticks(IDLE_TICKS) {
+            self.reset_connections(ctx);
+        }
+    }
+
+    pub(super) fn reset_connections(&mut self, ctx: &mut ProcessContext<'_>) {
+        self.close_connections(|_| true, ctx);
+        self.connections.epoch = self.connections.epoch.max(ctx.now.0) + 1;
+        ctx.send(self.config.clients, Message::Pong(self.connections.epoch));
+    }
+
+    fn close_connections(&mut self, is_closed: impl Fn(u32) -> bool, ctx: &mut ProcessContext<'_>) {
+        let orphans = self.tasks.extract_if(.., |_, task| matches!(&task.origin, Origin::Client(it) if is_closed(it.connection)));
+        for (id, mut task) in orphans {
+            ctx.cancel_timer(crate::Timer::Task(id));
+            task.job.cancel(&mut self.engine);
+        }
+        for (id, _) in self.connections.open.extract_if(.., |id, _| is_closed(*id)) {
+            self.engine.close_session(id);
+        }
+    }
+
+    /// The session of a client that has no running statement.
+    pub(crate) fn idle_session(&self, client: &str) -> Option<u32> {
+        let mut open = self.connections.open.iter();
+        open.rfind(|(_, it)| *it.request.client == *client && it.outcome.is_some()).map(|(id, _)| *id)
+    }
+
+    /// The scripted clients that are in a transaction or waiting for one, each with its blockers.
+    #[must_use]
+    pub fn clients_with_blockers(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
+        let scripted = self.connections.open.iter().filter(|(_, it)| it.request.is_scripted);
+        let describe = |(id, connection): (&u32, &Connection)| {
+            let task = self.tasks.values().find(|task| task.origin.statement().is_some_and(|it| it.connection == *id));
+            let blockers = task.and_then(|task| task.blockers.as_deref()).unwrap_or_default();
+            (!blockers.is_empty() || self.engine.in_transaction_block(*id)).then(|| (Rc::clone(&connection.request.client), blockers.to_vec()))
+        };
+        scripted.filter_map(describe).collect()
+    }
+}

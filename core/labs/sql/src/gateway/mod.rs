@@ -1,0 +1,128 @@
+//! A gateway node: runs the engine's jobs over the network. It never writes to its disk.
+
+mod connections;
+mod duties;
+mod round;
+mod router;
+mod task;
+
+pub(crate) use round::RequestSlot;
+
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::collections::{BTreeMap};
+use crate::config::ClusterConfig;
+use crate::machine::ProcessContext;
+use crate::message::MetadataReplies;
+use crate::work::WorkQueue;
+use crate::{Message, Process, Timer};
+use shardlab_base::NodeId;
+use shardlab_base::machine::Input;
+use shardlab_sql::gateway::{Gateway as Engine, ReshardProgress};
+use task::{Origin, Task};
+
+#[derive(Clone, Debug)]
+pub struct Gateway {
+    config: Rc<ClusterConfig>,
+    engine: Engine,
+    router: router::Router,
+    connections: connections::Connections,
+    duties: duties::Duties,
+    tasks: BTreeMap<u64, Box<Task>>,
+    /// Starts at random on each boot, so that responses from before a restart match no task.
+    last_task_id: u64,
+    /// The IDs of the tasks that are computing.
+    work: WorkQueue<u64>,
+}
+
+impl Gateway {
+    pub(crate) fn boot(config: &Rc<ClusterConfig>, index: usize, ctx: &mut ProcessContext<'_>) -> Self {
+        // The monotonic clock keeps running across restarts.
+        let incarnation = ctx.now.0 + 1;
+        let mut gateway = Self {
+            config: Rc::clone(config),
+            engine: Engine::new(config.settings(), index, incarnation),
+            router: router::Router::new(config),
+            connections: connections::Connections::default(),
+            duties: duties::Duties::default(),
+            tasks: BTreeMap::new(),
+            last_task_id: ctx.rng.next_u64() / 2,
+            work: WorkQueue::new(config.spec.time_per_row),
+        };
+        gateway.reset_connections(ctx);
+        gateway.on_tick(ctx);
+        gateway
+    }
+
+    pub(crate) fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+        match input {
+            Input::Message { from, message } => self.on_message(from, message, ctx),
+            Input::Timer(Timer::Tick) => self.on_tick(ctx),
+            Input::Timer(Timer::Task(id)) => self.on_task_timer(id, ctx),
+            Input::Timer(_) | Input::Request { .. } | Input::WriteFailed(_) => {}
+        }
+        while let Some(job) = self.engine.take_background_job() {
+            self.start_task(job, Origin::Background, ctx);
+        }
+        self.router.flush_metadata(ctx);
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
+        match message {
+            Message::Statement(request) => self.on_statement(request, ctx),
+            Message::Ping(ping) => self.on_ping(ping, ctx),
+            Message::ShardReply(reply) => self.update_round(reply.id, ctx, |round, router, ctx| round.on_reply(from, reply, router, ctx)),
+            Message::NotLeader { id, leader } => self.update_round(id, ctx, |round, router, ctx| round.on_not_leader(id, leader, router, ctx)),
+            Message::NotServed { id, holder } => self.update_round(id, ctx, |round, router, ctx| round.on_not_served(id, holder.as_deref(), router, ctx)),
+            Message::MetadataReplies(batch) => self.on_metadata_replies(from, &batch, ctx),
+            Message::ReportNow(timestamp) => {
+                self.engine.observe_timestamp(timestamp);
+                self.send_heartbeat(ctx);
+            }
+            Message::Abandoned(txns) => self.resolve_abandoned(&txns, ctx),
+            Message::Work { id, .. } => {
+                if let Some(task) = self.work.resume(id, ctx) {
+                    self.on_computed(task, ctx);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies, ctx: &mut ProcessContext<'_>) {
+        self.router.on_metadata_replies(from, batch);
+        for (id, replies) in &batch.replies {
+            self.on_heartbeat_reply(*id, replies, ctx);
+            self.update_round(*id, ctx, |round, _, _| round.on_metadata(replies));
+        }
+    }
+
+    fn on_tick(&mut self, ctx: &mut ProcessContext<'_>) {
+        ctx.set_timer(Timer::Tick, self.config.tick());
+        self.expire_connections(ctx);
+        self.send_heartbeat(ctx);
+    }
+
+    fn next_task_id(&mut self) -> u64 {
+        self.last_task_id += 1;
+        self.last_task_id
+    }
+
+    #[must_use]
+    pub fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// The number of running statements, and of background tasks.
+    #[must_use]
+    pub fn task_counts(&self) -> (usize, usize) {
+        let statements = self.tasks.values().filter(|task| matches!(task.origin, Origin::Client(_))).count();
+        (statements, self.tasks.len() - statements)
+    }
+
+    /// The statement and progress of the resharding that this gateway runs, if any.
+    #[must_use]
+    pub fn resharding(&self) -> Option<(&str, ReshardProgress)> {
+        self.tasks.values().find_map(|task| Some((&*task.origin.statement()?.text, task.job.progress()?)))
+    }
+}

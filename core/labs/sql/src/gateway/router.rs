@@ -1,0 +1,134 @@
+//! A gateway's cached knowledge of where shards and leaders are, and its batches of metadata calls.
+
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::collections::{BTreeMap};
+use crate::Message;
+use crate::config::ClusterConfig;
+use crate::machine::ProcessContext;
+use crate::message::{CallId, MetadataCall, MetadataReplies, ShardCall};
+use crate::spec::HedgePolicy;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::metric::Histogram;
+use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
+
+/// Further calls wait and share a message, so the oracle's load grows with the number of gateways
+/// rather than with the number of clients.
+const MAX_BATCHES_IN_FLIGHT: usize = 4;
+/// Samples required before hedging on a latency percentile.
+const MIN_LATENCY_SAMPLES: u64 = 50;
+
+#[derive(Clone, Debug)]
+pub(super) struct Router {
+    pub(super) config: Rc<ClusterConfig>,
+    configuration: Rc<Configuration>,
+    /// The nodes of every group seen so far. A group that has left may still hold shards.
+    replicas: BTreeMap<GroupId, Rc<[NodeId]>>,
+    /// The group that last served each shard. The configuration runs ahead of a migration.
+    holders: BTreeMap<ShardId, GroupId>,
+    leaders: BTreeMap<GroupId, NodeId>,
+    controller_leader: Option<NodeId>,
+    pub(super) queued_metadata: Vec<MetadataCall>,
+    /// The first call and the send time of each unanswered batch.
+    batches: Vec<(CallId, Time)>,
+    pub(super) read_latencies: Histogram,
+}
+
+impl Router {
+    pub(super) fn new(config: &Rc<ClusterConfig>) -> Self {
+        let configuration = Rc::clone(&config.layout.initial_config);
+        Self {
+            config: Rc::clone(config),
+            replicas: configuration.groups.iter().map(|it| (it.id, it.machines.clone())).collect(),
+            configuration,
+            holders: BTreeMap::new(),
+            leaders: BTreeMap::new(),
+            controller_leader: None,
+            queued_metadata: Vec::new(),
+            batches: Vec::new(),
+            read_latencies: Histogram::default(),
+        }
+    }
+
+    pub(super) fn ready_groups(&self) -> usize {
+        self.configuration.groups.iter().filter(|group| group.capacity > 0).count()
+    }
+
+    fn holder(&self, shard: ShardId) -> Option<GroupId> {
+        self.holders.get(&shard).copied().or(self.configuration.owner(shard))
+    }
+
+    pub(super) fn set_holder(&mut self, shard: ShardId, holder: Option<&ReplicaGroup>) {
+        self.holders.remove(&shard);
+        if let Some(holder) = holder {
+            self.replicas.entry(holder.id).or_insert_with(|| holder.machines.clone());
+            self.holders.insert(shard, holder.id);
+        }
+    }
+
+    pub(super) fn set_leader(&mut self, shard: ShardId, group: GroupId, leader: NodeId) {
+        self.holders.insert(shard, group);
+        self.leaders.insert(group, leader);
+    }
+
+    pub(super) fn presumed_leader(&self, shard: ShardId) -> Option<(GroupId, NodeId)> {
+        let group = self.holder(shard)?;
+        Some((group, *self.leaders.get(&group).or(self.replicas.get(&group)?.first())?))
+    }
+
+    /// The shard's replica with this rank by distance from `gateway`. Ties rotate between tasks.
+    pub(super) fn nearby_replica(&self, gateway: NodeId, call: &ShardCall, rank: usize) -> Option<(GroupId, NodeId)> {
+        let group = self.holder(call.shard)?;
+        let mut nodes = self.replicas.get(&group)?.to_vec();
+        let rotation = (call.id.task + u64::from(call.shard.0)) % nodes.len() as u64;
+        nodes.rotate_left(rotation as usize);
+        nodes.sort_by_key(|node| self.config.distances.get(&(gateway, *node)).unwrap_or(&self.config.round_trip));
+        Some((group, *nodes.get(rank)?))
+    }
+
+    /// Every replica that may serve the shard.
+    pub(super) fn candidates(&self, shard: ShardId) -> impl Iterator<Item = (GroupId, NodeId)> {
+        let holder = self.holder(shard);
+        let groups = holder.into_iter().chain(self.configuration.owner(shard).filter(|it| Some(*it) != holder));
+        groups.flat_map(|group| self.replicas.get(&group).into_iter().flat_map(|it| it.iter()).map(move |node| (group, *node)))
+    }
+
+    /// The delay before a follower read is also sent to another replica.
+    pub(super) fn hedge_delay(&self) -> Option<Duration> {
+        match self.config.spec.hedge? {
+            HedgePolicy::After(delay) => Some(delay),
+            HedgePolicy::Quantile(permille) => (self.read_latencies.sample_count() >= MIN_LATENCY_SAMPLES).then(|| self.read_latencies.quantile(permille.into())),
+        }
+    }
+
+    pub(super) fn forget_controller_leader(&mut self) {
+        self.controller_leader = None;
+    }
+
+    pub(super) fn flush_metadata(&mut self, ctx: &mut ProcessContext<'_>) {
+        let Some(first) = self.queued_metadata.first() else { return };
+        self.batches.retain(|(_, sent_at)| ctx.now.since(*sent_at) < self.config.retransmit_timeout());
+        if self.batches.len() < MAX_BATCHES_IN_FLIGHT {
+            self.batches.push((first.id, ctx.now));
+            let calls = core::mem::take(&mut self.queued_metadata).into();
+            self.send_metadata(&calls, ctx);
+        }
+    }
+
+    pub(super) fn send_metadata(&self, calls: &Rc<[MetadataCall]>, ctx: &mut ProcessContext<'_>) {
+        let controllers = self.config.layout.controllers.iter();
+        for node in controllers.filter(|node| self.controller_leader.is_none_or(|leader| leader == **node)) {
+            ctx.send(*node, Message::Metadata(Rc::clone(calls)));
+        }
+    }
+
+    pub(super) fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies) {
+        self.controller_leader = Some(from);
+        self.batches.retain(|(first, _)| batch.replies.first().is_none_or(|(id, _)| id != first));
+        if batch.configuration.epoch > self.configuration.epoch {
+            self.configuration = Rc::clone(&batch.configuration);
+            self.replicas.extend(self.configuration.groups.iter().map(|it| (it.id, it.machines.clone())));
+        }
+    }
+}

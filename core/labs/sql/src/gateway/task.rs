@@ -1,0 +1,237 @@
+//! Drives one job: sends its rounds, charges its computation and enforces its timeout.
+//!
+//! Waiting for a lock or a schema change restarts the timeout, which only detects silent nodes.
+
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use super::Gateway;
+use super::round::{LOCK_WAIT_PERCENT, PendingRound};
+use super::router::Router;
+use crate::bugs::Bug;
+use crate::cost::StatementCost;
+use crate::event::{HedgeStats, Peer, StatementOutcome, StatementResult};
+use crate::machine::ProcessContext;
+use crate::message::{CallId, StatementRequest};
+use crate::{SqlEvent, Timer};
+use shardlab_base::{Duration, Time};
+use shardlab_sharding::configuration::ShardId;
+use shardlab_sql::gateway::{Job, JobStep, ReshardPhase, Responses, Round};
+use shardlab_sql::shard::ShardRequest;
+use shardlab_sql::txn::TxnId;
+use shardlab_sql::{SqlResult, SqlState};
+
+const MIN_SLEEP: Duration = Duration::millis(5);
+/// Resharding outlasts an outage of this many ticks, except while it holds back other transactions.
+const RESHARD_PATIENCE_TICKS: u64 = 100;
+
+#[derive(Clone, Debug)]
+pub(super) enum Origin {
+    Client(Rc<StatementRequest>),
+    Duty(Rc<StatementRequest>),
+    /// Resolves an abandoned transaction on a shard.
+    Resolver((ShardId, TxnId)),
+    Background,
+}
+
+impl Origin {
+    pub(super) fn statement(&self) -> Option<&StatementRequest> {
+        if let Self::Client(request) | Self::Duty(request) = self { Some(request) } else { None }
+    }
+
+    fn scripted(&self) -> Option<&StatementRequest> {
+        self.statement().filter(|request| request.is_scripted)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Task {
+    /// The task's ID and its current round.
+    id: CallId,
+    pub(super) job: Job,
+    pub(super) origin: Origin,
+    state: State,
+    started_at: Time,
+    deadline: Time,
+    sleeps: u64,
+    /// The clients that the statement last had to wait for.
+    pub(super) blockers: Option<Rc<[Rc<str>]>>,
+    /// The shards that a partial result does without.
+    skipped: Vec<Peer>,
+    cost: StatementCost,
+    hedge_stats: HedgeStats,
+}
+
+#[derive(Clone, Debug, Default)]
+enum State {
+    #[default]
+    Sleeping,
+    /// The step takes effect once its CPU time has been charged.
+    Computing(Box<SqlResult<JobStep>>),
+    Awaiting(PendingRound),
+}
+
+impl Task {
+    fn record_round(&mut self, round: &PendingRound, now: Time) {
+        if self.origin.scripted().is_some() && !round.slots.is_empty() {
+            self.cost.add_round(&round.slots, now.since(round.started_at));
+            self.hedge_stats.reads += round.slots.iter().filter(|it| it.call.request.is_read()).count() as u32;
+            self.hedge_stats.hedges.extend(round.slots.iter().filter_map(|it| Some((u32::from(it.call.shard.0), it.hedge_won?))));
+        }
+    }
+
+    fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {
+        if let Some(request) = self.origin.scripted().filter(|_| self.blockers.as_ref() != Some(&blockers)) {
+            self.blockers = Some(Rc::clone(&blockers));
+            ctx.trace(SqlEvent::Blocked { client: request.client.clone(), text: request.text.clone(), blockers });
+        }
+    }
+}
+
+impl Gateway {
+    pub(super) fn start_task(&mut self, job: Job, origin: Origin, ctx: &mut ProcessContext<'_>) {
+        let task = Task {
+            id: CallId { task: self.next_task_id(), ..CallId::default() },
+            job,
+            origin,
+            state: State::Sleeping,
+            started_at: ctx.now,
+            deadline: ctx.now + self.config.statement_timeout(),
+            sleeps: 0,
+            blockers: None,
+            skipped: Vec::new(),
+            cost: StatementCost::default(),
+            hedge_stats: HedgeStats::default(),
+        };
+        self.step_task(Box::new(task), None, ctx);
+    }
+
+    /// Feeds the job the responses to its last round, if it had one.
+    fn step_task(&mut self, mut task: Box<Task>, round: Option<PendingRound>, ctx: &mut ProcessContext<'_>) {
+        round.iter().for_each(|round| task.record_round(round, ctx.now));
+        let received_rows: u64 = round.iter().flat_map(|it| &it.slots).flat_map(|it| &it.reply).map(|(reply, _)| reply.size.rows).sum();
+        self.engine.settings.keep_explain_trees = task.origin.scripted().is_some();
+        let old_progress = task.job.progress();
+        let step = task.job.step(&mut self.engine, round.map_or_else(Responses::default, PendingRound::into_responses));
+        if let Some((progress, request)) = task.job.progress().zip(task.origin.statement()) {
+            let patience = if progress.phase == ReshardPhase::CutOver { 0 } else { RESHARD_PATIENCE_TICKS };
+            task.deadline = ctx.now + self.config.statement_timeout().max(self.config.ticks(patience));
+            if Some(progress) != old_progress {
+                ctx.trace(SqlEvent::Resharding { text: request.text.clone(), progress });
+            }
+        }
+        if self.work.charge(received_rows + task.job.take_rows_processed(), task.id.task, ctx).is_some() {
+            return self.perform(task, step, ctx);
+        }
+        ctx.cancel_timer(Timer::Task(task.id.task));
+        task.state = State::Computing(Box::new(step));
+        self.tasks.insert(task.id.task, task);
+    }
+
+    pub(super) fn on_computed(&mut self, id: u64, ctx: &mut ProcessContext<'_>) {
+        if let Some(mut task) = self.tasks.remove(&id) && let State::Computing(step) = core::mem::take(&mut task.state) {
+            self.perform(task, *step, ctx);
+        }
+    }
+
+    fn perform(&mut self, mut task: Box<Task>, step: SqlResult<JobStep>, ctx: &mut ProcessContext<'_>) {
+        let result = match step {
+            Ok(JobStep::Send(round)) => return self.send_round(task, round, ctx),
+            Ok(JobStep::Sleep) => return self.sleep(task, ctx),
+            Ok(JobStep::Done(reply)) if task.skipped.is_empty() || self.config.has_bug(Bug::HiddenPartialResults) => StatementResult::Done(reply),
+            Ok(JobStep::Done(reply)) => StatementResult::Partial { reply, unresponsive: core::mem::take(&mut task.skipped) },
+            Err(error) => StatementResult::Error(error),
+        };
+        self.finish_task(*task, result, ctx);
+    }
+
+    fn sleep(&mut self, mut task: Box<Task>, ctx: &mut ProcessContext<'_>) {
+        // Polls often at first, because a cut-over is usually short.
+        task.sleeps += 1;
+        let delay = Duration::millis(task.sleeps).clamp(MIN_SLEEP, self.config.tick());
+        if ctx.now.since(task.started_at) > self.config.tick() && delay > MIN_SLEEP {
+            task.report_blocked(Rc::default(), ctx);
+        }
+        task.deadline = ctx.now + delay + self.config.statement_timeout();
+        ctx.set_timer(Timer::Task(task.id.task), delay);
+        self.tasks.insert(task.id.task, task);
+    }
+
+    fn send_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
+        if let [(_, ShardRequest::AwaitLock(blockers))] = &round.shards[..] {
+            task.deadline = ctx.now + self.config.retransmit_timeout().scaled(LOCK_WAIT_PERCENT) + self.config.statement_timeout();
+            task.report_blocked(blockers.iter().map(|it| Rc::clone(&it.client)).collect(), ctx);
+        }
+        task.id.round += 1;
+        let round = PendingRound::start(task.id, round, &task.job.request_stages(), &task.skipped, &mut self.router, ctx);
+        self.await_round(task, round, ctx);
+    }
+
+    fn await_round(&mut self, mut task: Box<Task>, round: PendingRound, ctx: &mut ProcessContext<'_>) {
+        let Some(next_attempt) = round.next_attempt() else { return self.step_task(task, Some(round), ctx) };
+        ctx.set_timer(Timer::Task(task.id.task), next_attempt.min(task.deadline).since(ctx.now));
+        task.state = State::Awaiting(round);
+        self.tasks.insert(task.id.task, task);
+    }
+
+    /// Applies a response to the round that awaits it, if there still is one.
+    pub(super) fn update_round(&mut self, id: CallId, ctx: &mut ProcessContext<'_>, update: impl FnOnce(&mut PendingRound, &mut Router, &mut ProcessContext<'_>)) {
+        if self.tasks.get(&id.task).is_some_and(|task| task.id.round == id.round && matches!(task.state, State::Awaiting(_)))
+            && let Some(mut task) = self.tasks.remove(&id.task)
+            && let State::Awaiting(mut round) = core::mem::take(&mut task.state)
+        {
+            update(&mut round, &mut self.router, ctx);
+            self.await_round(task, round, ctx);
+        }
+    }
+
+    pub(super) fn on_task_timer(&mut self, id: u64, ctx: &mut ProcessContext<'_>) {
+        let Some(mut task) = self.tasks.remove(&id) else { return };
+        match core::mem::take(&mut task.state) {
+            State::Sleeping => self.step_task(task, None, ctx),
+            State::Computing(step) => self.perform(task, *step, ctx),
+            State::Awaiting(round) if ctx.now >= task.deadline => self.time_out(task, round, ctx),
+            State::Awaiting(mut round) => {
+                round.retransmit(&mut self.router, ctx);
+                self.await_round(task, round, ctx);
+            }
+        }
+    }
+
+    fn time_out(&mut self, mut task: Box<Task>, round: PendingRound, ctx: &mut ProcessContext<'_>) {
+        let unresponsive = round.unresponsive();
+        let allows_partial = self.config.spec.allow_partial || self.config.has_bug(Bug::HiddenPartialResults);
+        let is_autocommit = task.origin.statement().is_some_and(|it| !self.engine.in_transaction_block(it.connection));
+        if allows_partial && is_autocommit && task.job.is_plain_query() {
+            task.skipped.extend(unresponsive);
+            task.deadline = ctx.now + self.config.statement_timeout();
+            return self.step_task(task, Some(round), ctx);
+        }
+        task.record_round(&round, ctx.now);
+        let result = match task.job.cancel(&mut self.engine) {
+            true => StatementResult::Unknown(unresponsive),
+            false => StatementResult::TimedOut(unresponsive),
+        };
+        self.finish_task(*task, result, ctx);
+    }
+
+    fn finish_task(&mut self, task: Task, result: StatementResult, ctx: &mut ProcessContext<'_>) {
+        ctx.cancel_timer(Timer::Task(task.id.task));
+        let Some(request) = task.origin.statement() else { return };
+        if matches!(&result, StatementResult::Error(error) if error.state == SqlState::DeadlockDetected) {
+            ctx.trace(SqlEvent::Deadlock(request.client.clone()));
+        }
+        let outcome = StatementOutcome {
+            latency: ctx.now.since(task.started_at),
+            trace: task.job.trace().clone(),
+            cost: StatementCost { shard_count: self.engine.settings.shards as u32, ..task.cost },
+            hedge_stats: task.hedge_stats,
+            plan: task.job.plan().cloned(),
+            ..StatementOutcome::new(request.client.clone(), request.text.clone(), result)
+        };
+        match task.origin {
+            Origin::Duty(_) => self.finish_duty(request, outcome, ctx),
+            _ => self.reply(request.connection, outcome, ctx),
+        }
+    }
+}

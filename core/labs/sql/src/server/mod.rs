@@ -1,0 +1,142 @@
+//! Storage nodes and controllers: the sharding server with the SQL request protocol.
+
+mod controller;
+mod maintenance;
+mod shard;
+
+use alloc::rc::Rc;
+use crate::bugs::Bug;
+use crate::config::ClusterConfig;
+use crate::machine::{Durable, ProcessContext};
+use crate::message::MetadataCall;
+use crate::service::{GroupState, LogOutput, SqlService};
+use crate::{Message, Process, Request, SqlEvent, Timer};
+use shardlab_base::NodeId;
+use shardlab_base::machine::Input;
+use shardlab_raft::host::{self, GroupId};
+use shardlab_raft::{EntryId, Role, Term};
+use shardlab_runtime::client::NodeEvent;
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::build::ServerConfig;
+use shardlab_sharding::configuration::CONTROLLER;
+use shardlab_sharding::message::ShardingEvent;
+use shardlab_sharding::server::ProposalError;
+use shardlab_sharding::{Handler, Server};
+
+/// The leader lease as a percentage of the minimum election timeout. The rest absorbs clock drift.
+const LEASE_PERCENT: u32 = 50;
+
+pub type SqlServer = Server<SqlService, SqlHandler>;
+
+/// A server's volatile state.
+#[derive(Clone, Debug)]
+pub struct SqlHandler {
+    config: Rc<ClusterConfig>,
+    requests: shard::Requests,
+    maintenance: maintenance::Maintenance,
+    /// Present on the controller's leader.
+    metadata: Option<controller::MetadataLeader>,
+}
+
+/// The work that waits for a proposal or for confirmation of leadership.
+#[derive(Clone, Debug)]
+pub enum Token {
+    Shard(shard::PendingCall),
+    Metadata { from: NodeId, term: Term, calls: Rc<[MetadataCall]> },
+    None,
+}
+
+pub(crate) fn boot(config: &Rc<ClusterConfig>, durable: &Durable, ctx: &mut ProcessContext<'_>) -> SqlServer {
+    let mut raft = config.spec.timing.config(config.layout.round_trip);
+    let (min_election_timeout, _) = raft.election_timeout;
+    raft.lease = Some(min_election_timeout.scaled(LEASE_PERCENT));
+    let host = host::Config { raft, max_log_bytes: config.spec.max_log_bytes, ..host::Config::default() };
+    let server_config = ServerConfig {
+        initial_state: GroupState { metadata: None, move_drops_locks: config.has_bug(Bug::MoveDropsLocks) },
+        poll_interval: config.tick(),
+        verify_checksums: true,
+        group_per_shard: true,
+        campaign_on_first_boot: true,
+        ..ServerConfig::new(&config.layout, ctx.id, host)
+    };
+    let requests = shard::Requests::new(config.spec.time_per_row);
+    let handler = SqlHandler { config: Rc::clone(config), requests, maintenance: maintenance::Maintenance::default(), metadata: None };
+    Server::boot(&Rc::new(server_config), handler, durable, ctx)
+}
+
+pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+    match input {
+        Input::Message { from, message } => match message {
+            Message::Sharding(message) => server.on_message(from, message, ctx),
+            Message::Shard(group, call) => shard::on_call(server, from, group, call, ctx),
+            Message::Cancel(id) => server.handler.requests.cancel(from, id),
+            Message::Work { id, .. } => server.handler.requests.resume_work(id, ctx),
+            Message::Metadata(calls) => controller::on_calls(server, from, calls, ctx),
+            Message::MetadataReplies(replies) => maintenance::on_reply(server, from, &replies, ctx),
+            _ => {}
+        },
+        Input::Timer(Timer::Sharding(timer)) => server.on_timer(timer, ctx),
+        Input::Request { request: Request::Controller(id, command), .. } => server.on_command(id, command, ctx),
+        Input::WriteFailed(_) => ctx.halt(),
+        Input::Timer(_) | Input::Request { .. } => {}
+    }
+}
+
+impl SqlHandler {
+    /// The number of shard requests that have not been answered yet.
+    #[must_use]
+    pub fn pending_requests(&self) -> usize {
+        self.requests.len()
+    }
+}
+
+impl Handler for SqlHandler {
+    type Service = SqlService;
+    type Machine = Process;
+    type Token = Token;
+
+    fn wrap_event(event: ShardingEvent<SqlService>) -> NodeEvent<SqlEvent> {
+        SqlEvent::Sharding(event).into()
+    }
+
+    fn on_applied(server: &mut SqlServer, group: GroupId, _: EntryId, result: &ApplyResult<SqlService>, token: Option<Token>, ctx: &mut ProcessContext<'_>) {
+        if group == CONTROLLER {
+            return controller::reconcile(server, ctx);
+        }
+        let applied = if let ApplyResult::Service(LogOutput::Shard(applied)) = result { Some(&**applied) } else { None };
+        let pending = if let Some(Token::Shard(pending)) = token { Some(pending) } else { None };
+        shard::on_applied(server, applied, pending, ctx);
+    }
+
+    fn on_proposal_failed(server: &mut SqlServer, group: GroupId, token: Token, _: ProposalError, ctx: &mut ProcessContext<'_>) {
+        if let Some(leader) = server.handler.metadata.as_mut().filter(|_| group == CONTROLLER) {
+            leader.forget_proposal();
+        }
+        Self::on_read_refused(server, group, token, ctx);
+    }
+
+    fn on_read_ready(server: &mut SqlServer, _: GroupId, token: Token, ctx: &mut ProcessContext<'_>) {
+        match token {
+            Token::Shard(pending) => shard::advance(server, pending, ctx),
+            Token::Metadata { from, term, calls } => controller::serve(server, from, term, &calls, ctx),
+            Token::None => {}
+        }
+    }
+
+    fn on_read_refused(server: &mut SqlServer, _: GroupId, token: Token, ctx: &mut ProcessContext<'_>) {
+        if let Token::Shard(pending) = token {
+            shard::reject_as_follower(server, &pending, ctx);
+        }
+    }
+
+    fn on_role_changed(server: &mut SqlServer, _: GroupId, _: Role, _: Term, ctx: &mut ProcessContext<'_>) {
+        controller::resign_if_deposed(server);
+        shard::retry_parked(server, ctx);
+    }
+
+    fn on_poll(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
+        controller::reconcile(server, ctx);
+        maintenance::on_poll(server, ctx);
+        shard::expire_parked(server, ctx);
+    }
+}

@@ -1,0 +1,56 @@
+//! Charges a node simulated CPU time for the rows that it processes.
+//!
+//! The simulator charges for messages, so the node sends itself `Message::Work`. Long work is sliced
+//! to let heartbeats and other requests interleave, as they would under a preemptive scheduler.
+
+use alloc::collections::{BTreeMap};
+use crate::Message;
+use crate::machine::ProcessContext;
+use shardlab_base::Duration;
+
+const TIME_SLICE: Duration = Duration::millis(2);
+/// Shorter work accumulates until it is worth a message.
+const MIN_WORK: Duration = Duration::micros(100);
+
+/// Results that are computed, but held back until their work has been charged.
+#[derive(Clone, Debug)]
+pub(crate) struct WorkQueue<T> {
+    time_per_row: Duration,
+    uncharged_rows: u64,
+    last_id: u64,
+    /// Each result with the rows that remain after its current slice.
+    pending: BTreeMap<u64, (u64, T)>,
+}
+
+impl<T> WorkQueue<T> {
+    pub(crate) fn new(time_per_row: Duration) -> Self {
+        Self { time_per_row, uncharged_rows: 0, last_id: 0, pending: BTreeMap::new() }
+    }
+
+    /// Returns `result` if it need not wait.
+    pub(crate) fn charge(&mut self, rows: u64, result: T, ctx: &mut ProcessContext<'_>) -> Option<T> {
+        self.uncharged_rows += rows;
+        if self.uncharged_rows.saturating_mul(self.time_per_row.0) < MIN_WORK.0 {
+            return Some(result);
+        }
+        self.last_id += 1;
+        self.pending.insert(self.last_id, (core::mem::take(&mut self.uncharged_rows), result));
+        self.resume(self.last_id, ctx)
+    }
+
+    /// Starts the next slice, or returns the result after the last one.
+    pub(crate) fn resume(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<T> {
+        let (remaining, _) = self.pending.get_mut(&id)?;
+        if *remaining == 0 {
+            return self.pending.remove(&id).map(|(_, result)| result);
+        }
+        let rows = (TIME_SLICE.0 / self.time_per_row.0).clamp(1, *remaining);
+        *remaining -= rows;
+        ctx.send(ctx.id, Message::Work { id, rows });
+        None
+    }
+
+    pub(crate) fn cancel(&mut self, is_cancelled: impl Fn(&T) -> bool) {
+        self.pending.retain(|_, (_, result)| !is_cancelled(result));
+    }
+}
