@@ -199,6 +199,7 @@ impl<P: Payload> Node<P> {
         };
         match (self.tally(vote_of), self.role) {
             (VoteResult::Won, Role::PreCandidate) => {
+                self.reset_election_timer(ctx);
                 let (pre_vote, forced) = (false, false);
                 self.start_election(pre_vote, forced, ctx);
             }

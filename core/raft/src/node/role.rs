@@ -22,8 +22,9 @@ impl<P: Payload> Node<P> {
         ctx: &mut NodeContext<'_, P>,
     ) {
         let was_leader = self.role == Role::Leader;
-        let changed = self.role != Role::Follower || term != self.term;
-        if term != self.term {
+        let is_new_term = term != self.term;
+        let changed = self.role != Role::Follower || is_new_term;
+        if is_new_term {
             self.term = term;
             self.vote = None;
             self.mark_hard_state_dirty();
@@ -44,7 +45,9 @@ impl<P: Payload> Node<P> {
         if changed {
             ctx.trace(RaftEvent::RoleChanged { role: self.role, term, last: self.log.last() });
         }
-        if was_leader {
+        // Each term gets a new timeout, as in etcd. Otherwise the followers would keep the long
+        // timeouts with which they lost the election, and the next failover would be slower.
+        if was_leader || is_new_term {
             self.reset_election_timer(ctx);
         }
     }

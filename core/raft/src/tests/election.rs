@@ -396,3 +396,17 @@ fn removed_voter_may_campaign_until_commit() {
     net.elect(1);
     assert!(!net.node(0).is_promotable());
 }
+
+#[test]
+fn timeout_is_redrawn_only_on_term_change() {
+    let mut net = TestNetwork::new(3);
+    let follower_timeout = |net: &TestNetwork| net.node(2).election_timer.timeout;
+    for leader in [0, 1, 0] {
+        let previous = follower_timeout(&net);
+        net.elect(leader);
+        let redrawn = follower_timeout(&net);
+        assert_ne!(redrawn, previous);
+        net.heartbeat(leader);
+        assert_eq!(follower_timeout(&net), redrawn);
+    }
+}

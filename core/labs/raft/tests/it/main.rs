@@ -3,6 +3,7 @@
 mod clients;
 mod diagnostics;
 mod multi_group;
+mod recovery;
 mod sweep;
 mod views;
 
