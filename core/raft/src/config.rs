@@ -20,7 +20,7 @@ pub struct Config {
     /// How long a leader may serve reads locally after sending a heartbeat that a quorum
     /// acknowledged.
     pub lease: Option<Duration>,
-    /// Limit per follower.
+    /// Limit per follower, which also applies to snapshot chunks.
     pub max_inflight_appends: u32,
     /// Limit per follower.
     pub max_inflight_bytes: u64,

@@ -252,13 +252,10 @@ impl<P: Payload> Node<P> {
         let new_base =
             Index(upto.0.saturating_sub(self.config.retained_entries)).max(self.log.base().index);
         ctx.trace(RaftEvent::Compacted { last_included: entry_id, bytes: snapshot.bytes() });
-        self.log.compact(new_base);
-        // `snapshot_sent` means "sent since the last compaction".
-        for (_, progress) in &mut self.leader_state.progress {
-            progress.snapshot_sent = false;
-        }
-        self.compact_memberships(new_base);
         self.snapshot = Some(snapshot.clone());
+        let new_base = self.retain_log_for_catch_up(new_base, ctx.now);
+        self.log.compact(new_base);
+        self.compact_memberships(new_base);
         self.queue_write(Write::Compact(snapshot, new_base));
         self.flush(ctx);
     }

@@ -3,6 +3,8 @@
 use super::entry::{Payload, Snapshot};
 use super::entry_id::Index;
 use super::membership::ReplicaId;
+pub use super::snapshot::SendWindow;
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, Time};
@@ -17,13 +19,7 @@ pub enum ProgressState<P: Payload> {
     /// Appends are pipelined.
     Replicate,
     /// The needed entries are compacted: a snapshot is sent in chunks.
-    Snapshot {
-        snapshot: Rc<Snapshot<P>>,
-        /// Bytes acknowledged.
-        offset: u64,
-        /// Start of the retransmission timeout.
-        chunk_sent_at: Time,
-    },
+    Snapshot { snapshot: Rc<Snapshot<P>>, window: Box<SendWindow> },
 }
 
 #[derive(Clone, Debug)]
@@ -52,7 +48,8 @@ pub struct Progress<P: Payload> {
     pub first_seen_heartbeat_round: u64,
     /// The replica lost acknowledged entries. Replication pauses until a new replica id responds.
     pub data_lost: bool,
-    /// A snapshot was sent since the last compaction.
+    /// A snapshot was sent, and no compaction has since found the follower caught up or left it
+    /// behind.
     pub(super) snapshot_sent: bool,
     /// Unacknowledged appends: last index and size in bytes.
     inflight: VecDeque<(Index, u64)>,
@@ -125,6 +122,14 @@ impl<P: Payload> Progress<P> {
         let within_max_lag =
             self.matched > Index(0) && self.matched.0 + MAX_CAUGHT_UP_LAG >= commit.0;
         !self.data_lost && is_recent(self.last_contact) && (within_max_lag || keeping_pace)
+    }
+
+    /// The index after which the follower needs the leader's log.
+    pub(super) fn resume_index(&self) -> Index {
+        match &self.state {
+            ProgressState::Snapshot { snapshot, .. } => snapshot.last_included.index,
+            ProgressState::Probe { .. } | ProgressState::Replicate => self.matched,
+        }
     }
 
     pub fn mark_data_lost(&mut self) {

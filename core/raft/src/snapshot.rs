@@ -1,15 +1,19 @@
-//! Chunked snapshot transfer (Raft paper §7), with one chunk in flight at a time.
+//! Chunked snapshot transfer (Raft paper §7), with a window of chunks in flight.
 //!
 //! Chunks carry only a size, to model the transfer. The snapshot itself is attached to the last.
+
+mod window;
 
 use super::disk::Write;
 use super::entry::{Payload, Snapshot};
 use super::entry_id::{EntryId, Index};
 use super::message::{Body, RaftEvent};
 use super::node::{Node, NodeContext};
-use super::progress::ProgressState;
+use super::progress::{Progress, ProgressState};
+use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
+pub use window::SendWindow;
 
 /// How long a snapshot receiver may stay silent and still delay compaction, as a percentage of the
 /// maximum election timeout.
@@ -41,9 +45,10 @@ impl<P: Payload> Node<P> {
             last_included: snapshot.last_included,
             bytes: snapshot.bytes(),
         });
-        progress.state = ProgressState::Snapshot { snapshot, offset: 0, chunk_sent_at: ctx.now };
+        let window = Box::new(SendWindow::new(ctx.now));
+        progress.state = ProgressState::Snapshot { snapshot, window };
         progress.snapshot_sent = true;
-        self.send_snapshot_chunk(node, ctx);
+        self.send_snapshot_chunks(node, ctx);
     }
 
     /// Whether compaction should wait for a follower that was sent a snapshot and still needs the
@@ -54,45 +59,72 @@ impl<P: Payload> Node<P> {
     /// is larger than the snapshot plus `max_inflight_bytes`.
     #[cold]
     pub(super) fn is_log_needed_for_catch_up(&self, now: Time) -> bool {
-        let max_bytes =
-            self.config.max_inflight_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
+        // Compaction keeps the last `retained_entries` applied entries, so only a follower that is
+        // further behind than that would need another snapshot.
+        self.log.bytes() <= self.max_catch_up_bytes()
+            && self
+                .snapshot_receivers(now)
+                .any(|progress| progress.matched.0 + self.config.retained_entries < self.applied.0)
+    }
+
+    /// Lowers `base`, the last entry that a compaction would discard, so that snapshot receivers
+    /// can continue from the log. A receiver that needs over `max_catch_up_bytes` is left behind.
+    pub(super) fn retain_log_for_catch_up(&mut self, base: Index, now: Time) -> Index {
+        for (_, progress) in &mut self.leader_state.progress {
+            progress.snapshot_sent &= progress.next <= base;
+        }
+        let can_retain_after = |index: &Index| {
+            let bytes = self.log.iter_from(index.next()).map(|(_, entry)| entry.bytes());
+            *index >= self.log.base().index && bytes.sum::<u64>() <= self.max_catch_up_bytes()
+        };
+        let resume_points = self.snapshot_receivers(now).map(Progress::resume_index);
+        let retained_base = resume_points.filter(can_retain_after).fold(base, Index::min);
+        for (_, progress) in &mut self.leader_state.progress {
+            progress.snapshot_sent &= progress.resume_index() >= retained_base;
+        }
+        retained_base
+    }
+
+    /// Beyond this much log, a new snapshot is the cheaper way to catch up.
+    fn max_catch_up_bytes(&self) -> u64 {
+        self.config.max_inflight_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes())
+    }
+
+    /// The responsive followers that are receiving a snapshot or the entries after it.
+    fn snapshot_receivers(&self, now: Time) -> impl Iterator<Item = &Progress<P>> {
         // Tolerate several election timeouts of silence: on a slow link, heartbeats can queue
         // behind one chunk for longer than a timeout.
         let (_, max_election_timeout) = self.config.election_timeout;
         let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
-        // Compaction keeps the last `retained_entries` applied entries, so only a follower that is
-        // further behind than that would need another snapshot.
-        self.log.bytes() <= max_bytes
-            && self.leader_state.progress.iter().any(|(_, progress)| {
-                progress.snapshot_sent
-                    && progress.matched.0 + self.config.retained_entries < self.applied.0
-                    && progress.last_contact.is_some_and(|at| now.since(at) <= max_silence)
-            })
+        self.leader_state.progress.iter().map(|(_, progress)| progress).filter(move |progress| {
+            progress.snapshot_sent
+                && progress.last_contact.is_some_and(|at| now.since(at) <= max_silence)
+        })
     }
 
-    fn send_snapshot_chunk(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
-        let max_bytes = self.config.snapshot_chunk_bytes;
-        let Some(progress) = self.progress_mut(node) else { return };
-        let ProgressState::Snapshot { snapshot, offset, .. } = &progress.state else { return };
-        let (last_included, offset) = (snapshot.last_included, *offset);
-        let bytes = snapshot.bytes().saturating_sub(offset).min(max_bytes);
-        let attached_snapshot = (offset + bytes >= snapshot.bytes()).then(|| snapshot.clone());
-        self.send(
-            node,
-            Body::InstallSnapshot { last_included, offset, bytes, snapshot: attached_snapshot },
-            ctx,
-        );
+    /// Sends chunks until the window is full.
+    fn send_snapshot_chunks(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
+        let config = self.config.clone();
+        while let Some(progress) = self.progress_mut(node)
+            && let ProgressState::Snapshot { snapshot, window } = &mut progress.state
+            && let Some(chunk) = window.next_chunk(snapshot.bytes(), ctx.now, &config)
+        {
+            let body = Body::InstallSnapshot {
+                last_included: snapshot.last_included,
+                offset: chunk.start,
+                bytes: chunk.end - chunk.start,
+                snapshot: (chunk.end == snapshot.bytes()).then(|| snapshot.clone()),
+            };
+            self.send(node, body, ctx);
+        }
     }
 
     pub(super) fn retry_snapshot_chunk(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
-        let timeout = self.config.min_election_timeout();
-        let now = ctx.now;
+        let config = self.config.clone();
         let Some(progress) = self.progress_mut(node) else { return };
-        if let ProgressState::Snapshot { chunk_sent_at, .. } = &mut progress.state
-            && now.since(*chunk_sent_at) >= timeout
-        {
-            *chunk_sent_at = now;
-            self.send_snapshot_chunk(node, ctx);
+        if let ProgressState::Snapshot { window, .. } = &mut progress.state {
+            window.check_timeout(ctx.now, &config);
+            self.send_snapshot_chunks(node, ctx);
         }
     }
 
@@ -105,19 +137,14 @@ impl<P: Payload> Node<P> {
         chunk_offset: u64,
         ctx: &mut NodeContext<'_, P>,
     ) {
-        let now = ctx.now;
+        let config = self.config.clone();
         let Some(progress) = self.progress_mut(from) else { return };
-        progress.record_contact(now);
-        if let ProgressState::Snapshot { snapshot, offset, chunk_sent_at } = &mut progress.state
+        progress.record_contact(ctx.now);
+        if let ProgressState::Snapshot { snapshot, window } = &mut progress.state
             && snapshot.last_included.index == snapshot_index
         {
-            // `chunk_offset` identifies the chunk being answered; only the latest counts.
-            // `received` is the follower's byte total, which may decrease if it restarted.
-            if chunk_offset == *offset && received != *offset {
-                *chunk_sent_at = now;
-                *offset = received;
-                self.send_snapshot_chunk(from, ctx);
-            }
+            window.on_ack(chunk_offset, received, ctx.now, &config);
+            self.send_snapshot_chunks(from, ctx);
         }
     }
 

@@ -15,7 +15,7 @@
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id};
-use crate::progress::{Progress, ProgressState};
+use crate::progress::{Progress, ProgressState, SendWindow};
 use crate::{Body, Index, Snapshot};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -155,7 +155,7 @@ fn snapshot_pauses_appends() {
     let (membership, state) = (Rc::default(), Vec::new());
     let snapshot = Snapshot::new(entry_id(9, 1), membership, state);
     let snapshot: Rc<Snapshot<TestPayload>> = Rc::new(snapshot);
-    progress.state = ProgressState::Snapshot { snapshot, offset: 0, chunk_sent_at: Time(0) };
+    progress.state = ProgressState::Snapshot { snapshot, window: SendWindow::new(Time(0)).into() };
     assert!(progress.is_paused(9, 999));
     progress.on_append_sent(Index(4), 10);
     assert_eq!(progress.inflight_count(), 0);

@@ -100,6 +100,43 @@ fn active_transfer_delays_compaction() {
 }
 
 #[test]
+fn compaction_during_transfer_retains_a_bounded_log() {
+    for (max_inflight_bytes, expected_transfers) in [(4 << 20, 1), (16, 2)] {
+        let mut net = with_lagging_follower();
+        Rc::make_mut(&mut net.node_mut(0).config).max_inflight_bytes = max_inflight_bytes;
+        start_transfer(&mut net);
+        net.isolate(2);
+        for number in 20..40 {
+            net.propose(0, number).expect("the leader should accept the request");
+            net.deliver_all();
+            net.compact(0);
+        }
+        net.heal();
+        net.advance_time(Duration::millis(200));
+        net.heartbeat(0);
+        assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+        let transfers = count_events(&net, |it| matches!(it, RaftEvent::SnapshotSent { .. }));
+        assert_eq!(transfers, expected_transfers);
+        net.compact(0);
+        assert!(net.node(0).log().is_empty());
+    }
+}
+
+#[test]
+fn gap_in_window_is_resent_without_a_timeout() {
+    let mut net = with_lagging_follower();
+    start_transfer(&mut net);
+    for _ in 0..2 {
+        net.deliver(0, 2);
+        net.deliver(2, 0);
+    }
+    assert_eq!(net.in_flight_between(0, 2).len(), 2, "the window should have doubled");
+    net.take_message(0, 2);
+    net.deliver_all();
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}
+
+#[test]
 fn lost_chunk_is_resent() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
@@ -191,8 +228,11 @@ fn interrupted_snapshot_does_not_block_campaign() {
 fn late_duplicate_chunk_does_not_stall_transfer() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
+    // Skip the empty opening chunk.
+    net.deliver(0, 2);
+    net.deliver(2, 0);
     let (from, to, first_chunk) =
-        net.in_flight.front().cloned().expect("the first chunk should be in flight");
+        net.in_flight.back().cloned().expect("the first chunk should be in flight");
     for _ in 0..2 {
         net.deliver(0, 2);
         net.deliver(2, 0);

@@ -1,6 +1,6 @@
 //! How quickly a group recovers from a crash.
 
-use shardlab_testkit::{events, run};
+use shardlab_testkit::{assert_holds, events, run};
 
 use crate::LABS;
 
@@ -20,4 +20,28 @@ fn failover_time_is_independent_of_previous_election() {
     let mut times: Vec<u64> = (1..=101).map(failover_millis).collect();
     times.sort_unstable();
     assert!((1_150..1_350).contains(&times[50]), "{times:?}");
+}
+
+/// n3 restarts at 3 s and needs a snapshot, and the leader compacts during the transfer.
+/// `replicated` holds only if n3 catches up within about five seconds.
+fn assert_catches_up(network: &str, snapshot_kb: u32, writes_per_second: u32) {
+    let scenario = format!(
+        "{network}\nraft 3 nodes\nload {snapshot_kb} keys, values 1kB\nat 10ms crash n3\n\
+         at 1s traffic c: {writes_per_second}/s, 100% put, keys uniform of 20, values 1kB, 40 clients\n\
+         at 2900ms snapshot leader\nat 3s restart n3\nat 3300ms snapshot leader\n\
+         at 8s stop-traffic c\nend 8300ms\n\
+         expect replicated\nexpect installed = 1\nexpect elections = 1\nexpect agreement"
+    );
+    assert_holds(&run(LABS, &scenario));
+}
+
+/// At one chunk per round trip, this snapshot would take ten seconds.
+#[test]
+fn distant_follower_catches_up_under_load() {
+    assert_catches_up("network latency 20ms", 8_000, 200);
+}
+
+#[test]
+fn snapshot_chunks_do_not_starve_heartbeats() {
+    assert_catches_up("node nic 1MB/s", 2_000, 20);
 }
