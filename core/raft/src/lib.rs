@@ -71,6 +71,7 @@ mod read;
 mod readmit;
 mod reconfigure;
 mod snapshot;
+pub mod timing;
 
 pub use app::{App, Replica};
 pub use bug::Bug;

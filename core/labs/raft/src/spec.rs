@@ -11,11 +11,11 @@ use crate::bugs::Bug;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId};
 use shardlab_raft::bug::Bugs;
 use shardlab_raft::config::RaftConfigError;
+use shardlab_raft::timing::parse_election_timeout;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_storage::Item;
 
@@ -259,21 +259,6 @@ impl Spec {
             // Serve reads without confirming leadership with a quorum.
             skip_read_confirmation: bugs.contains(&Bug::LocalRead),
         }
-    }
-}
-
-fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, Duration)> {
-    const EXPECTED: &str = "an election timeout range, such as `150ms..300ms`";
-    let Some(token) = reader.next_token() else {
-        return reader.expected_next(EXPECTED);
-    };
-    match parse_range(token.raw) {
-        Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
-            // A quantity is stored in millionths of its unit, which for a time is the second.
-            let duration = |micros: i64| Duration(u64::try_from(micros).unwrap_or(0));
-            Ok((duration(low.millionths), duration(high.millionths)))
-        }
-        _ => reader.expected(EXPECTED),
     }
 }
 

@@ -42,6 +42,7 @@ use shardlab_runtime::lab::setup::{
 };
 use shardlab_runtime::lab::{AdminCommand, ClusterView, KeyLocation};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sim::{Fault, PowerState};
 use shardlab_storage::{Item, Key};
 
@@ -56,6 +57,8 @@ pub struct ClusterLayout {
     pub initial_config: Rc<Configuration>,
     pub controllers: Rc<[NodeId]>,
     pub storage_nodes: Rc<[NodeId]>,
+    /// The longest round trip between initial nodes, which sets the default Raft timeouts.
+    pub round_trip: Duration,
 }
 
 /// A name `gN` with a larger N is not parsed as a group, and so is treated as a node name.
@@ -140,7 +143,9 @@ impl Setup for Spec {
             .map(|number| builder.register_node(&format!("n{number}"), Role::Controller))
             .collect();
         let items = builder.items(MAX_PRELOADED_KEYS);
+        let round_trip = builder.max_round_trip(&[&machines[..], &controllers[..]].concat());
         let layout = self.layout(machines, controllers, &items, failure_domains(builder));
+        let layout = ClusterLayout { round_trip, ..layout };
         for node in layout.storage_nodes.iter().chain(layout.controllers.iter()) {
             let config = self.server_config(&layout, *node, &items, bugs(builder));
             builder.install(*node, Config::Server(Rc::new(config)));
@@ -414,6 +419,9 @@ impl MetricHooks for Spec {
         node: NodeId,
         fault: Fault,
     ) {
+        if let (Time::ZERO, Some(Config::Server(config))) = (cluster.now(), cluster.config(node)) {
+            metrics.on_startup(&config.initial_config);
+        }
         metrics.on_fault(node, fault, cluster.now());
         metrics.update_partitioned_leaders(cluster);
     }
@@ -426,6 +434,10 @@ impl MetricHooks for Spec {
         if core::mem::take(&mut metrics.needs_partition_check) {
             metrics.update_partitioned_leaders(cluster);
         }
+    }
+
+    fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
+        super::replication::under_replicated(cluster, ledger)
     }
 
     fn record_processing(
@@ -469,6 +481,7 @@ impl Spec {
             initial_config,
             controllers: controllers.into(),
             storage_nodes: machines.into(),
+            round_trip: Duration::ZERO,
         }
     }
 
@@ -561,6 +574,7 @@ impl Spec {
         ServerConfig {
             host: Rc::new(host::Config {
                 groups,
+                raft: self.timing.config(layout.round_trip),
                 max_log_bytes: self.max_log_bytes,
                 ..host::Config::default()
             }),

@@ -31,6 +31,14 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     ("replicas", "replicas per group: 3 replicas"),
     ("controllers", "number of additional nodes that form the shard controller: 3 controllers"),
+    (
+        "election",
+        "election timeout, by default 5 to 10 round trips and at least 150ms: election 1s..2s",
+    ),
+    (
+        "heartbeat",
+        "heartbeat interval, by default one round trip and at least 30ms: heartbeat 100ms",
+    ),
     ("poll", "interval at which nodes poll for new configurations: poll 100ms"),
     // `stop-copy` stops serving the shard while it is copied. `catch-up` copies it live, then sends
     // the writes made meanwhile. Under `on-demand`, the target serves at once and fetches missing
@@ -136,7 +144,8 @@ pub const METRICS: &[KeywordDoc] = &[
     ("locks-moved", "locks transferred to another group by a migration"),
     (
         "write-outage",
-        "longest time that a shard was unwritable because its group had no reachable leader",
+        "longest time that a shard was unwritable because its group had no reachable leader; \
+         startup counts if it takes over a second",
     ),
     (
         "keys-affected",

@@ -41,6 +41,7 @@ pub mod outage;
 pub mod progress;
 mod read_attribution;
 pub mod region;
+mod replication;
 pub mod router;
 pub mod routing_hint;
 pub mod server;

@@ -269,6 +269,7 @@ impl ShardMetrics {
         common: &mut CommonMetrics,
     ) {
         self.features = bootstrap.features;
+        self.outages.end_startup(bootstrap.group, at);
         let group = ledger_id(bootstrap.group);
         // The ledger treats the group as a node; mark that node as up.
         common.ledger.set_running(group, true, at);
@@ -712,7 +713,9 @@ impl MetricsCollector for ShardMetrics {
             "snapshot-too-old" => Number::count(sum(&|metrics| metrics.too_old_reads)),
             "write-outage" => {
                 let longest = clusters.clone().map(|metrics| metrics.outages.longest(now).0);
-                Number::time(longest.max().unwrap_or(0))
+                // Zero would suggest a healthy cluster even if every operation failed.
+                let all_failed = clusters.clone().any(|it| it.outages.have_all_operations_failed());
+                Number::time(longest.max().filter(|micros| *micros > 0 || !all_failed)?)
             }
             "keys-affected" => {
                 let shares =

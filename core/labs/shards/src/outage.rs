@@ -1,6 +1,6 @@
 //! Duration and blast radius of outages: periods in which a Raft group has no leader.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::fraction_millionths;
@@ -18,7 +18,11 @@ pub struct OutageTracker {
     keys: Rc<Vec<(Key, bool)>>,
     affected_key_count: u64,
     ongoing: BTreeMap<GroupId, Outage>,
+    /// Initial shard owners that have yet to serve. Every run begins with an election, so startup
+    /// counts as an outage only if it exceeds `IMPACT_THRESHOLD`.
+    starting: BTreeSet<GroupId>,
     longest: Duration,
+    has_answered_operation: bool,
     /// Groups that have had an outage, however short.
     affected_groups: BTreeMap<GroupId, ()>,
     /// Number of recorded operations, degraded or not.
@@ -39,6 +43,25 @@ impl OutageTracker {
         Rc::make_mut(&mut self.keys).extend(keys.map(|key| (key, false)));
     }
 
+    pub fn begin_startup(&mut self, groups: impl Iterator<Item = GroupId>) {
+        self.starting.extend(groups);
+    }
+
+    pub fn end_startup(&mut self, group: GroupId, at: Time) {
+        self.longest = self.longest.max(self.startup_outage(at).unwrap_or_default());
+        self.starting.remove(&group);
+    }
+
+    fn startup_outage(&self, now: Time) -> Option<Duration> {
+        let elapsed = now.since(Time::ZERO);
+        (!self.starting.is_empty() && elapsed > IMPACT_THRESHOLD).then_some(elapsed)
+    }
+
+    #[must_use]
+    pub fn have_all_operations_failed(&self) -> bool {
+        self.operations > 0 && !self.has_answered_operation
+    }
+
     pub fn begin(&mut self, group: GroupId, owns: impl Fn(&Key) -> bool, at: Time) {
         let indexed = (0..).zip(&*self.keys);
         let new_outage = || {
@@ -53,6 +76,7 @@ impl OutageTracker {
     /// failure.
     pub fn record_operation(&mut self, group: Option<GroupId>, elapsed: Option<Duration>) {
         self.operations += 1;
+        self.has_answered_operation |= elapsed.is_some();
         if !self.affected_groups.is_empty()
             && elapsed.is_none_or(|elapsed| elapsed > IMPACT_THRESHOLD)
         {
@@ -82,7 +106,7 @@ impl OutageTracker {
     #[must_use]
     pub fn longest(&self, now: Time) -> Duration {
         let ongoing = self.ongoing.values().map(|it| now.since(it.since));
-        ongoing.max().unwrap_or_default().max(self.longest)
+        ongoing.chain(self.startup_outage(now)).max().unwrap_or_default().max(self.longest)
     }
 
     /// Share of preloaded keys unwritable for over a second, in millionths.

@@ -16,6 +16,7 @@ use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_raft::timing::TimingOptions;
 
 pub const MAX_MACHINES: u64 = 100;
 const MAX_INITIAL_GROUPS: u64 = 100;
@@ -43,6 +44,7 @@ pub struct Spec {
     pub replicas: u32,
     /// Size of the Raft group that assigns shards to groups.
     pub controllers: u32,
+    pub timing: TimingOptions,
     /// How often groups poll the controller for a new shard-to-group assignment.
     pub poll_interval: Duration,
     pub strategy: MigrationStrategy,
@@ -96,6 +98,7 @@ impl Default for Spec {
             balance: None,
             replicas: 3,
             controllers: 3,
+            timing: TimingOptions::default(),
             poll_interval: Duration::millis(100),
             strategy: MigrationStrategy::default(),
             verify_checksums: false,
@@ -113,6 +116,7 @@ impl Default for Spec {
 impl Spec {
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         match reader.peek_text() {
+            "election" | "heartbeat" => self.timing.parse_option(reader)?,
             "poll" => {
                 reader.next_token();
                 reader.accept("every");
@@ -246,7 +250,7 @@ impl Spec {
                     "unknown option `{other}`; expected one of: machines, groups, shards, \
                      regions, replicas, controllers, split-size, split-load, balance, poll, \
                      moves, verify, forward, versions, reads, pairs, lock-ttl, snapshot, \
-                     breaker, timeout, deadline"
+                     election, heartbeat, breaker, timeout, deadline"
                 ));
             }
         };
@@ -354,6 +358,7 @@ mod tests {
         assert!(error_of("foo").contains("expected one of: machines"));
         assert!(error_of("versions 1s").contains("requires range sharding"));
         assert!(error_of("1 region, reads snapshot 1s ago").contains("require MVCC"));
+        assert!(error_of("election 1s..2s, heartbeat 1s").contains("heartbeat interval must"));
         assert!(error_of("poll 1ms").contains("poll interval of at least"));
         assert!(error_of("10 shards, 2 regions").contains("mutually exclusive"));
     }

@@ -4,6 +4,7 @@
 //! that its client dropped before starting it.
 
 use super::metrics::{ClientMetrics, NO_CHECKED_READS};
+use crate::lab::ErasedCheckInput;
 use crate::metric::CommonMetrics;
 use alloc::format;
 use alloc::string::String;
@@ -29,8 +30,8 @@ pub enum ClientInvariant {
 pub struct ClientObservations<'p> {
     pub common: &'p CommonMetrics,
     pub client: &'p ClientMetrics,
-    /// Target replication factor.
-    pub replicas: usize,
+    /// For counting replicas, which is too costly to do for every invariant.
+    pub input: &'p ErasedCheckInput<'p>,
 }
 
 impl ClientInvariant {
@@ -67,7 +68,7 @@ impl ClientInvariant {
                     && cluster.client.rejected == 0
             }
             Self::Durable => cluster.common.ledger.lost() == 0,
-            Self::Replicated => cluster.common.ledger.under_replicated(cluster.replicas) == 0,
+            Self::Replicated => cluster.input.under_replicated() == 0,
             Self::Fresh => cluster.client.stale_reads == 0,
             // Decided by the history checker.
             Self::Linearizable => true,
@@ -133,10 +134,7 @@ impl ClientInvariant {
             Self::Replicated => {
                 format!(
                     "{} under-replicated",
-                    pluralize(
-                        sum(|cluster| cluster.common.ledger.under_replicated(cluster.replicas)),
-                        "key"
-                    )
+                    pluralize(sum(|cluster| cluster.input.under_replicated()), "key")
                 )
             }
             Self::Fresh => pluralize(sum(|cluster| cluster.client.stale_reads), "stale read"),

@@ -10,6 +10,7 @@ use super::{
     AdminCommand, ClientOperation, ClusterView, CommandGoal, CommonConfig, ExplanationStep,
     KeyLocation, Lab, MessageMutation, PlacementView, Setup, TraceView,
 };
+use crate::metric::ledger::ReplicaLedger;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::machine::Machine;
@@ -240,6 +241,15 @@ pub trait MetricHooks: Setup {
         _monitor: &<Self::Process as Lab>::Monitor,
         _cluster: &ClusterView<'_, Self::Process>,
     ) {
+    }
+
+    /// The number of under-replicated keys, for a lab whose ledger does not track each replica.
+    /// `None` leaves the count to the ledger.
+    fn under_replicated(
+        _cluster: ClusterView<'_, Self::Process>,
+        _ledger: &ReplicaLedger,
+    ) -> Option<u64> {
+        None
     }
 
     /// Records the time that a node spent processing a message.

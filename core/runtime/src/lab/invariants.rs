@@ -9,7 +9,7 @@ use crate::metric::CommonMetrics;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable, Time};
-use shardlab_sim::{Event, Fault};
+use shardlab_sim::{Event, Fault, World};
 
 /// Time, sequence number and node of a trace event.
 #[derive(Clone, Copy, Debug)]
@@ -74,19 +74,28 @@ impl<MonitorState, Metrics> Copy for CheckInput<'_, MonitorState, Metrics> {}
 pub struct ErasedCheckInput<'p> {
     pub monitor: &'p super::ClusterMonitor,
     pub metrics: &'p super::metrics::ClusterMetrics,
+    pub world: &'p World<super::Process>,
+    pub nodes: &'p NodeTable,
+    pub cluster_index: usize,
     /// Target replication factor.
     pub replicas: usize,
     pub now: Time,
 }
 
-impl<'p> ErasedCheckInput<'p> {
+impl ErasedCheckInput<'_> {
+    /// The number of live keys that lack an up-to-date replica.
+    pub(crate) fn under_replicated(&self) -> u64 {
+        let from_ledger = || self.metrics.common.ledger.under_replicated(self.replicas);
+        self.monitor.under_replicated(self).unwrap_or_else(from_ledger)
+    }
+
     /// The inputs of the client-level invariants, which do not depend on the lab.
-    pub(super) fn client(&self) -> client::invariants::ClientObservations<'p> {
+    pub(super) fn client(&self) -> client::invariants::ClientObservations<'_> {
         let metrics = self.metrics;
         client::invariants::ClientObservations {
             common: &metrics.common,
             client: &metrics.client,
-            replicas: self.replicas,
+            input: self,
         }
     }
 }

@@ -167,6 +167,9 @@ pub trait BuildContext {
     fn nodes_with_role(&self, role: Role) -> Vec<NodeId>;
     /// A node's rack and geographic region. The scenario may assign them by either of its names.
     fn location(&self, short_name: &str, full_name: &str) -> FailureDomain;
+    /// The longest round-trip time between two of `nodes`, which must be registered. Uses the median
+    /// latencies that untimed statements set, and ignores faults.
+    fn max_round_trip(&self, nodes: &[NodeId]) -> Duration;
     fn short_name(&self, node: NodeId) -> String;
     fn full_name(&self, short_name: &str) -> String;
     /// A node's initial placement weight, in hundredths.

@@ -18,7 +18,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::ring_position;
-use shardlab_base::{BudgetRef, NodeId, Role};
+use shardlab_base::{BudgetRef, Duration, NodeId, Role};
 use shardlab_placement::failure_domain;
 use shardlab_placement::job::PlacementInput;
 use shardlab_placement::keys::KeySet;
@@ -171,6 +171,10 @@ impl BuildContext for ClusterBuilder<'_> {
 
     fn location(&self, short_name: &str, qualified_name: &str) -> failure_domain::FailureDomain {
         key_source::node_location(&self.script.scenario, short_name, qualified_name)
+    }
+
+    fn max_round_trip(&self, nodes: &[NodeId]) -> Duration {
+        super::round_trip::max_round_trip(&self.script.scenario, &self.run.nodes, nodes)
     }
 
     fn short_name(&self, node: NodeId) -> String {

@@ -55,7 +55,8 @@ impl ResolvedInvariant {
                 scenario.clusters.get(*index).map_or(1, |spec| spec.common.replicas as usize);
             let monitor = monitors.get(*index)?.as_ref()?;
             let (metrics, now) = (metrics.clusters().get(*index)?, source.now);
-            Some(ErasedCheckInput { monitor, metrics, replicas, now })
+            let (world, nodes, cluster_index) = (source.world, source.nodes, *index);
+            Some(ErasedCheckInput { monitor, metrics, world, nodes, cluster_index, replicas, now })
         })
     }
 

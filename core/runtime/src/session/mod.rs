@@ -34,6 +34,7 @@ pub mod metric_source;
 mod metrics;
 mod name;
 mod playback;
+mod round_trip;
 pub mod run;
 pub mod script;
 pub mod shrink;

@@ -1,6 +1,7 @@
 //! Tracks the leader of each Raft group, and the outages during which a group has none.
 
 use super::ShardMetrics;
+use crate::configuration::Configuration;
 use crate::{Config, Process};
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
@@ -11,6 +12,11 @@ use shardlab_sim::Fault;
 use shardlab_storage::Key;
 
 impl ShardMetrics {
+    pub(crate) fn on_startup(&mut self, initial_config: &Configuration) {
+        let owners = initial_config.owners.iter().flatten().copied();
+        self.outages.begin_startup(owners.filter(|group| !self.groups.contains_key(group)));
+    }
+
     pub(super) fn on_role_change(
         &mut self,
         node: NodeId,

@@ -6,6 +6,7 @@ mod metrics;
 mod migration_sweep;
 mod region_sweep;
 mod regressions;
+mod replication;
 mod upstream_suites;
 
 use shardlab_runtime::lab::Registry;

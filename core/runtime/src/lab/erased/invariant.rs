@@ -59,6 +59,9 @@ pub trait DynMonitor: Any + Debug + DynClone {
         common: &mut CommonMetrics,
         lab_metrics: &mut LabMetrics,
     ) -> MonitorResult;
+
+    /// See [`MetricHooks::under_replicated`].
+    fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64>;
 }
 
 dyn_clone::clone_trait_object!(DynMonitor);
@@ -91,6 +94,11 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
             L::Spec::sync_metrics(metrics, &self.0, &view);
         }
         result
+    }
+
+    fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64> {
+        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
+        L::Spec::under_replicated(view, &cluster.metrics.common.ledger)
     }
 }
 

@@ -29,6 +29,12 @@ impl ReplicaLedger {
         self.live_keys
     }
 
+    /// The live keys, each with its highest acknowledged version.
+    pub fn live_versions(&self) -> impl Iterator<Item = (&Key, Version)> {
+        let live = self.entries.iter().filter(|entry| entry.is_live());
+        live.map(|entry| (&entry.key, entry.highest_acked_version))
+    }
+
     /// Live keys with no up-to-date replica left.
     #[must_use]
     pub fn lost(&self) -> u64 {
