@@ -64,7 +64,7 @@ fn run_scenario(text: &str) -> ([u64; 6], Vec<String>) {
 
 #[test]
 fn transactions_are_atomic_and_release_locks() {
-    let seeds = scale::seeds(8, 1..=30);
+    let seeds = scale::seeds(17, 1..=30);
     let totals = sweep(&seeds, |seed| run_scenario(&scenario(seed, "")));
     // Each counted event must occur more than once per six seeds on average.
     assert!(scale::is_replay() || totals.iter().all(|total| *total > seeds.len() as u64 / 6));

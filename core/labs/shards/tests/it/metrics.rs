@@ -129,8 +129,9 @@ fn falls_back_to_source_when_target_is_down() {
     };
     for (seed, strategy) in (1..).zip(["catch-up", "atomic-slot", "catch-up, forward"]) {
         scenario(seed, strategy, "expect shard-moves = 0\nexpect failed = 0");
-        // Once the migration completes, clients no longer need the source.
-        let recovery = "at 7s restart n4 n5 n6\nat 10s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
+        // Once the migration completes, clients no longer need the source. The source may back off
+        // for 4 s before it retries the target.
+        let recovery = "at 7s restart n4 n5 n6\nat 12s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
         scenario(seed, strategy, recovery);
     }
 }

@@ -16,6 +16,9 @@ use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
+/// Seeds to try for a planted bug. Only some select the migration strategy that it affects.
+const SEARCH_SEEDS: u64 = 600;
+
 const TEMPLATE: &str = "\
 network  latency 1ms..3ms
 traffic  c: 60/s, 45% get 25% put 10% cas 20% append, keys uniform of 12, 5 clients
@@ -167,9 +170,10 @@ fn finds_each_planted_migration_bug() {
         // about 1% of runs without extra loss.
         let faults = if bug_name == "lose-dedup" { "network loss 5%\n" } else { "\n" };
         let bug = format!("bug {bug_name}\n{faults}");
-        let found = (1..=120).find(|seed| !run_seed(*seed, &bug).1.is_empty());
+        let found = (1..=SEARCH_SEEDS).find(|seed| !run_seed(*seed, &bug).1.is_empty());
         println!("{bug_name}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 120 seeds"));
+        let seed =
+            found.unwrap_or_else(|| panic!("{bug_name} was not found in {SEARCH_SEEDS} seeds"));
         assert_eq!(
             run_seed(seed, faults).1,
             Vec::<String>::new(),
@@ -186,7 +190,7 @@ fn verification_repairs_lossy_migration() {
         [("early-dual-write-ack", "dual-write"), ("early-cutover", "atomic-slot")]
     {
         let bug = format!("bug {bug_name}\n{FORCE_VERIFY}");
-        let mut runs = (1..=120)
+        let mut runs = (1..=SEARCH_SEEDS)
             .filter(|seed| scenario(*seed, "").contains(strategy))
             .map(|seed| run_seed(seed, &bug));
         let repaired = runs.find(|([.., checksum_mismatches], violated)| {

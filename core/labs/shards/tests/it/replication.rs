@@ -44,7 +44,7 @@ fn default_election_timeout_suits_latency() {
 fn only_links_between_servers_lengthen_the_election_timeout() {
     for (distant, outage) in [("c1", "in 100ms..1s"), ("n3", "in 1s..8s")] {
         check(&format!(
-            "shards 3 machines, 1 group\nlink {distant} | others latency 160ms\nc1: get k\n\
+            "shards 3 machines, 1 group\nlink {distant} | n1 n2 latency 160ms\nc1: get k\n\
              at 10s crash g1.leader\nend 20s\nexpect write-outage {outage}"
         ));
     }
