@@ -23,6 +23,7 @@ pub use shardlab_placement as placement;
 pub use shardlab_quorum as quorum;
 pub use shardlab_raft as raft;
 pub use shardlab_runtime::{client, lab, metric, scenario, session};
+pub use shardlab_sharding as sharding;
 pub use shardlab_sim as sim;
 pub use shardlab_sql as sql;
 pub use shardlab_storage as storage;

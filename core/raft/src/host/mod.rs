@@ -235,6 +235,11 @@ impl<A: App> Host<A> {
         self.replicas.get(&group).map(|replica| &**replica)
     }
 
+    /// See [`Replica::state_mut`].
+    pub fn state_mut(&mut self, group: GroupId) -> Option<&mut A::State> {
+        self.replicas.get_mut(&group).map(|hosted| hosted.replica.state_mut())
+    }
+
     #[must_use]
     pub fn has_destroyed(&self, group: GroupId) -> bool {
         self.tombstones.contains_key(&group)

@@ -1,0 +1,218 @@
+//! Tests of the controller, which assigns shards to replica groups.
+//!
+//! The first argument of `execute` is a command ID. A repeated ID is a duplicate, and an operator's
+//! command supersedes those with lower IDs for the same shard or group. A group joins without
+//! shards and receives its share, in proportion to its `capacity`, with the `Ready` command.
+//!
+//! Configurations are numbered by epoch from 1, and `configs_after(n)` returns those after epoch
+//! `n`. `a.moves(&b)` lists the shards whose owner differs between two of them. `FoundedBy(node)`
+//! selects the group that is created when that node joins the cluster.
+
+use super::*;
+use crate::topology::Topology;
+use alloc::vec;
+use shardlab_base::Rng;
+use shardlab_placement::rebalance::rebalance;
+
+fn bootstrapped(groups: u32, shards: usize) -> Controller {
+    let group = |id| ReplicaGroup {
+        id: GroupId(id),
+        capacity: 100,
+        machines: Rc::new([NodeId(id), NodeId(id + 1)]),
+        founding_node: None,
+    };
+    let groups: Rc<[ReplicaGroup]> = (1..=groups).map(group).collect();
+    let owners = rebalance(&vec![None; shards], &Configuration::group_capacities(&groups)).into();
+    let mut controller = Controller::default();
+    let (epoch, reason, regions) = (1, ConfigChange::Initial, None);
+    let initial_config =
+        Configuration { epoch, reason, owners, groups, regions, topology: Topology::default() };
+    controller.bootstrap(&Rc::new(initial_config)).expect("bootstrap should succeed");
+    controller
+}
+
+/// A command that adds a group, whose three replicas the controller places among six nodes.
+fn join(selector: GroupSelector) -> ControllerCommand {
+    let machines = (0..6).map(NodeId).collect();
+    ControllerCommand::Join {
+        selector,
+        capacity: 100,
+        replicas: 3,
+        machines,
+        zones: FailureDomains::default(),
+    }
+}
+
+#[test]
+fn epochs_are_consecutive_and_repeated_commands_are_rejected() {
+    let mut controller = bootstrapped(2, 10);
+    let join_g3 = join(GroupSelector::Group(GroupId(3)));
+    let next = controller.execute(7, &join_g3).expect("join should succeed");
+    assert_eq!((next.epoch, next.reason), (2, ConfigChange::Join(GroupId(3))));
+    assert_eq!(controller.configs_after(1)[0].moves(&next).len(), 0);
+    assert_eq!(controller.execute(7, &join_g3), Err(ControllerError::Duplicate));
+    assert_eq!(controller.execute(8, &join_g3), Err(ControllerError::AlreadyMember));
+    let ready = controller
+        .execute(10, &ControllerCommand::Ready(GroupId(3)))
+        .expect("group should become ready");
+    assert_eq!((ready.epoch, next.moves(&ready).len()), (3, 3));
+    let repeated = controller.execute(11, &ControllerCommand::Ready(GroupId(3)));
+    assert_eq!(repeated, Err(ControllerError::AlreadyMember));
+    let shard = ready.shards().find(|it| ready.owner(*it) == Some(GroupId(1)));
+    let shard = shard.expect("g1 should own a shard");
+    // ID 9 is lower than earlier ones, but none of those commands was about this shard.
+    let moved = controller
+        .execute(9, &ControllerCommand::Move(shard, GroupId(3)))
+        .expect("move should succeed");
+    assert_eq!((moved.epoch, moved.owner(shard)), (4, Some(GroupId(3))));
+    assert_eq!(controller.configs_after(0).len(), 4);
+}
+
+#[test]
+fn concurrent_joins_move_no_shard_twice() {
+    let mut rng = Rng::derive(7, 3);
+    for _ in 0..300 {
+        let (initial_groups, shards) = (rng.between(1, 6) as u32, rng.between(1, 60) as usize);
+        let mut controller = bootstrapped(initial_groups, shards);
+        let mut unready_groups: Vec<GroupId> =
+            (1..=rng.between(2, 8) as u32).map(|it| GroupId(initial_groups + it)).collect();
+        for id in &unready_groups {
+            controller
+                .execute(id.0.into(), &join(GroupSelector::Group(*id)))
+                .expect("join should succeed");
+        }
+        let initial_config =
+            controller.latest_config().cloned().expect("controller should be bootstrapped");
+        let (mut latest, mut moves) = (initial_config.clone(), 0);
+        while !unready_groups.is_empty() {
+            let id = unready_groups.remove(rng.below(unready_groups.len() as u64) as usize);
+            let next = controller
+                .execute(100 + u64::from(id.0), &ControllerCommand::Ready(id))
+                .expect("group should become ready");
+            assert!(
+                next.owners.iter().all(|it| it.is_some_and(|it| !unready_groups.contains(&it)))
+            );
+            moves += latest.moves(&next).len();
+            latest = next;
+        }
+        // Activating the groups one by one takes as many moves as one rebalancing over all of them.
+        let single_step_owners = initial_config.rebalanced_owners(&latest.groups);
+        assert_eq!(
+            moves,
+            single_step_owners.iter().zip(&*initial_config.owners).filter(|(a, b)| a != b).count()
+        );
+        assert_eq!(latest.rebalanced_owners(&latest.groups), latest.owners);
+    }
+}
+
+#[test]
+fn removing_unready_group_rebalances() {
+    let mut controller = bootstrapped(1, 12);
+    for id in [2, 3] {
+        controller
+            .execute(id.into(), &join(GroupSelector::Group(GroupId(id))))
+            .expect("join should succeed");
+    }
+    // g2 first gets a third of the 12 shards, since a third is set aside for the unready g3. Once
+    // g3 leaves, g2 gets half.
+    let g2_shard_count =
+        |it: &Configuration| it.owners.iter().filter(|it| **it == Some(GroupId(2))).count();
+    assert_eq!(
+        g2_shard_count(
+            &controller
+                .execute(4, &ControllerCommand::Ready(GroupId(2)))
+                .expect("group should become ready")
+        ),
+        4
+    );
+    let leave = ControllerCommand::Leave(GroupSelector::Group(GroupId(3)));
+    assert_eq!(g2_shard_count(&controller.execute(5, &leave).expect("leave should succeed")), 6);
+}
+
+#[test]
+fn new_group_uses_least_loaded_nodes() {
+    let mut controller = bootstrapped(2, 10);
+    let next = controller
+        .execute(1, &join(GroupSelector::FoundedBy(NodeId(2))))
+        .expect("join should succeed");
+    let group = next.group(GroupId(3)).expect("g3 should be a member");
+    // The group is created for the joining node 2. Nodes 0 and 4 are the first without a replica.
+    assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
+    // A returning group keeps its ID and placement.
+    controller
+        .execute(2, &ControllerCommand::Leave(GroupSelector::FoundedBy(NodeId(2))))
+        .expect("leave should succeed");
+    let rejoined = controller
+        .execute(3, &join(GroupSelector::FoundedBy(NodeId(2))))
+        .expect("rejoin should succeed");
+    assert_eq!(rejoined.group(GroupId(3)), Some(group));
+}
+
+#[test]
+fn delayed_command_is_superseded() {
+    let mut controller = bootstrapped(3, 6);
+    let latest = controller.latest_config().cloned().expect("controller should be bootstrapped");
+    let shard = latest.shards().find(|it| latest.owner(*it) == Some(GroupId(1)));
+    let shard = shard.expect("g1 should own a shard");
+    controller
+        .execute(20, &ControllerCommand::Move(shard, GroupId(3)))
+        .expect("move should succeed");
+    let delayed = controller.execute(10, &ControllerCommand::Move(shard, GroupId(2)));
+    assert_eq!(delayed, Err(ControllerError::Superseded));
+    controller
+        .execute(30, &ControllerCommand::Leave(GroupSelector::Group(GroupId(2))))
+        .expect("leave should succeed");
+    assert_eq!(
+        controller.execute(25, &join(GroupSelector::Group(GroupId(2)))),
+        Err(ControllerError::Superseded)
+    );
+    assert!(controller.execute(35, &join(GroupSelector::Group(GroupId(2)))).is_ok());
+}
+
+#[test]
+fn a_move_is_cancelled_once() {
+    let mut controller = bootstrapped(2, 4);
+    let latest = controller.latest_config().cloned().expect("controller should be bootstrapped");
+    let (shard, from) = (ShardId(0), latest.owner(ShardId(0)).expect("shard should have an owner"));
+    assert_eq!(
+        controller.execute(1, &ControllerCommand::Cancel(shard)),
+        Err(ControllerError::NoMigration)
+    );
+    // The target is the other of groups 1 and 2.
+    let to = GroupId(3 - from.0);
+    controller.execute(2, &ControllerCommand::Move(shard, to)).expect("move should succeed");
+    controller.execute(3, &ControllerCommand::Pause(shard)).expect("pause should succeed");
+    let cancelled =
+        controller.execute(4, &ControllerCommand::Cancel(shard)).expect("cancel should succeed");
+    assert_eq!(
+        (cancelled.owner(shard), cancelled.reason),
+        (Some(from), ConfigChange::Cancel(shard, from))
+    );
+    assert_eq!(
+        controller.execute(5, &ControllerCommand::Cancel(shard)),
+        Err(ControllerError::NoMigration)
+    );
+    assert_eq!(
+        controller.execute(6, &ControllerCommand::Pause(ShardId(9))),
+        Err(ControllerError::InvalidShard)
+    );
+}
+
+#[test]
+fn last_group_cannot_leave() {
+    let mut controller = bootstrapped(1, 4);
+    let leave = ControllerCommand::Leave(GroupSelector::Group(GroupId(1)));
+    assert_eq!(controller.execute(1, &leave), Err(ControllerError::LastGroup));
+}
+
+#[test]
+fn shards_are_added_in_order_to_the_smallest_ready_group() {
+    let mut controller = bootstrapped(2, 3);
+    controller.execute(1, &join(GroupSelector::Group(GroupId(3)))).expect("join should succeed");
+    let mut add = |id, shard| controller.execute(id, &ControllerCommand::AddShard(ShardId(shard)));
+    assert_eq!(add(2, 4), Err(ControllerError::InvalidShard));
+    let added = add(3, 3).expect("the next ID should be accepted");
+    let shard_count = |id| added.owners.iter().filter(|it| **it == Some(GroupId(id))).count();
+    assert_eq!([1, 2, 3].map(shard_count), [2, 2, 0]);
+    assert_eq!(add(4, 3), Err(ControllerError::Duplicate));
+}

@@ -1,0 +1,220 @@
+//! The messages, timers and trace events that an embedding machine wraps in its own.
+
+use crate::app::{ApplyResult, ShardsApp};
+use crate::chunk::MigrationChunk;
+use crate::configuration::{Configuration, ShardId};
+use crate::controller::ControllerCommand;
+use crate::service::{SerializableService, Service};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use serde::{Deserialize, Serialize};
+use shardlab_base::hash::tagged;
+use shardlab_base::{MessageClass, NodeId};
+use shardlab_raft::host::{self, Envelope, EnvelopeSummary, GroupId};
+use shardlab_raft::{Index, Role, Term};
+
+/// Migration messages identify a migration by `shard` and `epoch`; their `group` is the recipient.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "S: SerializableService")]
+#[repr(u32)]
+pub enum ShardingMessage<S: Service> {
+    Raft(Rc<Envelope<ShardsApp<S>>>),
+    GetConfigurations {
+        /// Latest epoch known to the sender.
+        after: u32,
+        /// Return only the latest configuration.
+        latest_only: bool,
+    },
+    /// A controller command and its unique ID.
+    Controller {
+        id: u64,
+        command: Rc<ControllerCommand>,
+    },
+    Configurations(Rc<[Rc<Configuration>]>),
+    Chunk(Rc<MigrationChunk<S>>),
+    /// Target to source: the committed copy cursor.
+    ChunkAck {
+        group: GroupId,
+        shard: ShardId,
+        epoch: u32,
+        cursor: Box<S::Cursor>,
+        /// The target has applied the configuration numbered `epoch`.
+        target_ready: bool,
+    },
+    /// Target to source: the whole shard is committed.
+    MigrationComplete {
+        group: GroupId,
+        shard: ShardId,
+        epoch: u32,
+    },
+    /// Source to target.
+    AbortMigration {
+        group: GroupId,
+        shard: ShardId,
+        epoch: u32,
+    },
+    /// Target to source: the shard will never be accepted at this epoch.
+    MigrationAborted {
+        group: GroupId,
+        shard: ShardId,
+        epoch: u32,
+    },
+    /// Leader hint between servers.
+    Redirect {
+        group: GroupId,
+        leader: Option<NodeId>,
+    },
+    /// Asks the group's leader to hand leadership to this node.
+    TransferLeader(GroupId, NodeId),
+    /// Asks whether the sender's replica is still a member.
+    CheckMembership(GroupId),
+    /// Reply to `CheckMembership`: the recipient is not a member as of this commit index.
+    RemoveReplica(GroupId, Index),
+    /// Trace summary of a `Raft` message. Never sent.
+    // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
+    #[serde(skip)]
+    RaftSummary(EnvelopeSummary),
+}
+
+tagged!(ShardingMessage<S> where S: Service {
+    0 Raft(payload),
+    1 GetConfigurations { after, latest_only },
+    2 Configurations(payload),
+    3 Chunk(payload),
+    4 MigrationComplete { group, shard, epoch },
+    5 Redirect { group, leader },
+    6 Controller { id, command },
+    7 ChunkAck { group, shard, epoch, cursor, target_ready },
+    8 AbortMigration { group, shard, epoch },
+    9 MigrationAborted { group, shard, epoch },
+    10 TransferLeader(a, b),
+    11 CheckMembership(payload),
+    12 RemoveReplica(a, b),
+    13 RaftSummary(payload),
+});
+
+pub const HEADER_BYTES: u64 = 40;
+
+impl<S: Service> ShardingMessage<S> {
+    /// See `Machine::summarize_for_trace`.
+    #[inline]
+    pub fn summarize_for_trace(&self, digest: u64) -> Option<Self> {
+        let Self::Raft(envelope) = self else { return None };
+        Some(Self::RaftSummary(EnvelopeSummary::of(envelope, digest)))
+    }
+
+    /// The modelled wire size. The literals approximate each message's fixed-size fields.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        match self {
+            Self::Raft(envelope) => envelope.bytes(),
+            Self::RaftSummary(_) => 0,
+            Self::Configurations(list) => {
+                HEADER_BYTES + list.iter().map(|it| it.bytes()).sum::<u64>()
+            }
+            Self::Chunk(chunk) => HEADER_BYTES + 16 + chunk.bytes(),
+            Self::ChunkAck { .. } => HEADER_BYTES + 32,
+            Self::GetConfigurations { .. }
+            | Self::MigrationComplete { .. }
+            | Self::AbortMigration { .. }
+            | Self::MigrationAborted { .. }
+            | Self::TransferLeader(..)
+            | Self::CheckMembership(_)
+            | Self::RemoveReplica(..)
+            | Self::Redirect { .. } => HEADER_BYTES + 8,
+            Self::Controller { .. } => HEADER_BYTES + 24,
+        }
+    }
+
+    /// Number of log entries or keys that incur per-item CPU cost.
+    #[must_use]
+    pub fn entry_count(&self) -> u64 {
+        match self {
+            Self::Raft(envelope) => envelope.entry_count(),
+            Self::Chunk(chunk) => S::batch_items(&chunk.batch),
+            _ => 0,
+        }
+    }
+
+    #[must_use]
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Raft(envelope) => EnvelopeSummary::of(envelope, /* digest */ 0).kind(),
+            Self::RaftSummary(summary) => summary.kind(),
+            Self::Redirect { .. } => "not leader",
+            Self::GetConfigurations { .. } => "get configuration",
+            Self::Configurations(_) => "configuration",
+            Self::Chunk(_) => "chunk",
+            Self::ChunkAck { .. } => "chunk ack",
+            Self::MigrationComplete { .. } => "migration complete",
+            Self::AbortMigration { .. } => "abort migration",
+            Self::MigrationAborted { .. } => "migration aborted",
+            Self::Controller { .. } => "controller command",
+            Self::TransferLeader(..) => "transfer leader",
+            Self::CheckMembership(_) => "check membership",
+            Self::RemoveReplica(..) => "remove replica",
+        }
+    }
+
+    #[must_use]
+    pub fn class(&self) -> MessageClass {
+        match self {
+            Self::Raft(envelope) => envelope.message_class(),
+            Self::RaftSummary(summary) => summary.message_class(),
+            Self::Redirect { .. } => MessageClass::Reject,
+            Self::GetConfigurations { .. }
+            | Self::Controller { .. }
+            | Self::Configurations(_)
+            | Self::TransferLeader(..)
+            | Self::CheckMembership(_)
+            | Self::RemoveReplica(..)
+            | Self::AbortMigration { .. } => MessageClass::Control,
+            Self::Chunk(_) => MessageClass::Bulk,
+            Self::MigrationComplete { .. }
+            | Self::ChunkAck { .. }
+            | Self::MigrationAborted { .. } => MessageClass::Ack,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ShardingTimer {
+    Raft(host::Timer),
+    /// Processes the server's work queue.
+    RunTask,
+    /// Polls for configurations and retransmits.
+    Poll,
+    /// Resumes rate-limited migrations.
+    Throttle,
+}
+
+tagged!(ShardingTimer {
+    0 Raft(payload),
+    1 RunTask,
+    2 Poll,
+    3 Throttle,
+});
+
+#[derive(Clone, Debug)]
+pub enum ShardingEvent<S: Service> {
+    RoleChanged {
+        group: GroupId,
+        role: Role,
+        term: Term,
+    },
+    Applied {
+        group: GroupId,
+        index: Index,
+        result: ApplyResult<S>,
+    },
+    /// The source sent the first chunk of a migration.
+    MigrationStarted(Rc<MigrationChunk<S>>),
+    ReplicaRemoved(GroupId),
+}
+
+tagged!(ShardingEvent<S> where S: Service {
+    0 RoleChanged { group, role, term },
+    1 Applied { group, index, result },
+    2 MigrationStarted(payload),
+    3 ReplicaRemoved(payload),
+});

@@ -1,0 +1,464 @@
+//! A server: hosts replicas of many groups and performs their leaders' duties.
+//!
+//! Leaders adopt configurations, send outgoing shards and propose incoming chunks. All commands are
+//! idempotent and retried.
+//!
+//! A *configuration* assigns shards to Raft groups. The *controller* group numbers them by *epoch*,
+//! and servers poll it. To *reconcile* a group is to do whatever leader duties are outstanding. The
+//! *host* runs all of this server's Raft replicas. A `(ShardId, u32)` key identifies a migration by
+//! shard and epoch. It moves the shard in *chunks* from a source group to a target group, which
+//! takes over at the *cutover*. A [`Handler`] adds the client protocol.
+//!
+//! **One write per step.** A step handles one input and may issue one disk write. Any input to the
+//! host may use up that write, so a leader's own proposals are queued as tasks for later steps.
+
+mod cancel;
+mod commands;
+mod handler;
+mod reconcile;
+mod replica;
+mod requests;
+mod routing;
+mod source;
+mod target;
+
+use crate::app::{ApplyResult, ShardCommand, ShardsApp};
+use crate::build::ServerConfig;
+use crate::chunk::MigrationChunk;
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};
+use crate::controller::ControllerCommand;
+use crate::message::{ShardingEvent, ShardingMessage, ShardingTimer};
+use crate::migration_control::MigrationControl;
+use crate::service::Service;
+use crate::store::GroupStore;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::{self, Durable, GroupId, GroupReplica, Host};
+use shardlab_raft::machine::Request as RaftRequest;
+use shardlab_raft::{self as raft, EntryId, Role, Term};
+
+pub use handler::{Cutover, Handler, ProposalError};
+pub use replica::pending_membership;
+
+pub type ServerContext<'a, H> = Context<'a, <H as Handler>::Machine>;
+
+#[derive(Clone, Debug)]
+enum Task<S: Service, T> {
+    /// `digest` is the command's key in `Server::proposed`.
+    Propose {
+        group: GroupId,
+        digest: u64,
+        command: ShardCommand<S>,
+    },
+    Host(host::Request<ShardsApp<S>>),
+    /// A handler's proposal. `term` is the term in which this node led the group at the time.
+    Request {
+        group: GroupId,
+        term: Option<Term>,
+        command: S::Command,
+        token: T,
+    },
+    Read {
+        group: GroupId,
+        lease: bool,
+        token: T,
+    },
+    Deferred(GroupId, T),
+}
+
+/// A recent proposal. `entry_id` is the last log entry after its batch was appended, so the
+/// proposal is settled once that entry is applied. It is `None` while the proposal is queued.
+#[derive(Clone, Copy, Debug)]
+struct Proposal {
+    at: Time,
+    group: GroupId,
+    entry_id: Option<EntryId>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Server<S: Service, H: Handler<Service = S>> {
+    pub handler: H,
+    config: Rc<ServerConfig<S>>,
+    host: Host<ShardsApp<S>>,
+    /// Gapless history from epoch 1.
+    configurations: Vec<Rc<Configuration>>,
+    /// Index of the controller being polled, modulo the number of controllers.
+    polled_controller: usize,
+    poll_answered: bool,
+    /// Controller commands that are not yet executed, with their IDs.
+    pending_commands: Vec<(u64, Rc<ControllerCommand>)>,
+    /// A random ID for the replacement of a wiped disk; `None` on the original disk.
+    disk_id: Option<u64>,
+    /// When the controller was last told of `disk_id`.
+    disk_announced_at: Option<Time>,
+    /// Local replicas have been created up to this epoch.
+    replicas_created_epoch: usize,
+    /// Client requests that are in a Raft log but not yet applied.
+    in_flight: Vec<requests::InFlightRequest<H::Token>>,
+    reads: Vec<requests::PendingRead<H::Token>>,
+    /// Never 0, which is the ID of all other requests to the host.
+    next_read_id: u32,
+    tasks: VecDeque<Task<S, H::Token>>,
+    /// Keyed by a hash of the group and command, to suppress duplicate proposals.
+    proposed: BTreeMap<u64, Proposal>,
+    /// Leader hints for other groups.
+    leaders: BTreeMap<GroupId, NodeId>,
+    /// When the controller was last told that each joining group is ready for shards.
+    ready_announced_at: BTreeMap<GroupId, Time>,
+    /// Outgoing migrations by shard and epoch.
+    transfers: BTreeMap<(ShardId, u32), source::Transfer<S>>,
+    /// Received but unapplied chunks, with their senders.
+    pending_chunks: BTreeMap<(ShardId, u32), (NodeId, Rc<MigrationChunk<S>>)>,
+    /// Requests to pause or cancel migrations, and their rate limit.
+    migration_control: MigrationControl,
+    /// When each migration's target was last asked to abort it.
+    abort_sent_at: BTreeMap<(ShardId, u32), Time>,
+    /// The migration rate limit forbids sending until this time.
+    throttled_until: Time,
+    /// Whether the next poll must reconcile, to retry unfinished duties. Set if a locally led group
+    /// had duties since the last poll; the controller group always has. New duties need no poll,
+    /// because the event that creates them reconciles at once.
+    needs_reconcile: bool,
+    /// Reused across steps to avoid allocation, as is `reconcile_buffer`.
+    effect_buffer: Vec<Effect<Host<ShardsApp<S>>>>,
+    reconcile_buffer: VecDeque<GroupId>,
+}
+
+pub const RETRY_INTERVAL: Duration = Duration::millis(250);
+
+impl<S: Service, H: Handler<Service = S>> Server<S, H> {
+    pub fn boot(
+        config: &Rc<ServerConfig<S>>,
+        handler: H,
+        durable: &Durable<ShardsApp<S>>,
+        ctx: &mut ServerContext<'_, H>,
+    ) -> Self {
+        // Stagger the polls of nodes that start together.
+        let jitter = Duration(ctx.rng.below(config.poll_interval.0.max(1)));
+        ctx.set_timer(ShardingTimer::Poll.into(), jitter);
+        let mut effects = Vec::new();
+        let seed = ctx.rng.next_u64();
+        // A proposal must be answered within its step, so the host may not linger.
+        let host_config =
+            Rc::new(host::Config { seed, linger: Duration::ZERO, ..config.host.clone() });
+        let host = {
+            let mut host_ctx = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+            (host_ctx.wall, host_ctx.completed_writes) = (ctx.wall, ctx.completed_writes);
+            Host::boot(&host_config, durable, &mut host_ctx)
+        };
+        let mut server = Self {
+            config: config.clone(),
+            host,
+            configurations: Vec::from([config.layout.initial_config.clone()]),
+            polled_controller: ctx.id.index(),
+            poll_answered: true,
+            pending_commands: Vec::new(),
+            disk_id: durable.disk_id,
+            disk_announced_at: None,
+            replicas_created_epoch: 1,
+            handler,
+            in_flight: Vec::new(),
+            reads: Vec::new(),
+            next_read_id: 1,
+            tasks: VecDeque::new(),
+            proposed: BTreeMap::new(),
+            leaders: BTreeMap::new(),
+            ready_announced_at: BTreeMap::new(),
+            transfers: BTreeMap::new(),
+            pending_chunks: BTreeMap::new(),
+            migration_control: MigrationControl::default(),
+            abort_sent_at: BTreeMap::new(),
+            throttled_until: Time::ZERO,
+            needs_reconcile: false,
+            effect_buffer: Vec::new(),
+            reconcile_buffer: VecDeque::new(),
+        };
+        if config.campaign_on_first_boot && !durable.wiped && durable.groups.is_empty() {
+            server.campaign_in_initial_groups(ctx.id);
+        }
+        server.process_effects(effects, None, ctx);
+        if durable.wiped && durable.disk_id.is_none() {
+            server.assign_disk_id(ctx);
+        }
+        server
+    }
+
+    fn campaign_in_initial_groups(&mut self, self_id: NodeId) {
+        let data_groups =
+            self.config.layout.initial_config.groups.iter().map(|it| (it.id, &it.machines));
+        for (group, nodes) in
+            [(CONTROLLER, &self.config.layout.controllers)].into_iter().chain(data_groups)
+        {
+            if nodes.first() == Some(&self_id) {
+                self.tasks
+                    .push_back(Task::Host(host::Request::Group(group, RaftRequest::Campaign)));
+            }
+        }
+    }
+
+    #[must_use]
+    pub fn config(&self) -> &ServerConfig<S> {
+        &self.config
+    }
+
+    pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<ShardsApp<S>>)> {
+        self.host.replicas()
+    }
+
+    #[must_use]
+    pub fn replica(&self, group: GroupId) -> Option<&GroupReplica<ShardsApp<S>>> {
+        self.host.replica(group)
+    }
+
+    /// The applied state of the local replica, whether or not it leads.
+    #[must_use]
+    pub fn store(&self, group: GroupId) -> Option<&GroupStore<S>> {
+        Some(&self.replica(group)?.state().store)
+    }
+
+    #[must_use]
+    pub fn served_shard(&self, group: GroupId, shard: ShardId) -> Option<&S::Shard> {
+        self.store(group)?.served_shard(shard)
+    }
+
+    /// For lazily built caches. Only log entries may change a shard's logical contents.
+    pub fn served_shard_mut(&mut self, group: GroupId, shard: ShardId) -> Option<&mut S::Shard> {
+        Rc::make_mut(self.host.state_mut(group)?).store.served_shard_mut(shard)
+    }
+
+    /// May use up the step's disk write.
+    pub fn on_message(
+        &mut self,
+        from: NodeId,
+        message: ShardingMessage<S>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        if let ShardingMessage::Raft(message) = message {
+            return self.step_host(Input::Message { from, message }, None, ctx);
+        }
+        self.receive(from, message, ctx);
+        self.schedule_tasks(ctx);
+    }
+
+    /// May use up the step's disk write.
+    pub fn on_timer(&mut self, timer: ShardingTimer, ctx: &mut ServerContext<'_, H>) {
+        match timer {
+            ShardingTimer::Raft(timer) => return self.step_host(Input::Timer(timer), None, ctx),
+            ShardingTimer::RunTask => return self.run_next_task(ctx),
+            ShardingTimer::Poll => self.poll(ctx),
+            ShardingTimer::Throttle => self.reconcile_all(ctx),
+        }
+        self.schedule_tasks(ctx);
+    }
+
+    /// Call before issuing a disk write: a timer set after one starts only when the write
+    /// completes.
+    pub fn schedule_tasks(&self, ctx: &mut ServerContext<'_, H>) {
+        if !self.tasks.is_empty() {
+            ctx.set_timer(ShardingTimer::RunTask.into(), Duration::ZERO);
+        }
+    }
+
+    /// Excludes the controller group.
+    pub fn data_groups_led(&self) -> u32 {
+        let groups = self.host.replicas().map(|(group, _)| group);
+        groups.filter(|group| *group != CONTROLLER && self.local_leader(*group).is_some()).count()
+            as u32
+    }
+
+    /// This server's replica of `group`, if it is the leader.
+    pub fn local_leader(&self, group: GroupId) -> Option<&GroupReplica<ShardsApp<S>>> {
+        self.host.replica(group).filter(|it| it.node().role() == Role::Leader)
+    }
+
+    /// Call at most once per step. If `input` proposes a client's request, `client` identifies it.
+    fn step_host(
+        &mut self,
+        input: Input<Host<ShardsApp<S>>>,
+        client: Option<(GroupId, H::Token)>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        let mut effects = core::mem::take(&mut self.effect_buffer);
+        {
+            let mut host_ctx = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+            (host_ctx.wall, host_ctx.completed_writes) = (ctx.wall, ctx.completed_writes);
+            self.host.step(input, &mut host_ctx);
+        }
+        self.process_effects(effects, client, ctx);
+    }
+
+    /// Responds to applied entries before emitting the host's effects: committed results need not
+    /// wait for this step's write.
+    fn process_effects(
+        &mut self,
+        mut effects: Vec<Effect<Host<ShardsApp<S>>>>,
+        mut client: Option<(GroupId, H::Token)>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        let mut to_reconcile = core::mem::take(&mut self.reconcile_buffer);
+        for effect in &effects {
+            match effect {
+                Effect::Reply { id: RequestId(0), reply } => {
+                    if let Some((group, token)) = client.take() {
+                        self.on_proposal_reply(group, token, reply, ctx);
+                    }
+                }
+                Effect::Reply { id, reply } => self.on_read_reply(*id, reply, ctx),
+                Effect::Trace(host::HostEvent::Raft(
+                    group,
+                    raft::RaftEvent::RoleChanged { role, term, .. },
+                )) => {
+                    let (group, role, term) = (*group, *role, *term);
+                    ctx.trace(H::wrap_event(ShardingEvent::RoleChanged { group, role, term }));
+                    H::on_role_changed(self, group, role, term, ctx);
+                    to_reconcile.push_back(group);
+                }
+                _ => {}
+            }
+        }
+        while let Some((group, entry_id, result)) = self.host.take_applied() {
+            if self.local_leader(group).is_some() && !to_reconcile.contains(&group) {
+                to_reconcile.push_back(group);
+            }
+            let token = self.take_token(group, entry_id);
+            H::on_applied(self, group, entry_id, &result, token, ctx);
+            self.on_migration_entry_applied(&result, ctx);
+            if result != ApplyResult::NoOp {
+                ctx.trace(H::wrap_event(ShardingEvent::Applied {
+                    group,
+                    index: entry_id.index,
+                    result,
+                }));
+            }
+        }
+        self.fail_superseded(ctx);
+        self.complete_reads(ctx);
+        while let Some(group) = to_reconcile.pop_front() {
+            self.reconcile(group, ctx);
+        }
+        self.reconcile_buffer = to_reconcile;
+        self.schedule_tasks(ctx);
+        for effect in effects.drain(..) {
+            Self::emit_effect(effect, ctx);
+        }
+        self.effect_buffer = effects;
+    }
+
+    /// Batches consecutive proposals for the same group.
+    #[cold]
+    fn run_next_task(&mut self, ctx: &mut ServerContext<'_, H>) {
+        let request = match self.tasks.pop_front() {
+            None => return,
+            Some(Task::Host(request)) => request,
+            Some(Task::Request { group, term, command, token }) => {
+                if term.is_some() && term == self.leader_term(group) {
+                    return self.propose_now(group, command, token, ctx);
+                }
+                H::on_proposal_failed(self, group, token, ProposalError::NotLeader, ctx);
+                return self.schedule_tasks(ctx);
+            }
+            Some(Task::Read { group, lease, token }) => {
+                return self.start_read(group, lease, token, ctx);
+            }
+            Some(Task::Deferred(group, token)) => {
+                H::on_deferred(self, group, token, ctx);
+                return self.schedule_tasks(ctx);
+            }
+            Some(Task::Propose { group, digest, command }) => {
+                let (mut digests, mut commands) = (Vec::from([digest]), Vec::from([command]));
+                while let Some(Task::Propose { group: next, .. }) = self.tasks.front()
+                    && *next == group
+                    && let Some(Task::Propose { digest, command, .. }) = self.tasks.pop_front()
+                {
+                    digests.push(digest);
+                    commands.push(command);
+                }
+                let request = host::Request::Group(group, RaftRequest::Propose(commands));
+                self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
+                let entry_id = self.local_leader(group).map(|it| it.node().log().last());
+                for digest in digests {
+                    if let Some(proposed) = self.proposed.get_mut(&digest) {
+                        proposed.entry_id = entry_id;
+                    }
+                }
+                return;
+            }
+        };
+        self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
+    }
+
+    #[cold]
+    fn receive(
+        &mut self,
+        from: NodeId,
+        message: ShardingMessage<S>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        match message {
+            ShardingMessage::GetConfigurations { after, latest_only } => {
+                self.send_configurations(from, after, latest_only, ctx);
+            }
+            ShardingMessage::Configurations(list) => self.on_configurations(&list, ctx),
+            ShardingMessage::Controller { id, command } => self.accept_command(id, command, ctx),
+            ShardingMessage::Chunk(chunk) => self.on_chunk(from, &chunk, ctx),
+            ShardingMessage::ChunkAck { shard, epoch, cursor, target_ready, .. } => {
+                self.on_chunk_ack((shard, epoch), (*cursor, target_ready), ctx);
+            }
+            ShardingMessage::AbortMigration { group, shard, epoch } => {
+                self.on_abort(from, group, (shard, epoch), ctx);
+            }
+            ShardingMessage::MigrationAborted { group, shard, epoch } => {
+                self.on_aborted(from, group, (shard, epoch), ctx);
+            }
+            ShardingMessage::MigrationComplete { group, shard, epoch } => {
+                self.on_migration_complete(group, (shard, epoch), ctx);
+            }
+            ShardingMessage::Redirect { group, leader } => self.on_redirect(group, leader, ctx),
+            ShardingMessage::TransferLeader(group, to) => {
+                self.queue_raft_request(group, RaftRequest::TransferLeadership(to));
+            }
+            ShardingMessage::CheckMembership(group) => self.on_check_membership(from, group, ctx),
+            ShardingMessage::RemoveReplica(group, index) => {
+                self.on_remove_replica(group, index, ctx);
+            }
+            ShardingMessage::Raft(_) | ShardingMessage::RaftSummary(_) => {}
+        }
+    }
+
+    fn send_configurations(
+        &self,
+        to: NodeId,
+        after_epoch: u32,
+        latest_only: bool,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        let Some(replica) = self.host.replica(CONTROLLER) else { return };
+        let newer = replica.state().controller.configs_after(after_epoch);
+        let newer = match latest_only {
+            true => &newer[newer.len().saturating_sub(1)..],
+            false => &newer[..newer.len().min(CONFIG_BATCH_SIZE)],
+        };
+        ctx.send(to, ShardingMessage::Configurations(newer.into()).into());
+    }
+
+    /// Trace events and replies were already consumed by `process_effects`.
+    fn emit_effect(effect: Effect<Host<ShardsApp<S>>>, ctx: &mut ServerContext<'_, H>) {
+        match effect {
+            Effect::Send { to, message } => ctx.send(to, ShardingMessage::Raft(message).into()),
+            Effect::SetTimer { timer, after } => {
+                ctx.set_timer(ShardingTimer::Raft(timer).into(), after);
+            }
+            Effect::CancelTimer(timer) => ctx.cancel_timer(ShardingTimer::Raft(timer).into()),
+            Effect::ReadDisk { timer, bytes } => {
+                ctx.read_disk(ShardingTimer::Raft(timer).into(), bytes);
+            }
+            Effect::Persist(write) => ctx.persist(write),
+            Effect::Fence => ctx.fence(),
+            Effect::Halt => ctx.halt(),
+            Effect::Reply { .. } | Effect::Trace(_) => {}
+        }
+    }
+}

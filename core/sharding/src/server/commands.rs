@@ -1,0 +1,160 @@
+//! Delivery of controller commands, and recovery from disk loss.
+//!
+//! The *controller* is the Raft group (`CONTROLLER`) that decides the cluster configuration.
+//! Commands are sent to all of its replicas. Each keeps a command until it is processed, and
+//! followers relay it, because the leader may have been down when it was sent.
+//!
+//! A wiped node has forgotten its votes and even its groups. It picks a new disk ID, which the
+//! controller records in a new configuration (numbered by *epoch*). The node cannot have voted in
+//! groups created after that epoch; in older ones it may vote only once the leader readmits it
+//! (`raft::readmit`). `disk_id` is `None` on a node that was never wiped.
+
+use super::{Handler, RETRY_INTERVAL, Server, ServerContext, Task};
+use crate::app::ShardCommand;
+use crate::configuration::{CONTROLLER, ConfigChange};
+use crate::controller::{Controller, ControllerCommand};
+use crate::message::ShardingMessage;
+use crate::service::Service;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{NodeId, Time};
+use shardlab_raft::host;
+
+impl<S: Service, H: Handler<Service = S>> Server<S, H> {
+    /// Handles an operator's command on a controller node.
+    pub fn on_command(
+        &mut self,
+        id: u64,
+        command: Rc<ControllerCommand>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        self.accept_command(id, command, ctx);
+        self.schedule_tasks(ctx);
+    }
+
+    /// Like `on_command`, for use in callbacks, after which tasks are scheduled anyway.
+    pub fn accept_command(
+        &mut self,
+        id: u64,
+        command: Rc<ControllerCommand>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        if !self.pending_commands.iter().any(|(pending_id, _)| *pending_id == id) {
+            self.pending_commands.push((id, command));
+        }
+        // If this node leads the controller group, this proposes the pending commands.
+        self.reconcile(CONTROLLER, ctx);
+    }
+
+    pub(super) fn propose_pending_controller_commands(
+        &mut self,
+        controller: &Controller,
+        now: Time,
+    ) {
+        self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
+        for (id, command) in self.pending_commands.clone() {
+            self.propose_idempotent(CONTROLLER, ShardCommand::Controller { id, command }, now);
+        }
+    }
+
+    pub(super) fn relay_commands(&mut self, ctx: &mut ServerContext<'_, H>) {
+        let Some(replica) = self.host.replica(CONTROLLER) else { return };
+        let controller = &replica.state().controller;
+        self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
+        let Some(leader) = self.remote_leader(CONTROLLER, ctx.id) else { return };
+        for (id, command) in &self.pending_commands {
+            ctx.send(
+                leader,
+                ShardingMessage::Controller { id: *id, command: command.clone() }.into(),
+            );
+        }
+    }
+
+    /// Sends a command to all controllers. `nonce` distinguishes it from earlier identical ones.
+    pub fn submit(
+        &self,
+        nonce: u32,
+        command: &Rc<ControllerCommand>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        let id = StableHasher::of(&(nonce, command));
+        for controller in self.config.layout.controllers.iter() {
+            ctx.send(
+                *controller,
+                ShardingMessage::Controller { id, command: command.clone() }.into(),
+            );
+        }
+    }
+
+    pub(super) fn assign_disk_id(&mut self, ctx: &mut ServerContext<'_, H>) {
+        let disk_id = ctx.rng.next_u64();
+        self.disk_id = Some(disk_id);
+        self.tasks.push_back(Task::Host(host::Request::SetDiskId(disk_id)));
+        self.schedule_tasks(ctx);
+    }
+
+    pub(super) fn announce_disk(&mut self, ctx: &mut ServerContext<'_, H>) {
+        let Some(disk_id) =
+            self.disk_id.filter(|disk_id| self.disk_epoch(ctx.id, *disk_id).is_none())
+        else {
+            return;
+        };
+        if self.disk_announced_at.is_some_and(|at| ctx.now.since(at) < RETRY_INTERVAL) {
+            return;
+        }
+        self.disk_announced_at = Some(ctx.now);
+        // The random disk ID already makes the command unique.
+        let nonce = 0;
+        self.submit(nonce, &Rc::new(ControllerCommand::NewDisk { node: ctx.id, disk_id }), ctx);
+    }
+
+    /// The epoch of the configuration that registered this disk, if there is one yet.
+    fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
+        let change = ConfigChange::NewDisk { node: self_id, disk_id };
+        // `self.configurations` is filled by polling the controller. A controller replica does not
+        // poll, so also search its own state for all configurations, that is, those after epoch 0.
+        let own_configs =
+            self.host.replica(CONTROLLER).map(|it| it.state().controller.configs_after(0));
+        let own_log = own_configs.unwrap_or_default().iter().rev();
+        let mut configs = self.configurations.iter().rev().chain(own_log);
+        configs.find(|it| it.reason == change).map(|it| it.epoch)
+    }
+
+    /// Processes each new configuration and creates the replicas that it places on this node.
+    pub(super) fn create_replicas(&mut self, self_id: NodeId) {
+        // Groups older than this epoch may have had a replica on the lost disk.
+        let wipe_epoch = match self.disk_id {
+            None => 0,
+            Some(disk_id) => match self.disk_epoch(self_id, disk_id) {
+                Some(epoch) => epoch,
+                // New and old groups are indistinguishable until the disk is registered.
+                None => return,
+            },
+        };
+        for config in &self.configurations[self.replicas_created_epoch..] {
+            let (id, initial_voters) = match config.reason {
+                // A group joins the cluster. If it is rejoining, its replicas exist and are kept.
+                ConfigChange::Join(id) => {
+                    match config.group(id).filter(|it| it.machines.contains(&self_id)) {
+                        Some(group) => (id, group.machines.to_vec()),
+                        None => continue,
+                    }
+                }
+                // The new replica is not a member until the leader adds it.
+                ConfigChange::MoveReplica(id, [_from, to], _) if to == self_id => (id, Vec::new()),
+                _ => continue,
+            };
+            // A restart processes all configurations again; do not recreate removed replicas.
+            if self.host.has_destroyed(id) && self.has_group_left_node(id, self_id) {
+                continue;
+            }
+            // `Bootstrap` declares the group new, so that a wiped node needs no readmission.
+            self.tasks.push_back(Task::Host(match config.epoch > wipe_epoch {
+                true => host::Request::Bootstrap(id, initial_voters),
+                false => host::Request::Create(id, initial_voters),
+            }));
+        }
+        self.replicas_created_epoch = self.configurations.len();
+    }
+}

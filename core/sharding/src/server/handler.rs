@@ -1,0 +1,179 @@
+//! The callbacks through which a server runs a client protocol and custom migration strategies.
+
+use super::{Server, ServerContext};
+use crate::app::{ApplyResult, ShardsApp};
+use crate::catch_up::{CopyStep, is_cutover_due};
+use crate::chunk::MigrationChunk;
+use crate::configuration::ShardId;
+use crate::message::{ShardingEvent, ShardingMessage, ShardingTimer};
+use crate::service::Service;
+use crate::store::OutgoingShard;
+use alloc::rc::Rc;
+use core::fmt::Debug;
+use shardlab_base::machine::Machine;
+use shardlab_base::{NodeId, Time};
+use shardlab_raft::host::{self, GroupId};
+use shardlab_raft::{EntryId, Role, Term};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProposalError {
+    /// The command was not appended to the log.
+    NotLeader,
+    /// The replica passed the entry's index without applying it. The entry was overwritten, or is
+    /// covered by an installed snapshot, so the command may have taken effect.
+    Superseded,
+}
+
+/// Whether the source of a migration may stop serving the shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cutover {
+    Ready,
+    NotReady,
+    /// Not yet, but writes should pause so that the copy can catch up.
+    PauseWrites,
+}
+
+/// The embedder's volatile state, stored in `Server::handler`, and its callbacks.
+///
+/// Callbacks run before the step's disk write, so their effects do not wait for it. They may call
+/// `Server::propose` and `Server::read`. The default migration strategy is catch-up.
+pub trait Handler: Clone + Debug {
+    type Service: Service;
+    type Machine: Machine<
+            Write = host::Write<ShardsApp<Self::Service>>,
+            Message: From<ShardingMessage<Self::Service>>,
+            Timer: From<ShardingTimer>,
+        >;
+    /// Identifies a proposal or read in its callback.
+    type Token: Clone + Debug;
+
+    fn wrap_event(event: ShardingEvent<Self::Service>) -> <Self::Machine as Machine>::TraceEvent;
+
+    /// Runs on every replica for each applied command, with the token if it was proposed here. The
+    /// state may already include later entries. Installing a snapshot causes no call.
+    fn on_applied(
+        server: &mut Server<Self::Service, Self>,
+        group: GroupId,
+        entry_id: EntryId,
+        result: &ApplyResult<Self::Service>,
+        token: Option<Self::Token>,
+        ctx: &mut ServerContext<'_, Self>,
+    );
+
+    fn on_proposal_failed(
+        server: &mut Server<Self::Service, Self>,
+        group: GroupId,
+        token: Self::Token,
+        error: ProposalError,
+        ctx: &mut ServerContext<'_, Self>,
+    );
+
+    /// The read index is applied. The group may have handed off shards since the request.
+    fn on_read_ready(
+        _: &mut Server<Self::Service, Self>,
+        _: GroupId,
+        _: Self::Token,
+        _ctx: &mut ServerContext<'_, Self>,
+    ) {
+    }
+
+    fn on_read_refused(
+        _: &mut Server<Self::Service, Self>,
+        _: GroupId,
+        _: Self::Token,
+        _ctx: &mut ServerContext<'_, Self>,
+    ) {
+    }
+
+    /// A new leader may not yet have applied the entries of earlier terms.
+    fn on_role_changed(
+        _: &mut Server<Self::Service, Self>,
+        _: GroupId,
+        _: Role,
+        _: Term,
+        _ctx: &mut ServerContext<'_, Self>,
+    ) {
+    }
+
+    /// Runs once per poll interval.
+    fn on_poll(_: &mut Server<Self::Service, Self>, _ctx: &mut ServerContext<'_, Self>) {}
+
+    /// Runs in a step of its own after `Server::defer`.
+    fn on_deferred(
+        _: &mut Server<Self::Service, Self>,
+        _: GroupId,
+        _: Self::Token,
+        _ctx: &mut ServerContext<'_, Self>,
+    ) {
+    }
+
+    /// `target_ready` means that the target has adopted the migration's epoch.
+    fn cutover(
+        &self,
+        data: &<Self::Service as Service>::Shard,
+        cursor: &<Self::Service as Service>::Cursor,
+        target_ready: bool,
+    ) -> Cutover {
+        match target_ready && is_cutover_due::<Self::Service>(data, cursor) {
+            true => Cutover::Ready,
+            false => Cutover::NotReady,
+        }
+    }
+
+    /// The chunk to send next. The server adds the checksum.
+    fn next_chunk(
+        &self,
+        outgoing: &OutgoingShard<Self::Service>,
+        cursor: &<Self::Service as Service>::Cursor,
+        source_stopped: bool,
+        max_bytes: u64,
+    ) -> Option<MigrationChunk<Self::Service>> {
+        let step = CopyStep::scan(&*outgoing.data, cursor, source_stopped, max_bytes)?;
+        Some(MigrationChunk::new(outgoing, cursor, step))
+    }
+
+    /// Whether pauses and the rate limit still apply once the source has stopped serving.
+    fn is_throttled_after_cutover(&self, _: &<Self::Service as Service>::Cursor) -> bool {
+        false
+    }
+
+    /// Runs once every unfinished copy of the group reports `Cutover::PauseWrites`.
+    fn pause_writes(&mut self, _: GroupId, _: ShardId, _now: Time) {}
+
+    fn on_chunk_acked(
+        &mut self,
+        _migration: (ShardId, u32),
+        _: &<Self::Service as Service>::Cursor,
+    ) {
+    }
+
+    /// Returns true if the target's leader has handled the chunk specially.
+    fn intercept_chunk(
+        _: &mut Server<Self::Service, Self>,
+        _from: NodeId,
+        _: &Rc<MigrationChunk<Self::Service>>,
+        _ctx: &mut ServerContext<'_, Self>,
+    ) -> bool {
+        false
+    }
+
+    /// Retransmits a strategy's own messages, once per poll interval.
+    fn retry_migrations(_: &mut Server<Self::Service, Self>, _ctx: &mut ServerContext<'_, Self>) {}
+
+    /// A redirect has named a new leader of the group.
+    fn on_redirected(
+        _: &mut Server<Self::Service, Self>,
+        _: GroupId,
+        _ctx: &mut ServerContext<'_, Self>,
+    ) {
+    }
+
+    /// A pre-copy from the group was paused or cancelled.
+    fn on_transfer_suspended(
+        _: &mut Server<Self::Service, Self>,
+        _: GroupId,
+        _migration: (ShardId, u32),
+        _ctx: &mut ServerContext<'_, Self>,
+    ) {
+    }
+}

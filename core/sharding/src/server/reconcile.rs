@@ -1,0 +1,230 @@
+//! Leader reconciliation: bootstraps a group and advances it through configurations.
+//!
+//! The controller, itself the Raft group `CONTROLLER`, publishes configurations that assign shards
+//! to groups. Their epochs count from 1, so `configurations[epoch]` is the one after `epoch`.
+//!
+//! A group *adopts* configurations one at a time through its log. A shard that changes owner is
+//! *outgoing* at the old group, which sends it in *chunks*; `pending_chunks` holds those received
+//! but not yet applied. A group's `capacity` is its weight in the assignment of shards.
+//!
+//! A *pre-copy* sends a shard while its old group still serves it. `self.config` holds the server's
+//! static settings and is unrelated to the numbered configurations.
+
+use super::{Handler, Proposal, RETRY_INTERVAL, Server, ServerContext, Task};
+use crate::app::ShardCommand;
+use crate::build::ServerConfig;
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration};
+use crate::controller::ControllerCommand;
+use crate::message::{ShardingMessage, ShardingTimer};
+use crate::migration_control::last_move;
+use crate::service::Service;
+use crate::store::{GroupBootstrap, GroupStore};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{NodeId, Time};
+use shardlab_raft::EntryId;
+use shardlab_raft::host::{GroupId, GroupReplica};
+
+impl<S: Service, H: Handler<Service = S>> Server<S, H> {
+    /// Queues a command unless an identical one is in flight. Outside of callbacks, follow with
+    /// `schedule_tasks`.
+    pub fn propose_idempotent(&mut self, group: GroupId, command: ShardCommand<S>, now: Time) {
+        let digest = StableHasher::of(&(group, &command));
+        if !self.proposed.get(&digest).is_some_and(|it| self.is_in_flight(it, now)) {
+            self.proposed.insert(digest, Proposal { at: now, group, entry_id: None });
+            self.tasks.push_back(Task::Propose { group, digest, command });
+        }
+    }
+
+    /// True if proposed recently or still unapplied in the current term. Reproposing would only add
+    /// load to a slow disk.
+    fn is_in_flight(&self, proposed: &Proposal, now: Time) -> bool {
+        let is_unapplied = |entry_id: EntryId| {
+            let node = self.local_leader(proposed.group).map(GroupReplica::node);
+            node.is_some_and(|node| {
+                node.term() == entry_id.term && node.applied_index() < entry_id.index
+            })
+        };
+        now.since(proposed.at) < RETRY_INTERVAL || proposed.entry_id.is_some_and(is_unapplied)
+    }
+
+    /// Proposes the commands that the group needs next. Does nothing unless this node leads it.
+    pub fn reconcile(&mut self, group: GroupId, ctx: &mut ServerContext<'_, H>) {
+        let Some(replica) = self.local_leader(group) else { return };
+        if group != CONTROLLER && self.is_reconciled(group, &replica.state().store) {
+            return;
+        }
+        let state = replica.state().clone();
+        // The group has work to do, so the next `poll` must check on it again.
+        self.needs_reconcile = true;
+        if group != CONTROLLER {
+            return self.reconcile_store(group, &state.store, ctx);
+        }
+        if state.controller.latest_config().is_none() {
+            return self.propose_idempotent(
+                group,
+                ShardCommand::InitController(self.config.layout.initial_config.clone()),
+                ctx.now,
+            );
+        }
+        self.propose_pending_controller_commands(&state.controller, ctx.now);
+    }
+
+    /// Whether the group has nothing to do.
+    fn is_reconciled(&self, group: GroupId, store: &GroupStore<S>) -> bool {
+        store.epoch() as usize >= self.configurations.len()
+            && store.outgoing_shards().next().is_none()
+            && self.pending_chunks.is_empty()
+            && !self.is_joining(group, store)
+    }
+
+    /// Whether a new group has adopted the latest configuration but still has capacity 0, which
+    /// lasts until the controller learns that it is ready.
+    fn is_joining(&self, group: GroupId, store: &GroupStore<S>) -> bool {
+        let last = self.configurations.last().filter(|last| last.epoch == store.epoch());
+        last.and_then(|last| last.group(group)).is_some_and(|it| it.capacity == 0)
+    }
+
+    #[cold]
+    fn reconcile_store(
+        &mut self,
+        group: GroupId,
+        store: &GroupStore<S>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        if store.configuration().is_none() {
+            let bootstrap = self.group_bootstrap(group);
+            return self.propose_idempotent(group, ShardCommand::Bootstrap(bootstrap), ctx.now);
+        }
+        // The next configuration must wait until all incoming shards have arrived (`is_settled`),
+        // and until any pre-copy of the shards that it takes away is done (`prepare_cutover`).
+        if store.is_settled()
+            && let Some(next) = self.next_config(store.epoch())
+            && self.prepare_cutover(group, store, &next, ctx)
+        {
+            self.propose_idempotent(group, ShardCommand::Adopt(next), ctx.now);
+        }
+        self.announce_ready(group, store, ctx);
+        self.propose_chunks(group, store, ctx.now);
+        self.send_outgoing(store, ctx);
+    }
+
+    fn announce_ready(
+        &mut self,
+        group: GroupId,
+        store: &GroupStore<S>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        let is_recent = |at: &Time| ctx.now.since(*at) < RETRY_INTERVAL;
+        if !self.is_joining(group, store)
+            || self.ready_announced_at.get(&group).is_some_and(is_recent)
+        {
+            return;
+        }
+        self.ready_announced_at.insert(group, ctx.now);
+        // Send `Ready` to the controller, with the epoch as a nonce to tell it from earlier ones.
+        self.submit(store.epoch(), &Rc::new(ControllerCommand::Ready(group)), ctx);
+    }
+
+    /// A group that joins later starts empty and replays every epoch.
+    fn group_bootstrap(&self, group: GroupId) -> Rc<GroupBootstrap<S>> {
+        let ServerConfig { layout, preloaded_shards, initial_state, bugs, .. } = &*self.config;
+        let initial_config = layout.initial_config.clone();
+        let owned = initial_config.shards().filter(|it| initial_config.owner(*it) == Some(group));
+        let shards =
+            owned.map(|it| (it, preloaded_shards.get(&it).cloned().unwrap_or_default())).collect();
+        let (bugs, state) = (*bugs, initial_state.clone());
+        Rc::new(GroupBootstrap { group, initial_config, shards, bugs, state })
+    }
+
+    fn next_config(&self, epoch: u32) -> Option<Rc<Configuration>> {
+        // This planted bug jumps to the latest configuration, skipping the migrations in between.
+        let next = match self.config.bugs.skip_configuration {
+            true => self.configurations.last(),
+            false => self.configurations.get(epoch as usize),
+        };
+        next.filter(|next| next.epoch > epoch).cloned()
+    }
+
+    /// Polls for new configurations, switching to the next controller replica after no reply.
+    pub fn request_configurations(&mut self, ctx: &mut ServerContext<'_, H>) {
+        let controllers = &self.config.layout.controllers;
+        let is_dedicated_controller =
+            controllers.contains(&ctx.id) && !self.config.layout.storage_nodes.contains(&ctx.id);
+        if is_dedicated_controller || controllers.is_empty() {
+            return;
+        }
+        if !self.poll_answered {
+            self.polled_controller += 1;
+        }
+        self.poll_answered = false;
+        let to = controllers[self.polled_controller % controllers.len()];
+        let after = self.configurations.len() as u32;
+        ctx.send(to, ShardingMessage::GetConfigurations { after, latest_only: false }.into());
+    }
+
+    pub(super) fn on_configurations(
+        &mut self,
+        configs: &[Rc<Configuration>],
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        self.poll_answered = true;
+        let known_count = self.configurations.len();
+        for next in configs {
+            if next.epoch as usize == self.configurations.len() + 1 {
+                // A configuration may carry a request to pause or cancel a shard's migration. The
+                // closure identifies that migration by the epoch in which the shard last moved.
+                let history = &self.configurations;
+                self.migration_control.apply(next, |shard| Some(last_move(history, shard)?.epoch));
+                self.configurations.push(next.clone());
+            }
+        }
+        if self.configurations.len() == known_count {
+            return;
+        }
+        if configs.len() == CONFIG_BATCH_SIZE {
+            // A full batch suggests that more remain.
+            self.request_configurations(ctx);
+        }
+        self.create_replicas(ctx.id);
+        self.reconcile_all(ctx);
+    }
+
+    pub(super) fn reconcile_all(&mut self, ctx: &mut ServerContext<'_, H>) {
+        let groups: Vec<GroupId> = self.host.replicas().map(|(group, _)| group).collect();
+        for group in groups {
+            self.reconcile(group, ctx);
+        }
+    }
+
+    /// Periodic retries, to recover from lost messages and leader changes.
+    #[cold]
+    pub(super) fn poll(&mut self, ctx: &mut ServerContext<'_, H>) {
+        ctx.set_timer(ShardingTimer::Poll.into(), self.config.poll_interval);
+        let now = ctx.now;
+        let mut proposed = core::mem::take(&mut self.proposed);
+        proposed.retain(|_, it| self.is_in_flight(it, now));
+        self.proposed = proposed;
+        self.request_configurations(ctx);
+        // Pass unprocessed controller commands on to the controller's leader.
+        self.relay_commands(ctx);
+        self.prune_pending_chunks();
+        H::retry_migrations(self, ctx);
+        // Tell the controller if this node has a new disk that it does not know of yet.
+        self.announce_disk(ctx);
+        self.reconcile_membership(ctx);
+        let needs_reconcile =
+            core::mem::take(&mut self.needs_reconcile) || !self.pending_chunks.is_empty();
+        H::on_poll(self, ctx);
+        if needs_reconcile {
+            self.reconcile_all(ctx);
+        }
+    }
+
+    /// The nodes of the group's replicas, by the latest configuration that contains the group.
+    pub fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
+        let replica_group = self.configurations.iter().rev().find_map(|it| it.group(group));
+        replica_group.map_or_else(Rc::default, |it| it.machines.clone())
+    }
+}

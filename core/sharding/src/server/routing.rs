@@ -1,0 +1,109 @@
+//! A server's knowledge of configurations, leaders and the locations of shards.
+
+use super::{Handler, Server, ServerContext};
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ReplicaGroup, ShardId};
+use crate::routing_hint::RoutingHint;
+use crate::service::Service;
+use crate::store::{GroupStore, ShardPhase};
+use alloc::rc::Rc;
+use shardlab_base::NodeId;
+use shardlab_raft::host::GroupId;
+use shardlab_storage::Key;
+
+impl<S: Service, H: Handler<Service = S>> Server<S, H> {
+    /// The polled configurations, without gaps from epoch 1.
+    #[must_use]
+    pub fn configurations(&self) -> &[Rc<Configuration>] {
+        &self.configurations
+    }
+
+    /// The newest configuration that was polled, or applied by a local controller replica.
+    #[must_use]
+    pub fn latest_config(&self) -> &Rc<Configuration> {
+        let applied = self.replica(CONTROLLER).and_then(|it| it.state().controller.latest_config());
+        let known = self.configurations.last().into_iter().chain(applied);
+        known.max_by_key(|it| it.epoch).unwrap_or(&self.config.layout.initial_config)
+    }
+
+    /// Polls the controller at once if `epoch` is not known yet.
+    pub fn discover_epoch(&mut self, epoch: u32, ctx: &mut ServerContext<'_, H>) {
+        if self.configurations.len() < epoch as usize {
+            self.request_configurations(ctx);
+        }
+    }
+
+    /// The group's leader according to the local replica, unless that is this node.
+    pub fn remote_leader(&self, group: GroupId, self_id: NodeId) -> Option<NodeId> {
+        let replica = self.host.replica(group)?;
+        replica.node().leader().filter(|leader| *leader != self_id)
+    }
+
+    /// The best guess at `group`'s leader: the one known to this node's own replica of the group,
+    /// else the cached guess in `leaders`, else the group's first node.
+    pub fn presumed_leader(&self, group: GroupId, self_id: NodeId) -> Option<NodeId> {
+        if self.local_leader(group).is_some() {
+            return Some(self_id);
+        }
+        let hinted = || self.leaders.get(&group).copied();
+        let first = || self.machines(group).first().copied();
+        self.remote_leader(group, self_id).or_else(hinted).or_else(first)
+    }
+
+    /// Guesses that the group's next replica is its leader.
+    pub fn guess_next_leader(&mut self, group: GroupId) {
+        let machines = self.machines(group);
+        let current = self.leaders.get(&group);
+        let index = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
+        if let Some(next) = machines.get((index + 1) % machines.len().max(1)) {
+            self.leaders.insert(group, *next);
+        }
+    }
+
+    /// The group's epoch and a hint for a client whose shard it does not serve. `key` is needed
+    /// only under range sharding.
+    #[must_use]
+    pub fn routing_hint(
+        &self,
+        group: GroupId,
+        shard: ShardId,
+        key: Option<&Key>,
+    ) -> (u32, Rc<RoutingHint>) {
+        let epoch = self.store(group).map_or(0, GroupStore::epoch);
+        let holder = self.likely_holder(group, shard, key);
+        (epoch, Rc::new(RoutingHint { group, shard, holder }))
+    }
+
+    /// The shard's likely holder: the migration's source if `group` awaits the shard, else the
+    /// group to which `group` recently sent it, else its owner.
+    ///
+    /// Also returns the first epoch that could assign the shard away from that holder. A group
+    /// hands a shard off only once it *adopts* (applies) such a configuration.
+    pub fn likely_holder(
+        &self,
+        group: GroupId,
+        shard: ShardId,
+        key: Option<&Key>,
+    ) -> Option<(ReplicaGroup, u32)> {
+        let store = &self.host.replica(group)?.state().store;
+        let config = store.configuration()?;
+        // Range shards (regions) split and merge, so look up the key's shard in each epoch.
+        let owner = |it: &Configuration| {
+            it.owner(key.filter(|_| it.regions.is_some()).map_or(shard, |key| it.shard(key)))
+        };
+        let owned_before_change = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
+        let adopted = self.configurations.get(..config.epoch as usize).unwrap_or_default();
+        let (id, handoff_epoch) = match store.shard(shard).map(|it| it.phase) {
+            Some(ShardPhase::Awaited(from)) => (from, config.epoch),
+            _ => {
+                // Each pair is two consecutive configurations. Only recent ones are searched.
+                let handoff =
+                    adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(owned_before_change);
+                let holder_config = handoff.map_or(config, |pair| &pair[1]);
+                (owner(holder_config).filter(|owner| *owner != group)?, holder_config.epoch + 1)
+            }
+        };
+        let holder =
+            self.configurations.iter().rev().chain([config]).find_map(|it| it.group(id))?;
+        Some((holder.clone(), handoff_epoch))
+    }
+}

@@ -1,0 +1,144 @@
+//! The interface between a replicated group and the data that its shards hold.
+
+use crate::app::{ApplyResult, ReplicaState};
+use crate::chunk::MigrationChunk;
+use crate::configuration::Configuration;
+use crate::store::{GroupStore, IncomingShard, InstallResult};
+use alloc::rc::Rc;
+use alloc::string::String;
+use core::fmt::Debug;
+use core::hash::Hash;
+use core::ops::ControlFlow;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use shardlab_base::description::TimelineLane;
+use shardlab_raft::Index;
+use shardlab_raft::host::GroupId;
+
+/// Defines a shard's contents, how they are copied, and the log commands that change them.
+/// Implemented by a unit type. All functions must be deterministic.
+///
+/// A shard is copied in *rounds*: the first sends everything, and each later one sends the changes
+/// since the previous one began.
+pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
+    type Shard: Clone + Debug + Default;
+    /// The position of a copy; the default is its start. Valid on every replica of the source.
+    type Cursor: Clone + Debug + Default + PartialEq + Hash;
+    /// The data between two cursors.
+    type Batch: Clone + Debug + Hash;
+    /// State that is sent once, after the source has stopped serving, such as locks.
+    type Handoff: Clone + Debug;
+    /// Extra bookkeeping for a partial copy; `()` unless chunks are intercepted.
+    type CopyState: Clone + Debug + Default;
+    /// Replicated state outside of shards. Starts as the default in the controller group, and as
+    /// `ServerConfig::initial_state` in data groups.
+    type State: Clone + Debug + Default;
+    type Command: Clone + Debug + PartialEq + Hash;
+    type Output: Clone + Debug + PartialEq + Hash;
+
+    /// Applies a committed command and returns `ApplyResult::Service` or `ApplyResult::NoOp`.
+    fn apply(
+        replica: &mut ReplicaState<Self>,
+        index: Index,
+        command: &Self::Command,
+    ) -> ApplyResult<Self>;
+    fn command_bytes(command: &Self::Command) -> u64;
+
+    fn shard_bytes(shard: &Self::Shard) -> u64;
+    /// A cheap hash that is equal on all replicas of a group.
+    fn shard_digest(shard: &Self::Shard) -> u64;
+    fn item_count(shard: &Self::Shard) -> u64;
+    /// A hash of the data that batches carry. The target compares it before `apply_handoff`.
+    fn checksum(shard: &Self::Shard) -> u64;
+
+    /// About `max_bytes` of data and the advanced cursor; `None` if the cursor is ahead of this
+    /// replica.
+    fn next_batch(
+        shard: &Self::Shard,
+        cursor: &Self::Cursor,
+        max_bytes: u64,
+    ) -> Option<(Self::Batch, Self::Cursor)>;
+    fn completed_rounds(cursor: &Self::Cursor) -> u32;
+    fn is_caught_up(shard: &Self::Shard, cursor: &Self::Cursor) -> bool;
+    /// Adds the next batch to a partial copy. A batch may also reset the copy.
+    fn ingest(copy: &mut Self::Shard, batch: &Self::Batch, state: &Self::State);
+    /// An empty batch that is not final does not advance the target's cursor, so a batch may be
+    /// empty only if its end is caught up.
+    fn is_batch_empty(batch: &Self::Batch) -> bool;
+    fn batch_bytes(batch: &Self::Batch) -> u64;
+    /// The number of items that incur CPU cost.
+    fn batch_items(batch: &Self::Batch) -> u64;
+
+    fn handoff(shard: &Self::Shard) -> Self::Handoff;
+    fn apply_handoff(copy: &mut Self::Shard, handoff: &Self::Handoff);
+    fn handoff_bytes(handoff: &Self::Handoff) -> u64;
+
+    /// For example, `12 rows`.
+    fn describe_batch(batch: &Self::Batch) -> String;
+    /// Completes the phrase `copied up to`.
+    fn describe_cursor(cursor: &Self::Cursor) -> String;
+    /// The timeline lane, event kind and text.
+    fn describe_output(
+        group: GroupId,
+        output: &Self::Output,
+    ) -> (TimelineLane, &'static str, String);
+
+    /// The name by which a scenario's `when` statement refers to this output.
+    fn output_trigger(_: &Self::Output) -> Option<&'static str> {
+        None
+    }
+
+    fn state_bytes(_: &Self::State) -> u64 {
+        0
+    }
+
+    fn state_digest(_: &Self::State) -> u64 {
+        0
+    }
+
+    /// Splits or merges shards as the group adopts `next`.
+    fn on_adopt(_: &mut GroupStore<Self>, _next: &Configuration) {}
+
+    /// The data to send once the source has stopped serving the shard.
+    fn freeze(shard: &Rc<Self::Shard>, _: &Self::State) -> Rc<Self::Shard> {
+        shard.clone()
+    }
+
+    /// Whether the chunk continues the copy without a gap.
+    fn continues_copy(copy: &IncomingShard<Self>, chunk: &MigrationChunk<Self>) -> bool {
+        copy.cursor == chunk.start
+    }
+
+    /// Whether the batch is independent of the cursor, and so gets no `ChunkAck`.
+    fn is_out_of_band(_: &Self::Batch) -> bool {
+        false
+    }
+
+    /// Returns `Break` with the result of `GroupStore::install` to handle a chunk specially.
+    fn intercept_install(
+        _: &mut GroupStore<Self>,
+        _: &MigrationChunk<Self>,
+    ) -> ControlFlow<Option<InstallResult<Self>>> {
+        ControlFlow::Continue(())
+    }
+
+    /// Runs between `ingest` and checksum verification.
+    fn after_ingest(_: &mut IncomingShard<Self>, _: &MigrationChunk<Self>) {}
+
+    /// Runs when the group starts serving a migrated shard.
+    fn on_installed(_: &mut Self::State, _: &Self::Shard) {}
+}
+
+/// Marks a service whose messages can be sent over a real network.
+pub trait SerializableService:
+    Service<
+        Shard: Serialize + DeserializeOwned,
+        Cursor: Serialize + DeserializeOwned,
+        Batch: Serialize + DeserializeOwned,
+        Handoff: Serialize + DeserializeOwned,
+        CopyState: Serialize + DeserializeOwned,
+        State: Serialize + DeserializeOwned,
+        Command: Serialize + DeserializeOwned,
+    >
+{
+}

@@ -1,0 +1,411 @@
+//! The replicated state of a data group: a Raft group that stores shards.
+//!
+//! A shard migrates from a source group to a target group. On adopting the configuration that moves
+//! it, the source freezes the shard and the target awaits it. The target installs the data in
+//! chunks through its log, starts serving and acknowledges; the source then deletes its copy.
+//!
+//! A *configuration* assigns shards to groups and is numbered by *epoch*. A chunk's *handoff* is
+//! the state other than keys, such as locks, that the target needs to start serving. Some strategies
+//! begin to copy before the migration's epoch is adopted.
+//!
+//! A group adopts the next configuration only when it has all data of the shards that it owns, so
+//! being past an epoch implies having received its shards. Outgoing shards are kept separately by
+//! shard and epoch and do not delay the next configuration.
+//!
+//! **Invariant:** replicas apply the same commands and so agree on which shards are served.
+
+mod cancel;
+
+use crate::bugs::ProtocolBugs;
+use crate::chunk::{InstalledShard, MigrationChunk};
+use crate::configuration::{ConfigChange, Configuration, ShardId};
+use crate::service::{SerializableService, Service};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use core::ops::ControlFlow;
+use serde::{Deserialize, Serialize};
+use shardlab_base::hash::{StableHasher, tagged};
+use shardlab_raft::host::GroupId;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "S: SerializableService")]
+pub struct OutgoingShard<S: Service> {
+    pub shard: ShardId,
+    pub epoch: u32,
+    pub from: GroupId,
+    pub to: GroupId,
+    pub data: Rc<S::Shard>,
+}
+
+impl<S: Service> Hash for OutgoingShard<S> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.shard, self.epoch, self.from, self.to, S::shard_digest(&self.data)).hash(state);
+    }
+}
+
+impl<S: Service> PartialEq for OutgoingShard<S> {
+    fn eq(&self, other: &Self) -> bool {
+        StableHasher::of(self) == StableHasher::of(other)
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "S: SerializableService")]
+pub struct GroupBootstrap<S: Service> {
+    pub group: GroupId,
+    pub initial_config: Rc<Configuration>,
+    pub shards: Vec<(ShardId, Rc<S::Shard>)>,
+
+    pub bugs: ProtocolBugs,
+    pub state: S::State,
+}
+
+impl<S: Service> Hash for GroupBootstrap<S> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.group, self.initial_config.epoch, self.bugs).hash(state);
+        for (shard, data) in &self.shards {
+            (shard, S::shard_digest(data)).hash(state);
+        }
+    }
+}
+
+impl<S: Service> PartialEq for GroupBootstrap<S> {
+    fn eq(&self, other: &Self) -> bool {
+        StableHasher::of(self) == StableHasher::of(other)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShardPhase {
+    Serving,
+    /// Owned but not yet served: the data is still at the given source group.
+    Awaited(GroupId),
+    /// Served while the remaining keys are fetched from the given source group.
+    Fetching(GroupId),
+    /// Served without being owned; only under `bugs.keep_serving`.
+    ServingAfterHandoff,
+}
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
+
+tagged!(ShardPhase {
+    0 Serving,
+    1 Awaited(payload),
+    2 ServingAfterHandoff,
+    3 Fetching(payload),
+});
+
+impl ShardPhase {
+    fn is_incomplete(self) -> bool {
+        matches!(self, Self::Awaited(_) | Self::Fetching(_))
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "S: SerializableService")]
+pub struct LocalShard<S: Service> {
+    pub phase: ShardPhase,
+    pub data: Rc<S::Shard>,
+}
+
+#[derive(Clone, Debug)]
+pub enum InstallResult<S: Service> {
+    /// The chunk was added to the target's copy.
+    Copied,
+    /// The chunk carried the handoff, so the target now serves the shard.
+    Installed(InstalledShard<S>),
+    /// The copy differs from the source's data, and restarts from the beginning.
+    ChecksumMismatch,
+}
+
+/// A partial copy of a shard at the target of a migration.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(bound = "S: SerializableService")]
+pub struct IncomingShard<S: Service> {
+    pub cursor: S::Cursor,
+    /// Staging area until the shard is served.
+    pub data: S::Shard,
+    pub state: S::CopyState,
+}
+
+/// The effect of adopting a configuration on a group.
+#[derive(Clone, Debug, PartialEq, Hash)]
+pub struct ConfigTransition {
+    pub configuration: Rc<Configuration>,
+    /// Shards that the group stopped serving.
+    pub stopped: Vec<ShardId>,
+    /// Shards that the group started serving.
+    pub started: Vec<ShardId>,
+    /// Incoming shards with their source groups.
+    pub awaited: Vec<(ShardId, GroupId)>,
+    /// Outgoing shards with their target groups.
+    pub outgoing: Vec<(ShardId, GroupId)>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(bound = "S: SerializableService")]
+pub struct GroupStore<S: Service> {
+    id: GroupId,
+    bugs: ProtocolBugs,
+    pub state: S::State,
+    configuration: Option<Rc<Configuration>>,
+    pub shards: BTreeMap<ShardId, LocalShard<S>>,
+    outgoing_shards: BTreeMap<(ShardId, u32), Rc<OutgoingShard<S>>>,
+    /// Partial copies. Like the other migration maps, keyed by shard and epoch.
+    pub incoming: BTreeMap<(ShardId, u32), IncomingShard<S>>,
+    aborted_incoming: BTreeMap<(ShardId, u32), ()>,
+    aborted_outgoing: BTreeMap<(ShardId, u32), ()>,
+}
+
+impl<S: Service> GroupStore<S> {
+    /// Returns false if already initialized.
+    #[cold]
+    pub fn init(&mut self, bootstrap: &GroupBootstrap<S>) -> bool {
+        if self.configuration.is_some() {
+            return false;
+        }
+        self.id = bootstrap.group;
+        self.bugs = bootstrap.bugs;
+        self.state = bootstrap.state.clone();
+        self.configuration = Some(bootstrap.initial_config.clone());
+        for (shard, data) in &bootstrap.shards {
+            self.shards
+                .insert(*shard, LocalShard { phase: ShardPhase::Serving, data: data.clone() });
+        }
+        true
+    }
+
+    #[must_use]
+    pub fn configuration(&self) -> Option<&Rc<Configuration>> {
+        self.configuration.as_ref()
+    }
+
+    /// Zero before initialization.
+    #[must_use]
+    pub fn epoch(&self) -> u32 {
+        self.configuration.as_ref().map_or(0, |it| it.epoch)
+    }
+
+    pub fn shards(&self) -> impl Iterator<Item = (ShardId, &LocalShard<S>)> {
+        self.shards.iter().map(|(shard, it)| (*shard, it))
+    }
+
+    #[must_use]
+    pub fn shard(&self, shard: ShardId) -> Option<&LocalShard<S>> {
+        self.shards.get(&shard)
+    }
+
+    #[must_use]
+    pub fn id(&self) -> GroupId {
+        self.id
+    }
+
+    /// The shard's data, if this group serves it.
+    #[must_use]
+    pub fn served_shard(&self, shard: ShardId) -> Option<&S::Shard> {
+        self.shard(shard).filter(|_| self.serves(shard)).map(|it| &*it.data)
+    }
+
+    /// Clones the data first if a snapshot or checkpoint shares it.
+    pub fn served_shard_mut(&mut self, shard: ShardId) -> Option<&mut S::Shard> {
+        let is_served = self.serves(shard);
+        self.shards.get_mut(&shard).filter(|_| is_served).map(|it| Rc::make_mut(&mut it.data))
+    }
+
+    pub fn outgoing_shards(&self) -> impl Iterator<Item = &Rc<OutgoingShard<S>>> {
+        self.outgoing_shards.values()
+    }
+
+    #[must_use]
+    pub fn serves(&self, shard: ShardId) -> bool {
+        self.shards.get(&shard).is_some_and(|it| match it.phase {
+            ShardPhase::Serving | ShardPhase::ServingAfterHandoff | ShardPhase::Fetching(_) => true,
+            ShardPhase::Awaited(_) => self.bugs.serve_early,
+        })
+    }
+
+    pub fn served(&self) -> impl Iterator<Item = ShardId> {
+        self.shards.keys().copied().filter(|shard| self.serves(*shard))
+    }
+
+    #[must_use]
+    pub fn awaits(&self, shard: ShardId) -> bool {
+        self.shards.get(&shard).is_some_and(|it| matches!(it.phase, ShardPhase::Awaited(_)))
+    }
+
+    /// True if no shard is incomplete, so the next configuration can be adopted.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        !self.shards.values().any(|it| it.phase.is_incomplete())
+    }
+
+    #[must_use]
+    pub fn copy_cursor(&self, shard: ShardId, epoch: u32) -> S::Cursor {
+        self.incoming.get(&(shard, epoch)).map_or_else(S::Cursor::default, |it| it.cursor.clone())
+    }
+
+    /// Whether the chunk continues the copy from the position (cursor) that it has reached.
+    #[must_use]
+    pub fn accepts(&self, chunk: &MigrationChunk<S>) -> bool {
+        match self.incoming.get(&(chunk.shard, chunk.epoch)) {
+            Some(copy) => S::continues_copy(copy, chunk),
+            None => chunk.start == S::Cursor::default(),
+        }
+    }
+
+    /// Returns `None` unless `next` is the next epoch and the store is settled.
+    /// The planted bug `SkipConfiguration` accepts any later epoch.
+    #[cold]
+    pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<ConfigTransition> {
+        let current = self.configuration.clone()?;
+        let is_successor = match self.bugs.skip_configuration {
+            true => next.epoch > current.epoch,
+            false => next.epoch == current.epoch + 1,
+        };
+        if !is_successor || !self.is_settled() {
+            return None;
+        }
+        let served_before: Vec<ShardId> = self.served().collect();
+        S::on_adopt(self, next);
+        if let ConfigChange::AddShard(shard, owner) = next.reason
+            && owner == self.id
+        {
+            self.shards
+                .insert(shard, LocalShard { phase: ShardPhase::Serving, data: Rc::default() });
+        }
+        let (mut awaited, mut outgoing) = (Vec::new(), Vec::new());
+        for (shard, from, to) in current.moves(next) {
+            let (Some(from), Some(to)) = (from, to) else { continue };
+            if self.is_migration_aborted(shard, next.epoch) {
+                continue;
+            }
+            let phase = self.shards.get(&shard).map(|it| it.phase);
+            if from == self.id && phase.is_some() {
+                self.freeze_outgoing(shard, next.epoch, to);
+                outgoing.push((shard, to));
+            } else if to == self.id && phase != Some(ShardPhase::Serving) {
+                let placeholder =
+                    LocalShard { phase: ShardPhase::Awaited(from), data: Rc::default() };
+                self.shards.insert(shard, placeholder);
+                awaited.push((shard, from));
+            }
+        }
+        self.configuration = Some(next.clone());
+        let served = |shard: &ShardId| self.serves(*shard);
+        let stopped = served_before.iter().copied().filter(|shard| !served(shard)).collect();
+        let started = self.served().filter(|shard| !served_before.contains(shard)).collect();
+        Some(ConfigTransition { configuration: next.clone(), stopped, started, awaited, outgoing })
+    }
+
+    fn freeze_outgoing(&mut self, shard: ShardId, epoch: u32, to: GroupId) {
+        let Some(local) = self.shards.remove(&shard) else { return };
+        let data = S::freeze(&local.data, &self.state);
+        let outgoing = OutgoingShard { shard, epoch, from: self.id, to, data };
+        self.outgoing_shards.insert((shard, epoch), Rc::new(outgoing));
+        if self.bugs.keep_serving {
+            self.shards
+                .insert(shard, LocalShard { phase: ShardPhase::ServingAfterHandoff, ..local });
+        }
+    }
+
+    /// Returns `None` for a duplicate or out-of-order chunk.
+    #[cold]
+    pub fn install(&mut self, chunk: &Rc<MigrationChunk<S>>) -> Option<InstallResult<S>> {
+        let (shard, epoch) = (chunk.shard, chunk.epoch);
+        if self.has_received(shard, epoch) || self.has_aborted_incoming(shard, epoch) {
+            return None;
+        }
+        self.incoming.entry((shard, epoch)).or_default();
+        if let ControlFlow::Break(result) = S::intercept_install(self, chunk) {
+            return result;
+        }
+        // A handoff must not start serving before the group has adopted its epoch.
+        if !self.accepts(chunk) || chunk.handoff.is_some() && epoch != self.epoch() {
+            return None;
+        }
+        let copy = self.incoming.get_mut(&(shard, epoch))?;
+        copy.cursor = chunk.end.clone();
+        S::ingest(&mut copy.data, &chunk.batch, &self.state);
+        S::after_ingest(copy, chunk);
+        if chunk.checksum.is_some_and(|sum| sum != S::checksum(&copy.data)) {
+            *copy = IncomingShard::default();
+            return Some(InstallResult::ChecksumMismatch);
+        }
+        let Some(handoff) = &chunk.handoff else { return Some(InstallResult::Copied) };
+        S::apply_handoff(&mut copy.data, handoff);
+        S::on_installed(&mut self.state, &copy.data);
+        let data = Rc::new(core::mem::take(&mut copy.data));
+        // Only `bugs.serve_early` serves the shard before this point.
+        let starts_serving = !self.serves(shard);
+        let phase = match chunk.is_final {
+            true => ShardPhase::Serving,
+            false => ShardPhase::Fetching(chunk.from),
+        };
+        self.shards.insert(shard, LocalShard { phase, data: data.clone() });
+        if chunk.is_final {
+            self.incoming.remove(&(shard, epoch));
+        }
+        Some(InstallResult::Installed(InstalledShard {
+            chunk: chunk.clone(),
+            data,
+            starts_serving,
+        }))
+    }
+
+    /// True if the migration is complete, so the source may delete its copy.
+    #[must_use]
+    pub fn has_received(&self, shard: ShardId, epoch: u32) -> bool {
+        let is_incomplete = || self.shards.get(&shard).is_some_and(|it| it.phase.is_incomplete());
+        !self.has_aborted_incoming(shard, epoch)
+            && (self.epoch() > epoch || self.epoch() == epoch && !is_incomplete())
+    }
+
+    /// Deletes an outgoing shard. Also returns whether `bugs.keep_serving` was still serving it.
+    #[cold]
+    pub fn delete_outgoing(
+        &mut self,
+        shard: ShardId,
+        epoch: u32,
+    ) -> Option<(Rc<OutgoingShard<S>>, bool)> {
+        let outgoing = self.outgoing_shards.remove(&(shard, epoch))?;
+        let was_serving =
+            self.shards.get(&shard).is_some_and(|it| it.phase == ShardPhase::ServingAfterHandoff);
+        if was_serving {
+            self.shards.remove(&shard);
+        }
+        Some((outgoing, was_serving))
+    }
+
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let shards = self.shards.values().map(|it| S::shard_bytes(&it.data));
+        let outgoing_shards = self.outgoing_shards.values().map(|it| S::shard_bytes(&it.data));
+        let configuration = self.configuration.as_ref().map_or(0, |it| it.bytes());
+        let incoming = self.incoming.values().map(|it| S::shard_bytes(&it.data));
+        configuration
+            + S::state_bytes(&self.state)
+            + shards.chain(outgoing_shards).chain(incoming).sum::<u64>()
+    }
+
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        let shards = self.shards.iter();
+        let shards = shards
+            .map(|(shard, it)| StableHasher::of(&(*shard, it.phase, S::shard_digest(&it.data))));
+        let outgoing_shards =
+            self.outgoing_shards.values().map(|outgoing| StableHasher::of(&**outgoing));
+        let incoming = self
+            .incoming
+            .values()
+            .map(|it| StableHasher::of(&(&it.cursor, S::shard_digest(&it.data))));
+        let aborted =
+            self.aborted_incoming.keys().chain(self.aborted_outgoing.keys()).map(StableHasher::of);
+        let digests = shards
+            .chain(outgoing_shards)
+            .chain(incoming)
+            .chain(aborted)
+            .chain([S::state_digest(&self.state)]);
+        digests.fold(u64::from(self.epoch()), |sum, digest| StableHasher::of(&(sum, digest)))
+    }
+}
