@@ -13,7 +13,6 @@ use shardlab::labs::raft::kv::KvOptions;
 use shardlab::labs::raft::read_mode::ReadMode;
 use shardlab::labs::raft::replica::ReplicaConfig;
 use shardlab::labs::shards::bugs::BugSet;
-use shardlab::labs::shards::build::ClusterLayout;
 use shardlab::labs::shards::configuration::ShardId;
 use shardlab::labs::shards::controller::ControllerCommand;
 use shardlab::labs::shards::topology::FailureDomains;
@@ -22,6 +21,7 @@ use shardlab::labs::{raft as replicated, shards};
 use shardlab::machine::Machine;
 use shardlab::raft::host::GroupId;
 use shardlab::raft::{self, Membership};
+use shardlab::sharding::build::ClusterLayout;
 
 /// Process `i` hosts the servers whose ID is `i` modulo this value: storage node `i` and, in a
 /// sharded store, possibly controller `MAX_NODES + i`.
@@ -193,7 +193,11 @@ impl Service for Sharded {
     }
 
     fn installed_shard(event: &shards::ShardEvent) -> Option<(u16, u32)> {
-        let shards::ShardEvent::Applied { result: ApplyResult::Installed(installed), .. } = event
+        let shards::ShardEvent::Sharding(event) = event else { return None };
+        let shards::message::ShardingEvent::Applied {
+            result: ApplyResult::Installed(installed),
+            ..
+        } = event
         else {
             return None;
         };

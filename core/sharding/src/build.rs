@@ -29,6 +29,8 @@ pub struct ClusterLayout {
     pub initial_config: Rc<Configuration>,
     pub controllers: Rc<[NodeId]>,
     pub storage_nodes: Rc<[NodeId]>,
+    /// The longest round trip between initial nodes, which sets the default Raft timeouts.
+    pub round_trip: Duration,
 }
 
 #[derive(Clone, Debug)]

@@ -45,6 +45,9 @@ pub use replica::pending_membership;
 
 pub type ServerContext<'a, H> = Context<'a, <H as Handler>::Machine>;
 
+/// A chunk and its sender.
+type ReceivedChunk<S> = (NodeId, Rc<MigrationChunk<S>>);
+
 #[derive(Clone, Debug)]
 enum Task<S: Service, T> {
     /// `digest` is the command's key in `Server::proposed`.
@@ -110,8 +113,8 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     ready_announced_at: BTreeMap<GroupId, Time>,
     /// Outgoing migrations by shard and epoch.
     transfers: BTreeMap<(ShardId, u32), source::Transfer<S>>,
-    /// Received but unapplied chunks, with their senders.
-    pending_chunks: BTreeMap<(ShardId, u32), (NodeId, Rc<MigrationChunk<S>>)>,
+    /// Received but unapplied chunks.
+    pending_chunks: BTreeMap<(ShardId, u32), ReceivedChunk<S>>,
     /// Requests to pause or cancel migrations, and their rate limit.
     migration_control: MigrationControl,
     /// When each migration's target was last asked to abort it.

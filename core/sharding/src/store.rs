@@ -5,8 +5,8 @@
 //! chunks through its log, starts serving and acknowledges; the source then deletes its copy.
 //!
 //! A *configuration* assigns shards to groups and is numbered by *epoch*. A chunk's *handoff* is
-//! the state other than keys, such as locks, that the target needs to start serving. Some strategies
-//! begin to copy before the migration's epoch is adopted.
+//! the state other than keys, such as locks, that the target needs to start serving. Some
+//! strategies begin to copy before the migration's epoch is adopted.
 //!
 //! A group adopts the next configuration only when it has all data of the shards that it owns, so
 //! being past an epoch implies having received its shards. Outgoing shards are kept separately by

@@ -7,6 +7,7 @@
 //! maximum read timestamp keeps later writes from landing below a snapshot that was already read.
 
 use serde::{Deserialize, Serialize};
+use shardlab_sharding::bugs::ProtocolBugs;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
@@ -91,6 +92,17 @@ impl BugSet {
     #[must_use]
     pub fn of(bugs: &[Bug]) -> Self {
         Self(bugs.iter().fold(0, |mask, bug| mask | 1 << *bug as u16))
+    }
+
+    /// The bugs that are planted in the shared migration protocol.
+    #[must_use]
+    pub fn protocol_bugs(self) -> ProtocolBugs {
+        ProtocolBugs {
+            serve_early: self.contains(Bug::ServeEarly),
+            keep_serving: self.contains(Bug::KeepServing),
+            skip_configuration: self.contains(Bug::SkipConfiguration),
+            delete_early: self.contains(Bug::DeleteEarly),
+        }
     }
 
     #[must_use]

@@ -2,76 +2,48 @@
 //!
 //! Nodes, also called machines, are named n1, n2, ...: storage nodes first, then controllers. The
 //! controllers assign shards to Raft groups, named g1, g2, ... A joining node *founds* a new group
-//! with a replica on that node. A *region* is a shard that covers a key range, as in TiKV; only in
-//! `failure_domains` is it geographic. A *zone* is a geographic region and a rack.
+//! with a replica on that node. A *region* is a shard that covers a key range, as in TiKV.
 //!
 //! The *ledger* is the runtime's record of who holds each key, used to check durability.
 
-use super::admin::{self, ShardAdminCommand, parse_shard, resolve_shard};
+use super::admin::{self, ShardAdminCommand};
 use super::app::ReplicaState;
 use super::bugs::{Bug, BugSet};
-use super::configuration::{CONTROLLER, ConfigChange, Configuration, ReplicaGroup, ShardId};
-use super::controller::{ControllerCommand, GroupSelector};
+use super::configuration::{CONTROLLER, Configuration, ShardId};
 use super::data::ShardData;
 use super::metrics::ShardMetrics;
-use super::region::plan::SplitCause;
-use super::region::table::RegionTable;
 use super::router::{ClientConfig, RouterConfig, is_supported_txn};
-use super::server::ServerConfig;
-use super::store::GroupBootstrap;
-use super::topology::{FailureDomains, Topology};
+use super::server::{ServerConfig, ShardingConfig};
+use super::store::GroupState;
+use super::topology::FailureDomains;
 use super::{Config, Message, Process, Request, Spec, keywords};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::hash::StableHasher;
 use shardlab_base::text::ReferenceSection;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
-use shardlab_placement::rebalance::rebalance;
-use shardlab_raft::Membership;
 use shardlab_raft::host::{self, GroupId};
 use shardlab_runtime::client::Op;
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
 };
 use shardlab_runtime::lab::setup::{
-    Builder, ClientOperation, CommonConfig, JoiningNode, ScenarioActivity, Setup, TopologyChange,
+    Builder, ClientOperation, CommonConfig, ScenarioActivity, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{AdminCommand, ClusterView, KeyLocation};
-use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::lab::{AdminCommand, Capabilities, ClusterView, KeyLocation, LabInfo};
 use shardlab_runtime::metric::ledger::ReplicaLedger;
-use shardlab_sim::{Fault, PowerState};
+use shardlab_sharding::build::{
+    ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
+};
+use shardlab_sharding::region_table::RegionTable;
+use shardlab_sim::Fault;
 use shardlab_storage::{Item, Key};
 
 const MAX_PRELOADED_KEYS: usize = 100_000;
-
-/// A replica that lost its disk may not vote until its Raft group *readmits* it. This bounds how
-/// long that takes.
-const MAX_READMISSION_TIME: Duration = Duration::seconds(8);
-
-#[derive(Clone, Debug)]
-pub struct ClusterLayout {
-    pub initial_config: Rc<Configuration>,
-    pub controllers: Rc<[NodeId]>,
-    pub storage_nodes: Rc<[NodeId]>,
-    /// The longest round trip between initial nodes, which sets the default Raft timeouts.
-    pub round_trip: Duration,
-}
-
-/// A name `gN` with a larger N is not parsed as a group, and so is treated as a node name.
-const MAX_GROUP_ID: u32 = 1_000_000;
-
-fn parse_group(name: &str) -> Option<GroupId> {
-    let number = name.strip_prefix('g')?.parse().ok()?;
-    (1..=MAX_GROUP_ID).contains(&number).then_some(GroupId(number))
-}
-
-fn parse_group_or_controller(name: &str) -> Option<GroupId> {
-    if name == "controller" { Some(CONTROLLER) } else { parse_group(name) }
-}
 
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
@@ -173,44 +145,11 @@ impl Setup for Spec {
         change: &TopologyChange,
         builder: &mut Builder<'_, Process>,
     ) {
-        let command = match change {
-            TopologyChange::Join(joining_node) => self.join_command(layout, joining_node, builder),
-            TopologyChange::Leave(short_name) => match parse_group(short_name) {
-                Some(group) => Some(ControllerCommand::Leave(GroupSelector::Group(group))),
-                None => builder
-                    .find(short_name)
-                    .map(|node| ControllerCommand::Leave(GroupSelector::FoundedBy(node))),
-            },
-            // `target` is a shard name or a key. Regions split over time, so only the controller
-            // knows which one holds a key now.
-            TopologyChange::Move { key: target, to }
-                if self.by_range && parse_shard(target).is_none() =>
-            {
-                parse_group(to).map(|group| ControllerCommand::MoveKey(target.clone(), group))
-            }
-            TopologyChange::Move { key: target, to } => {
-                let shard = resolve_shard(target, &layout.initial_config);
-                parse_group(to).map(|group| ControllerCommand::Move(shard, group))
-            }
-            TopologyChange::Split(key) => {
-                Some(ControllerCommand::Split { key: key.clone(), cause: SplitCause::Manual })
-            }
-            TopologyChange::Merge(key) => Some(ControllerCommand::Merge(key.clone())),
-            TopologyChange::Weight { .. } => None,
-        };
-        let Some(command) = command else { return };
-        // IDs increase with time so that the later of two conflicting commands wins. The event
-        // sequence number breaks ties.
-        let command_id =
-            builder.world().now().0 << 16 | u64::from(builder.world().next_event_seq()) & 0xffff;
-        let command = Rc::new(command);
-        // The leader is unknown here, so send to every controller.
-        for controller in layout.controllers.iter() {
-            builder.request(
-                *controller,
-                Request::Controller { id: command_id, command: command.clone() },
-            );
-        }
+        let bugs = bugs(builder);
+        let node_config =
+            |node| Config::Server(Rc::new(self.server_config(layout, node, &[], bugs)));
+        let request = |id, command| Request::Controller { id, command };
+        layout.apply_change(change, self.replicas, builder, &node_config, request);
     }
 
     fn client_config(
@@ -276,32 +215,14 @@ impl CommandHooks for Spec {
         Ok((Vec::new(), admin::parse(keyword, reader)?))
     }
 
-    /// Goes to every controller, because the leader is unknown here.
     fn command_request(
         command: &ShardAdminCommand,
-        _: &mut Self::Built,
+        layout: &mut ClusterLayout,
         cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        let Config::Server(config) = cluster.config(node)? else { return None };
-        let resolve_node = |name: &str| {
-            let is_storage = |node: &NodeId| {
-                cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Storage)
-            };
-            cluster
-                .node_table()
-                .resolve(name)
-                .into_iter()
-                .find(|it| cluster.contains(*it) && is_storage(it))
-        };
-        let controller_command =
-            command.to_controller_command(&config.initial_config, &resolve_node)?;
-        // IDs increase with time, as in `apply_change`; here a hash breaks ties.
-        let command_id = cluster.now().0 << 16 | StableHasher::of(&controller_command) & 0xffff;
-        config
-            .controllers
-            .contains(&node)
-            .then(|| Request::Controller { id: command_id, command: Rc::new(controller_command) })
+        let (id, command) = layout.admin_command(command, &cluster, node)?;
+        Some(Request::Controller { id, command })
     }
 
     /// The node names in the command's arguments. A name may match several nodes, as that of a rack
@@ -420,7 +341,7 @@ impl MetricHooks for Spec {
         fault: Fault,
     ) {
         if let (Time::ZERO, Some(Config::Server(config))) = (cluster.now(), cluster.config(node)) {
-            metrics.on_startup(&config.initial_config);
+            metrics.on_startup(&config.sharding.layout.initial_config);
         }
         metrics.on_fault(node, fault, cluster.now());
         metrics.update_partitioned_leaders(cluster);
@@ -454,18 +375,6 @@ fn bugs(builder: &Builder<'_, Process>) -> BugSet {
     BugSet::of(&builder.bugs().collect::<Vec<Bug>>())
 }
 
-fn failure_domains(builder: &Builder<'_, Process>) -> FailureDomains {
-    let zone = |node: NodeId| {
-        let short_name = builder.short_name(node);
-        let location = builder.location(&short_name, &builder.full_name(&short_name));
-        // (0, 0) is the default region and rack, which `FailureDomains` omits.
-        Some((node, (location.region, location.rack))).filter(|(_, zone)| *zone != (0, 0))
-    };
-    FailureDomains(Rc::new(
-        builder.nodes_with_role(Role::Storage).into_iter().filter_map(zone).collect(),
-    ))
-}
-
 impl Spec {
     /// Computes the initial shard-to-group assignment. `items` are the preloaded keys and values.
     #[must_use]
@@ -485,42 +394,18 @@ impl Spec {
         }
     }
 
-    /// Places replicas round-robin, or across failure domains if any are declared.
     fn initial_config(
         &self,
         machines: &[NodeId],
         items: &[Item],
         failure_domains: FailureDomains,
     ) -> Configuration {
-        let mut groups: Vec<ReplicaGroup> = Vec::new();
-        for number in 1..=self.groups {
-            let slots = (number - 1) * self.replicas..number * self.replicas;
-            let replica_count =
-                |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
-            let preferred_node = None;
-            let machines = match failure_domains.0.is_empty() {
-                true => slots.map(|slot| machines[slot as usize % machines.len()]).collect(),
-                false => failure_domains
-                    .place_replicas(slots.len(), machines, preferred_node, &replica_count)
-                    .into(),
-            };
-            // Capacity is a relative weight in percent.
-            groups.push(ReplicaGroup {
-                id: GroupId(number),
-                capacity: 100,
-                machines,
-                founding_node: None,
-            });
-        }
+        let groups = place_groups(self.groups, self.replicas, machines, &failure_domains);
         let keys = || items.iter().map(|item| item.key.text()).collect();
         let regions =
             self.by_range.then(|| Rc::new(RegionTable::evenly_split(keys(), self.shards as usize)));
         let shards = regions.as_ref().map_or(self.shards as usize, |it| it.len());
-        let unassigned = alloc::vec![None; shards];
-        let owners = rebalance(&unassigned, &Configuration::group_capacities(&groups)).into();
-        let (groups, topology) =
-            (groups.into(), Topology { failure_domains, ..Topology::default() });
-        Configuration { epoch: 1, reason: ConfigChange::Initial, owners, groups, regions, topology }
+        Configuration { regions, ..Configuration::initial(groups, shards, failure_domains) }
     }
 
     #[must_use]
@@ -531,114 +416,53 @@ impl Spec {
         items: &[Item],
         bugs: BugSet,
     ) -> ServerConfig {
-        let initial_config = &layout.initial_config;
-        let mut groups = Vec::new();
-        if layout.controllers.contains(&node) {
-            let members = Membership::from_voters(layout.controllers.iter().copied());
-            groups.push((CONTROLLER, Rc::new(members)));
-        }
-        let local_groups =
-            initial_config.groups.iter().filter(|group| group.machines.contains(&node));
-        for group in local_groups.clone() {
-            let members = Membership::from_voters(group.machines.iter().copied());
-            groups.push((group.id, Rc::new(members)));
-        }
         // One node reports the preloaded data to the ledger.
         let (preload_node, features) = (Self::coordinator(layout), self.features());
-        let mut items_by_shard = alloc::vec![Vec::new(); initial_config.owners.len()];
-        for item in items {
-            if let Some(shard_items) =
-                items_by_shard.get_mut(usize::from(initial_config.shard(&item.key).0))
-            {
-                shard_items.push(item);
-            }
-        }
-        let bootstrap = |group: &ReplicaGroup| {
-            let owned = initial_config
-                .shards()
-                .filter(|shard| initial_config.owner(*shard) == Some(group.id));
-            let data = |shard: ShardId| {
-                let shard_items = items_by_shard[usize::from(shard.0)].iter().copied();
-                (shard, Rc::new(ShardData::from_items(shard_items)))
-            };
-            let shards = owned.map(data).collect();
-            Rc::new(GroupBootstrap {
-                group: group.id,
-                initial_config: initial_config.clone(),
-                shards,
-                preload_node,
-                bugs,
+        let host = host::Config {
+            raft: self.timing.config(layout.round_trip),
+            max_log_bytes: self.max_log_bytes,
+            ..host::Config::default()
+        };
+        let sharding = ShardingConfig {
+            preloaded_shards: preloaded_shards(&layout.initial_config, node, items),
+            initial_state: GroupState {
                 features,
-            })
+                bugs,
+                preload_node: Some(preload_node),
+                may_hold_locks: false,
+            },
+            poll_interval: self.poll_interval,
+            verify_checksums: self.verify_checksums,
+            group_per_shard: features.group_per_shard,
+            bugs: bugs.protocol_bugs(),
+            ..ShardingConfig::new(layout, node, host)
         };
         ServerConfig {
-            host: Rc::new(host::Config {
-                groups,
-                raft: self.timing.config(layout.round_trip),
-                max_log_bytes: self.max_log_bytes,
-                ..host::Config::default()
-            }),
-            controllers: layout.controllers.clone(),
-            initial_storage_nodes: layout.storage_nodes.clone(),
-            initial_config: initial_config.clone(),
-            bootstraps: local_groups.map(bootstrap).collect(),
+            sharding: Rc::new(sharding),
             preloaded: if node == preload_node { items.into() } else { Rc::default() },
-            poll_interval: self.poll_interval,
             lock_ttl: self.lock_ttl,
             strategy: self.strategy,
-            verify_checksums: self.verify_checksums,
             policy: self.planner_policy(),
             features,
             bugs,
         }
     }
+}
 
-    /// Builds the join command. `joining_node` may name a group, or a node, which is started first.
-    fn join_command(
-        &self,
-        layout: &ClusterLayout,
-        joining_node: &JoiningNode,
-        builder: &mut Builder<'_, Process>,
-    ) -> Option<ControllerCommand> {
-        let selector = match parse_group(&joining_node.short_name) {
-            Some(group) => GroupSelector::Group(group),
-            None => {
-                let node = self.ensure_machine(layout, &joining_node.short_name, builder);
-                // Initial nodes have no group of their own.
-                if layout.storage_nodes.contains(&node) || layout.controllers.contains(&node) {
-                    return None;
-                }
-                GroupSelector::FoundedBy(node)
-            }
-        };
-        let (capacity, replicas) = (joining_node.weight, self.replicas);
-        let machines = builder.nodes_with_role(Role::Storage).into();
-        Some(ControllerCommand::Join {
-            selector,
-            capacity,
-            replicas,
-            machines,
-            zones: failure_domains(builder),
-        })
+/// Distributes `items` over the shards of the groups that `node` hosts.
+fn preloaded_shards(
+    config: &Configuration,
+    node: NodeId,
+    items: &[Item],
+) -> BTreeMap<ShardId, Rc<ShardData>> {
+    let mut by_shard: BTreeMap<ShardId, Vec<&Item>> = BTreeMap::new();
+    for item in items {
+        by_shard.entry(config.shard(&item.key)).or_default().push(item);
     }
-
-    /// Starts the named node, creating it if necessary.
-    fn ensure_machine(
-        &self,
-        layout: &ClusterLayout,
-        short_name: &str,
-        builder: &mut Builder<'_, Process>,
-    ) -> NodeId {
-        if let Some(node) = builder.find(short_name) {
-            if builder.world().power(node) == PowerState::Down {
-                builder.start(node);
-            }
-            return node;
-        }
-        let node = builder.register_node(short_name, Role::Storage);
-        let config = self.server_config(layout, node, &[], bugs(builder));
-        builder.install(node, Config::Server(Rc::new(config)));
-        builder.start(node);
-        node
-    }
+    let owner = |shard| config.group(config.owner(shard)?);
+    by_shard
+        .into_iter()
+        .filter(|(shard, _)| owner(*shard).is_some_and(|it| it.machines.contains(&node)))
+        .map(|(shard, items)| (shard, Rc::new(ShardData::from_items(items.into_iter()))))
+        .collect()
 }

@@ -15,17 +15,16 @@
 //! **Invariant:** the target's copy of every key up to `last_key` is at least as new as shard
 //! version `to_version`. Later keys are at least as new as the previous round's `to_version`.
 
-use super::configuration::ShardId;
-use super::data::{BackdatedVersion, ClientId, ClientStates, HandoffState, ShardData};
+use super::app::KvService;
+use super::data::{BackdatedVersion, ClientId, ClientStates, ShardData};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
-use shardlab_raft::host::GroupId;
 use shardlab_storage::{Item, Key};
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct CopyCursor {
     /// Number of completed rounds.
     pub round: u32,
@@ -38,18 +37,6 @@ pub struct CopyCursor {
     pub last_key: Option<Key>,
     /// Deduplication and lock state of clients with lower IDs has already been sent.
     pub next_client: ClientId,
-}
-
-impl Hash for CopyCursor {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.round, self.from_version, self.to_version, &self.last_key).hash(state);
-        // Tests pin the hashes of whole traces. Skipping optional fields at their defaults, here
-        // and in `MigrationChunk`, keeps those hashes unchanged for runs that do not use the
-        // fields.
-        if self.next_client > 0 {
-            self.next_client.hash(state);
-        }
-    }
 }
 
 impl CopyCursor {
@@ -85,17 +72,12 @@ pub fn checksum<'i>(items: impl Iterator<Item = &'i Item>) -> u64 {
     items.fold(0, |sum, item| sum.wrapping_add(StableHasher::of(item)))
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct MigrationChunk {
-    pub shard: ShardId,
-    /// The number of the configuration that assigns the shard to the target.
-    pub epoch: u32,
-    pub from: GroupId,
-    pub to: GroupId,
-    /// Cursor that the target must have for this chunk to apply, but see `can_continue_with`.
-    pub start: CopyCursor,
-    /// Cursor after applying this chunk.
-    pub end: CopyCursor,
+pub type MigrationChunk = shardlab_sharding::chunk::MigrationChunk<KvService>;
+pub type InstalledShard = shardlab_sharding::chunk::InstalledShard<KvService>;
+
+/// The payload of a chunk.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct KvBatch {
     /// Versions of one key are adjacent.
     pub items: Rc<[Item]>,
     /// Commit timestamps of those `items` that transactions wrote. Such a version is *backdated*:
@@ -103,110 +85,58 @@ pub struct MigrationChunk {
     pub txn_commit_timestamps: Vec<BackdatedVersion>,
     /// Deduplication and lock state too large for `handoff`, sent ahead in a chunk of its own.
     pub client_states: Option<Rc<ClientStates>>,
-    /// Shard state other than keys, such as client state, that the target needs to start serving.
-    pub handoff: Option<Rc<HandoffState>>,
-    /// The target has the whole shard after this chunk.
-    pub is_final: bool,
     /// Set on the reply to an on-demand fetch, which does not advance the cursor.
     pub requested_key: Option<Key>,
-    /// The number of keys in the whole shard.
-    pub total_keys: u64,
     pub is_dual_write: bool,
-    /// Checksum of the whole shard; set on the final chunk if verification is on.
-    pub checksum: Option<u64>,
 }
 
-impl MigrationChunk {
+impl KvBatch {
+    #[must_use]
+    pub fn new(data: &ShardData, items: Vec<Item>) -> Self {
+        let txn_commit_timestamps = data.backdated_versions_of_items(&items);
+        Self { items: items.into(), txn_commit_timestamps, ..Self::default() }
+    }
+
     /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        const HEADER_BYTES: u64 = 16;
-        const CHECKSUM_BYTES: u64 = 8;
         let items: u64 = self.items.iter().map(Item::bytes).sum();
-        HEADER_BYTES
-            + items
+        items
             + BackdatedVersion::SIMULATED_BYTES * self.txn_commit_timestamps.len() as u64
-            + self.checksum.map_or(0, |_| CHECKSUM_BYTES)
             + self.client_states.as_ref().map_or(0, |clients| clients.bytes())
-            + self.handoff.as_ref().map_or(0, |handoff| handoff.bytes())
-    }
-
-    /// Removes from `handoff` the client state that was already sent. If the rest exceeds
-    /// `max_bytes`, returns instead a chunk with only the next batch of clients. That chunk
-    /// advances only `next_client`, so the items and the handoff follow in a later one.
-    #[must_use]
-    pub fn limit_client_state_bytes(mut self, max_bytes: u64) -> Self {
-        let Some(handoff) = &mut self.handoff else { return self };
-        let rest = &mut Rc::make_mut(handoff).client_states;
-        rest.retain(&|client| client >= self.start.next_client);
-        let Some(first_deferred) = rest.first_client_beyond(max_bytes) else { return self };
-        rest.retain(&|client| client < first_deferred);
-        Self {
-            client_states: Some(Rc::new(rest.clone())),
-            end: CopyCursor { next_client: first_deferred, ..self.start.clone() },
-            items: Rc::default(),
-            txn_commit_timestamps: Vec::new(),
-            handoff: None,
-            is_final: false,
-            checksum: None,
-            ..self
-        }
     }
 
     #[must_use]
     pub fn key_count(&self) -> u64 {
         self.items.chunk_by(|one, other| one.key == other.key).count() as u64
     }
-
-    /// A probe carries no data and only requests the target's cursor.
-    #[must_use]
-    pub fn is_probe(&self) -> bool {
-        let is_empty =
-            self.items.is_empty() && self.client_states.is_none() && self.handoff.is_none();
-        is_empty && !self.is_final && self.requested_key.is_none()
-    }
 }
 
-impl Hash for MigrationChunk {
+impl Hash for KvBatch {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.shard, self.epoch, self.from, self.to, self.is_final, self.total_keys).hash(state);
-        (&self.start, &self.end, &self.requested_key, self.handoff.is_some()).hash(state);
-        if self.is_dual_write {
-            self.is_dual_write.hash(state);
-        }
-        if let Some(sum) = self.checksum {
-            sum.hash(state);
-        }
+        (&self.requested_key, self.is_dual_write).hash(state);
         for item in self.items.iter() {
             (&item.key, item.version.0).hash(state);
         }
     }
 }
 
-impl PartialEq for MigrationChunk {
-    fn eq(&self, other: &Self) -> bool {
-        StableHasher::of(self) == StableHasher::of(other)
-    }
-}
-
-/// The result of applying the chunk that makes the target serve a shard.
-#[derive(Clone, Debug)]
-pub struct InstalledShard {
-    pub chunk: Rc<MigrationChunk>,
-    pub data: Rc<ShardData>,
-    /// False if the target was already serving the shard, which only the deliberately planted bug
-    /// `ServeEarly` allows before the data arrives.
-    pub starts_serving: bool,
-}
-
-impl Hash for InstalledShard {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.chunk, self.data.digest(), self.starts_serving).hash(state);
-    }
-}
-
-impl PartialEq for InstalledShard {
-    fn eq(&self, other: &Self) -> bool {
-        StableHasher::of(self) == StableHasher::of(other)
+/// Removes from `handoff` the client state that was already sent. If the rest exceeds
+/// `max_bytes`, returns instead a chunk with only the next batch of clients. That chunk
+/// advances only `next_client`, so the items and the handoff follow in a later one.
+#[must_use]
+pub fn limit_client_state_bytes(mut chunk: MigrationChunk, max_bytes: u64) -> MigrationChunk {
+    let Some(handoff) = &mut chunk.handoff else { return chunk };
+    let rest = &mut Rc::make_mut(handoff).client_states;
+    rest.retain(&|client| client >= chunk.start.next_client);
+    let Some(first_deferred) = rest.first_client_beyond(max_bytes) else { return chunk };
+    rest.retain(&|client| client < first_deferred);
+    MigrationChunk {
+        batch: KvBatch { client_states: Some(Rc::new(rest.clone())), ..KvBatch::default() },
+        end: CopyCursor { next_client: first_deferred, ..chunk.start.clone() },
+        handoff: None,
+        is_final: false,
+        checksum: None,
+        ..chunk
     }
 }

@@ -8,7 +8,7 @@
 //! also the history of configurations and migrations, from which most views are built.
 
 use super::configuration::{CONTROLLER, Configuration, ShardId};
-use super::display::{config_change, describe_hold_reason, group_name};
+use super::display::describe_hold_reason;
 use super::metrics::{MigrationRecord, ShardMetrics};
 use super::progress::MigrationProgress;
 use super::store::GroupStore;
@@ -23,6 +23,7 @@ use shardlab_base::{Duration, NodeId, NodeTable, Role as NodeRole, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::{Durable, GroupId};
 use shardlab_runtime::lab::LabView;
+use shardlab_sharding::display::{config_change, group_name};
 
 /// Label-value rows that describe a node.
 #[must_use]

@@ -12,8 +12,9 @@ mod snapshots;
 
 use self::atomicity::AtomicityChecker;
 use self::snapshots::SnapshotChecker;
-use super::app::ApplyResult;
+use super::app::{ApplyResult, KvOutput};
 use super::configuration::{ReplicaGroup, ShardId};
+use super::message::ShardingEvent;
 use super::metrics::{AppliedIndexes, ShardMetrics, ledger_id};
 use super::{Process, ShardEvent};
 use alloc::collections::BTreeMap;
@@ -25,9 +26,9 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
-use shardlab_runtime::lab::Invariant;
-use shardlab_runtime::lab::Monitor;
-use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::lab::{
+    CheckInput, ClusterView, EventMeta, Invariant, Monitor, MonitorResult, Observation,
+};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
 
@@ -99,22 +100,24 @@ impl ShardCheckers {
                     self.start_serving(*shard, group, seq);
                 }
                 // A retention period for old versions is set only with MVCC.
-                if bootstrap.features.version_retention.is_some() {
+                if bootstrap.state.features.version_retention.is_some() {
                     let snapshots = self.snapshot_checker.get_or_insert_default();
                     for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
                         snapshots.record_write(item, seq);
                     }
                 }
             }
-            ApplyResult::Executed {
-                is_duplicate: false, outcome: Outcome::Written(item), ..
-            } => {
+            ApplyResult::Service(KvOutput::Executed {
+                is_duplicate: false,
+                outcome: Outcome::Written(item),
+                ..
+            }) => {
                 self.snapshot_checker.iter_mut().for_each(|it| it.record_write(item, seq));
             }
-            ApplyResult::SnapshotRead(read) => {
+            ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.snapshot_checker.iter_mut().for_each(|it| it.check_read(read, seq));
             }
-            ApplyResult::TxnStep(step) => {
+            ApplyResult::Service(KvOutput::TxnStep(step)) => {
                 if let Some((snapshots, (item, at))) =
                     self.snapshot_checker.as_mut().zip(step.written())
                 {
@@ -172,7 +175,11 @@ impl Monitor<Process> for ShardCheckers {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         match observation {
-            Observation::Lab(ShardEvent::Applied { group, index, result }) => {
+            Observation::Lab(ShardEvent::Sharding(ShardingEvent::Applied {
+                group,
+                index,
+                result,
+            })) => {
                 if !self.applied.advance(*group, *index) {
                     return MonitorResult::default();
                 }

@@ -1,10 +1,9 @@
 //! A sharded key-value store on multi-Raft with online shard migration, in the style of MIT
 //! 6.5840's shardkv and TiKV.
 //!
-//! The controller is a Raft group on dedicated nodes. It publishes configurations, numbered by
-//! consecutive *epochs*, that assign shards to groups. Group leaders poll for them and adopt each
-//! one in order through their logs (`store`), so all replicas agree on when a shard starts or stops
-//! being served. Clients route by a cached configuration and refresh it when rejected (`router`).
+//! The controller, the groups and the migration protocol come from [`shardlab_sharding`]. This lab
+//! supplies the data ([`KvService`]) and the client protocol ([`server::KvHandler`]). Clients route
+//! by a cached configuration and refresh it when rejected (`router`).
 //!
 //! A migration moves a shard from a *source* group to a *target* group in chunks (`chunk`), by one
 //! of five strategies (`strategy`). Versions, locks and the deduplication table move with the keys,
@@ -18,14 +17,11 @@
 
 extern crate alloc;
 
-pub mod admin;
 mod app;
 mod breaker;
 pub mod bugs;
 pub mod build;
 pub mod chunk;
-pub mod configuration;
-pub mod controller;
 pub mod data;
 pub mod display;
 pub mod heat;
@@ -35,7 +31,6 @@ pub mod keywords;
 pub mod machine;
 pub mod message;
 pub mod metrics;
-pub mod migration_control;
 pub mod monitor;
 pub mod outage;
 pub mod progress;
@@ -43,18 +38,19 @@ mod read_attribution;
 pub mod region;
 mod replication;
 pub mod router;
-pub mod routing_hint;
 pub mod server;
 pub mod spec;
 pub mod store;
 pub mod strategy;
 pub mod stream;
-pub mod topology;
 pub mod view_model;
 
-pub use app::{ApplyResult, ReplicaState, ShardCommand, ShardsApp};
+pub use app::{ApplyResult, KvCommand, KvOutput, KvService, ReplicaState, ShardCommand, ShardsApp};
 pub use machine::{Config, Process};
 pub use message::{Message, Request, ShardEvent, Timer};
+pub use shardlab_sharding::{
+    admin, configuration, controller, migration_control, routing_hint, topology,
+};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};

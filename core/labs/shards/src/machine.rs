@@ -3,12 +3,12 @@
 use super::app::ShardsApp;
 use super::message::{Message, Request, ShardEvent, Timer};
 use super::router::{ClientConfig, ShardRouter};
-use super::server::{Server, ServerConfig};
+use super::server::{KvHandler, Server, ServerConfig};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::Rng;
 use shardlab_base::machine::{Context, Input, Machine};
-use shardlab_raft::host::{Durable, EnvelopeSummary, Host, Write};
+use shardlab_raft::host::{Durable, Host, Write};
 use shardlab_runtime::client::{Client, NodeEvent, Reply};
 
 pub(super) type ProcessContext<'a> = Context<'a, Process>;
@@ -37,7 +37,7 @@ impl Machine for Process {
 
     fn boot(config: &Config, durable: &Durable<ShardsApp>, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Server(config) => Self::Server(Box::new(Server::boot(config, durable, ctx))),
+            Config::Server(config) => Self::Server(Box::new(KvHandler::boot(config, durable, ctx))),
             Config::Client(config) => Self::Client(Box::new(Client::boot(config, ctx))),
         }
     }
@@ -48,7 +48,7 @@ impl Machine for Process {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match self {
-            Self::Server(server) => server.step(input, ctx),
+            Self::Server(server) => KvHandler::step(server, input, ctx),
             Self::Client(client) => client.step(input, ctx),
         }
     }
@@ -79,8 +79,8 @@ impl Machine for Process {
 
     #[inline]
     fn summarize_for_trace(message: &Message, digest: u64) -> Option<Message> {
-        let Message::Raft(envelope) = message else { return None };
-        Some(Message::RaftSummary(EnvelopeSummary::of(envelope, digest)))
+        let Message::Sharding(message) = message else { return None };
+        message.summarize_for_trace(digest).map(Message::Sharding)
     }
 
     fn write_bytes(write: &Write<ShardsApp>) -> u64 {

@@ -5,13 +5,12 @@
 //! `CopyCursor` says how far the copy has come. `tagged!` implements `Hash` with fixed variant
 //! numbers, which keeps the hash of a run's trace stable.
 
-use super::app::{ApplyResult, ShardsApp};
-use super::chunk::{CopyCursor, MigrationChunk};
-use super::configuration::{Configuration, ShardId};
+use super::app::KvService;
+use super::chunk::CopyCursor;
+use super::configuration::ShardId;
 use super::controller::ControllerCommand;
 use super::data::ClientRequest;
 use super::region::balance::BalanceStep;
-use super::region::placement_driver::MoveCause;
 use super::region::plan::{GroupReport, HoldReason};
 use super::routing_hint::RoutingHint;
 use super::store::TxnStepResult;
@@ -21,11 +20,15 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{Duration, MessageClass, NodeId};
-use shardlab_raft::host::{self, Envelope, EnvelopeSummary, GroupId};
-use shardlab_raft::{Index, Role, Term};
+use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{Op, Outcome};
+use shardlab_sharding::cause::MoveCause;
+use shardlab_sharding::message::{HEADER_BYTES, ShardingTimer};
 use shardlab_storage::Key;
+
+pub type ShardingMessage = shardlab_sharding::message::ShardingMessage<KvService>;
+pub type ShardingEvent = shardlab_sharding::message::ShardingEvent<KvService>;
 
 /// A client request that a group passed on because it does not serve the shard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -58,9 +61,7 @@ impl Hash for ForwardedRequest {
 /// Migration messages identify a migration by `shard` and `epoch`; their `group` is the recipient.
 /// In responses to clients, `op` is the request's sequence number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[repr(u32)]
 pub enum Message {
-    Raft(Rc<Envelope<ShardsApp>>),
     Request(GroupId, Rc<ClientRequest>),
     Response {
         op: u32,
@@ -78,40 +79,12 @@ pub enum Message {
         epoch: u32,
         hint: Rc<RoutingHint>,
     },
-    GetConfigurations {
-        /// Latest epoch known to the sender.
-        after: u32,
-        /// Return only the latest configuration.
-        latest_only: bool,
-    },
-    /// A controller command and its unique ID.
-    Controller {
-        id: u64,
-        command: Rc<ControllerCommand>,
-    },
-    Configurations(Rc<[Rc<Configuration>]>),
-    Chunk(Rc<MigrationChunk>),
-    /// Target to source: the committed copy cursor.
-    ChunkAck {
-        group: GroupId,
-        shard: ShardId,
-        epoch: u32,
-        cursor: Box<CopyCursor>,
-        /// The target has applied the configuration numbered `epoch`.
-        target_ready: bool,
-    },
     /// Target to source: requests a key that a client needs before the copy has reached it.
     Fetch {
         group: GroupId,
         shard: ShardId,
         epoch: u32,
         key: Key,
-    },
-    /// Target to source: the whole shard is committed.
-    MigrationComplete {
-        group: GroupId,
-        shard: ShardId,
-        epoch: u32,
     },
     /// Target to source: acknowledges a client write that was mirrored during the migration.
     DualWriteAck {
@@ -122,23 +95,6 @@ pub enum Message {
         version: u64,
         cursor: Box<CopyCursor>,
     },
-    /// Source to target.
-    AbortMigration {
-        group: GroupId,
-        shard: ShardId,
-        epoch: u32,
-    },
-    /// Target to source: the shard will never be accepted at this epoch.
-    MigrationAborted {
-        group: GroupId,
-        shard: ShardId,
-        epoch: u32,
-    },
-    /// Leader hint between servers.
-    Redirect {
-        group: GroupId,
-        leader: Option<NodeId>,
-    },
     /// Controller to server, with the latest epoch.
     GetLoad {
         epoch: u32,
@@ -146,12 +102,6 @@ pub enum Message {
     LoadReport(Rc<GroupReport>),
     /// Reply to `GetLoad` from a server that leads no group.
     NoLoadReport,
-    /// Asks the group's leader to hand leadership to this node.
-    TransferLeader(GroupId, NodeId),
-    /// Asks whether the sender's replica is still a member.
-    CheckMembership(GroupId),
-    /// Reply to `CheckMembership`: the recipient is not a member as of this commit index.
-    RemoveReplica(GroupId, Index),
     Forward(Box<ForwardedRequest>),
     TxnResponse(Rc<TxnStepResult>),
     /// The request with this sequence number hit a lock on the key.
@@ -159,76 +109,47 @@ pub enum Message {
         op: u32,
         key: Key,
     },
-    /// Trace summary of a `Raft` message. Never sent.
-    // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
-    #[serde(skip)]
-    RaftSummary(EnvelopeSummary),
+    Sharding(ShardingMessage),
 }
 
 tagged!(Message {
-    0 Raft(payload),
-    1 Request(a, b),
-    2 Response { op, outcome },
-    3 NotLeader { op, group, leader },
-    4 NotServed { op, epoch, hint },
-    5 GetConfigurations { after, latest_only },
-    6 Configurations(payload),
-    7 Chunk(payload),
-    8 MigrationComplete { group, shard, epoch },
-    9 Redirect { group, leader },
-    10 Controller { id, command },
-    11 ChunkAck { group, shard, epoch, cursor, target_ready },
-    12 Fetch { group, shard, epoch, key },
-    13 DualWriteAck { group, shard, epoch, version, cursor },
-    14 AbortMigration { group, shard, epoch },
-    15 MigrationAborted { group, shard, epoch },
-    16 GetLoad { epoch },
-    17 LoadReport(payload),
-    18 NoLoadReport,
-    19 TransferLeader(a, b),
-    20 CheckMembership(payload),
-    21 RemoveReplica(a, b),
-    22 Forward(payload),
-    23 TxnResponse(payload),
-    24 Locked { op, key },
-    25 RaftSummary(payload),
+    0 Request(a, b),
+    1 Response { op, outcome },
+    2 NotLeader { op, group, leader },
+    3 NotServed { op, epoch, hint },
+    4 Fetch { group, shard, epoch, key },
+    5 DualWriteAck { group, shard, epoch, version, cursor },
+    6 GetLoad { epoch },
+    7 LoadReport(payload),
+    8 NoLoadReport,
+    9 Forward(payload),
+    10 TxnResponse(payload),
+    11 Locked { op, key },
+    12 Sharding(payload),
 });
 
-const HEADER_BYTES: u64 = 40;
+impl From<ShardingMessage> for Message {
+    fn from(message: ShardingMessage) -> Self {
+        Self::Sharding(message)
+    }
+}
 
 impl Message {
     /// The modelled wire size. The literals approximate each message's fixed-size fields.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::Raft(envelope) => envelope.bytes(),
-            Self::RaftSummary(_) => 0,
+            Self::Sharding(message) => message.bytes(),
             Self::Request(_, request) => HEADER_BYTES + 16 + request.bytes(),
             Self::Forward(forwarded) => HEADER_BYTES + 24 + forwarded.request.bytes(),
             Self::Response { outcome, .. } => HEADER_BYTES + outcome.bytes(),
-            Self::Configurations(list) => {
-                HEADER_BYTES + list.iter().map(|it| it.bytes()).sum::<u64>()
-            }
-            Self::Chunk(chunk) => HEADER_BYTES + 16 + chunk.bytes(),
-            Self::ChunkAck { .. } | Self::Fetch { .. } | Self::DualWriteAck { .. } => {
-                HEADER_BYTES + 32
-            }
+            Self::Fetch { .. } | Self::DualWriteAck { .. } => HEADER_BYTES + 32,
             Self::NotLeader { .. }
             | Self::NotServed { .. }
-            | Self::GetConfigurations { .. }
-            | Self::MigrationComplete { .. }
-            | Self::AbortMigration { .. }
-            | Self::MigrationAborted { .. }
             | Self::GetLoad { .. }
-            | Self::NoLoadReport
-            | Self::TransferLeader(..)
-            | Self::CheckMembership(_)
-            | Self::RemoveReplica(..)
-            | Self::Redirect { .. } => HEADER_BYTES + 8,
+            | Self::NoLoadReport => HEADER_BYTES + 8,
             Self::LoadReport(report) => HEADER_BYTES + 32 * report.shards.len() as u64,
-            Self::Controller { .. } | Self::TxnResponse(_) | Self::Locked { .. } => {
-                HEADER_BYTES + 24
-            }
+            Self::TxnResponse(_) | Self::Locked { .. } => HEADER_BYTES + 24,
         }
     }
 
@@ -236,10 +157,9 @@ impl Message {
     #[must_use]
     pub fn entry_count(&self) -> u64 {
         match self {
-            Self::Raft(envelope) => envelope.entry_count(),
+            Self::Sharding(message) => message.entry_count(),
             Self::Request(_, request) => request.operation.kind.key_count(),
             Self::Forward(forwarded) => forwarded.request.operation.kind.key_count(),
-            Self::Chunk(chunk) => chunk.items.len() as u64,
             _ => 0,
         }
     }
@@ -247,90 +167,64 @@ impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Raft(envelope) => EnvelopeSummary::of(envelope, /* digest */ 0).kind(),
-            Self::RaftSummary(summary) => summary.kind(),
+            Self::Sharding(ShardingMessage::Chunk(chunk)) if chunk.batch.is_dual_write => {
+                "dual write"
+            }
+            Self::Sharding(message) => message.kind(),
             Self::Request(_, request) if request.operation.kind.is_read() => "read",
             Self::Request(..) => "write",
             Self::Forward(_) => "forwarded",
             Self::Response { .. } | Self::TxnResponse(_) => "response",
             Self::Locked { .. } => "locked",
-            Self::NotLeader { .. } | Self::Redirect { .. } => "not leader",
+            Self::NotLeader { .. } => "not leader",
             Self::NotServed { .. } => "not served",
-            Self::GetConfigurations { .. } => "get configuration",
-            Self::Configurations(_) => "configuration",
-            Self::Chunk(chunk) if chunk.is_dual_write => "dual write",
-            Self::Chunk(_) => "chunk",
-            Self::ChunkAck { .. } => "chunk ack",
             Self::DualWriteAck { .. } => "dual write ack",
             Self::Fetch { .. } => "fetch key",
-            Self::MigrationComplete { .. } => "migration complete",
-            Self::AbortMigration { .. } => "abort migration",
-            Self::MigrationAborted { .. } => "migration aborted",
-            Self::Controller { .. } => "controller command",
             Self::GetLoad { .. } => "get load",
             Self::LoadReport(_) | Self::NoLoadReport => "load report",
-            Self::TransferLeader(..) => "transfer leader",
-            Self::CheckMembership(_) => "check membership",
-            Self::RemoveReplica(..) => "remove replica",
         }
     }
 
     #[must_use]
     pub fn class(&self) -> MessageClass {
         match self {
-            Self::Raft(envelope) => envelope.message_class(),
-            Self::RaftSummary(summary) => summary.message_class(),
+            Self::Sharding(message) => message.class(),
             Self::Request(..) | Self::Forward(_) | Self::Fetch { .. } => MessageClass::Request,
             Self::Response { .. } | Self::TxnResponse(_) => MessageClass::Response,
-            Self::NotLeader { .. }
-            | Self::NotServed { .. }
-            | Self::Redirect { .. }
-            | Self::Locked { .. } => MessageClass::Reject,
-            Self::GetConfigurations { .. }
-            | Self::Controller { .. }
-            | Self::Configurations(_)
-            | Self::GetLoad { .. }
-            | Self::LoadReport(_)
-            | Self::NoLoadReport
-            | Self::TransferLeader(..)
-            | Self::CheckMembership(_)
-            | Self::RemoveReplica(..)
-            | Self::AbortMigration { .. } => MessageClass::Control,
-            Self::Chunk(_) => MessageClass::Bulk,
-            Self::MigrationComplete { .. }
-            | Self::ChunkAck { .. }
-            | Self::DualWriteAck { .. }
-            | Self::MigrationAborted { .. } => MessageClass::Ack,
+            Self::NotLeader { .. } | Self::NotServed { .. } | Self::Locked { .. } => {
+                MessageClass::Reject
+            }
+            Self::GetLoad { .. } | Self::LoadReport(_) | Self::NoLoadReport => {
+                MessageClass::Control
+            }
+            Self::DualWriteAck { .. } => MessageClass::Ack,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    Raft(host::Timer),
-    /// Processes the server's work queue.
-    RunTask,
-    /// Polls for configurations and retransmits.
-    Poll,
     /// A client resends a rejected request.
     Retry,
     /// Starts the next workload operation.
     NextOperation,
     /// The request with this sequence number timed out.
     Timeout(u32),
-    /// Resumes rate-limited migrations.
-    Throttle,
+    Sharding(ShardingTimer),
 }
 
 tagged!(Timer {
-    0 Raft(payload),
-    1 RunTask,
-    2 Poll,
-    3 Retry,
-    4 NextOperation,
-    5 Timeout(payload),
-    6 Throttle,
+    0 Retry,
+    1 NextOperation,
+    2 Timeout(payload),
+    3 Sharding(payload),
 });
+
+impl From<ShardingTimer> for Timer {
+    fn from(timer: ShardingTimer) -> Self {
+        Self::Sharding(timer)
+    }
+}
 
 /// A command from the scenario to a node. Unlike `Message::Request`, it does not cross the network.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -358,24 +252,12 @@ tagged!(Request {
 
 #[derive(Clone, Debug)]
 pub enum ShardEvent {
-    RoleChanged {
-        group: GroupId,
-        role: Role,
-        term: Term,
-    },
-    Applied {
-        group: GroupId,
-        index: Index,
-        result: ApplyResult,
-    },
     /// A client request was refused because `group` does not serve the shard.
     Rejected {
         group: GroupId,
         shard: ShardId,
         key: Key,
     },
-    /// The source sent the first chunk of a migration.
-    MigrationStarted(Rc<MigrationChunk>),
     /// A write is deferred because a migration has paused writes to its shard.
     WritePaused {
         group: GroupId,
@@ -391,7 +273,6 @@ pub enum ShardEvent {
     /// The planner of splits, merges and moves declined to act, for these reasons.
     PlannerIdle(Rc<[HoldReason]>),
     LeaderTransfer(Box<(BalanceStep<GroupId, NodeId>, MoveCause)>),
-    ReplicaRemoved(GroupId),
     /// A snapshot read was rejected because its timestamp was this far ahead of the leader's clock.
     FutureTimestampRejected(Duration),
     Forwarded {
@@ -400,18 +281,16 @@ pub enum ShardEvent {
         /// `None` if the request is queued at this group instead.
         to: Option<GroupId>,
     },
+    Sharding(ShardingEvent),
 }
 
 tagged!(ShardEvent {
-    0 RoleChanged { group, role, term },
-    1 Applied { group, index, result },
-    2 Rejected { group, shard, key },
-    3 MigrationStarted(payload),
-    4 AwaitingKey { group, shard, key },
-    5 WritePaused { group, shard, key },
-    6 PlannerIdle(payload),
-    7 LeaderTransfer(payload),
-    8 ReplicaRemoved(payload),
-    9 Forwarded { shard, key, to },
-    10 FutureTimestampRejected(payload),
+    0 Rejected { group, shard, key },
+    1 AwaitingKey { group, shard, key },
+    2 WritePaused { group, shard, key },
+    3 PlannerIdle(payload),
+    4 LeaderTransfer(payload),
+    5 Forwarded { shard, key, to },
+    6 FutureTimestampRejected(payload),
+    7 Sharding(payload),
 });

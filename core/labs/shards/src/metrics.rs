@@ -16,16 +16,15 @@ mod leaders;
 mod locks;
 mod regions;
 
-use super::app::ApplyResult;
+use super::app::{ApplyResult, KvOutput};
 use super::chunk::{InstalledShard, MigrationChunk};
 use super::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use super::heat::HeatSeries;
-use super::message::ShardEvent;
+use super::message::{ShardEvent, ShardingEvent};
 use super::migration_control::MigrationControl;
 use super::monitor::{self, GAUGES, GaugeSample, HealthMonitor};
 use super::outage::OutageTracker;
 use super::progress::MigrationProgress;
-use super::region::placement_driver::MoveCause;
 use super::region::plan::HoldReason;
 use super::store::{ConfigTransition, GroupBootstrap, OutgoingShard, StoreFeatures};
 use alloc::collections::BTreeMap;
@@ -39,6 +38,7 @@ use shardlab_runtime::client::Outcome;
 use shardlab_runtime::client::metrics::CompletedOp;
 use shardlab_runtime::lab::{Alert, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sharding::cause::MoveCause;
 use shardlab_storage::Key;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -268,7 +268,7 @@ impl ShardMetrics {
         at: Time,
         common: &mut CommonMetrics,
     ) {
-        self.features = bootstrap.features;
+        self.features = bootstrap.state.features;
         self.outages.end_startup(bootstrap.group, at);
         let group = ledger_id(bootstrap.group);
         // The ledger treats the group as a node; mark that node as up.
@@ -283,7 +283,9 @@ impl ShardMetrics {
             self.outages.register_keys(data.items().map(|item| item.key.clone()));
             for item in data.items() {
                 common.ledger.record_replica(group, item, at);
-                common.ledger.drop_key(bootstrap.preload_node, &item.key, at);
+                if let Some(node) = bootstrap.state.preload_node {
+                    common.ledger.drop_key(node, &item.key, at);
+                }
             }
         }
     }
@@ -310,7 +312,7 @@ impl ShardMetrics {
     fn on_chunk(&mut self, chunk: &MigrationChunk, at: Time, common: &mut CommonMetrics) {
         self.monitor.record_copy(chunk.bytes());
         let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
-        record.total_keys = chunk.total_keys;
+        record.total_keys = chunk.total_items;
         record.copied_bytes += chunk.bytes();
         record.progress.add(chunk, at);
         record.is_verified |= chunk.checksum.is_some();
@@ -319,13 +321,13 @@ impl ShardMetrics {
         }
         // The target began serving before it had all keys. A request waits until its key arrives,
         // a fetch of that key is answered, or the last chunk shows that the key does not exist.
-        for item in chunk.items.iter() {
+        for item in chunk.batch.items.iter() {
             common.ledger.record_replica(ledger_id(chunk.to), item, at);
         }
-        let matches_key = |key: &Key| chunk.items.iter().any(|item| item.key == *key);
+        let matches_key = |key: &Key| chunk.batch.items.iter().any(|item| item.key == *key);
         let migration = (chunk.shard, chunk.epoch);
         self.end_waits(migration, at, |key| {
-            chunk.is_final || chunk.requested_key.as_ref() == Some(key) || matches_key(key)
+            chunk.is_final || chunk.batch.requested_key.as_ref() == Some(key) || matches_key(key)
         });
     }
 
@@ -488,7 +490,9 @@ impl MetricsCollector for ShardMetrics {
         common: &mut CommonMetrics,
     ) {
         let (group, index, result) = match event {
-            ShardEvent::Applied { group, index, result } => (*group, *index, result),
+            ShardEvent::Sharding(ShardingEvent::Applied { group, index, result }) => {
+                (*group, *index, result)
+            }
             ShardEvent::Rejected { shard, key, .. } => {
                 self.wrong_group_requests += 1;
                 return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
@@ -504,7 +508,7 @@ impl MetricsCollector for ShardMetrics {
             ShardEvent::AwaitingKey { shard, key, .. } => {
                 return self.begin_wait(*shard, key, /* awaits_fetch */ true, at);
             }
-            ShardEvent::RoleChanged { group, role, term } => {
+            ShardEvent::Sharding(ShardingEvent::RoleChanged { group, role, term }) => {
                 return self.on_role_change(node, (*group, *role, *term), at);
             }
             ShardEvent::PlannerIdle(hold_reasons) => {
@@ -517,10 +521,11 @@ impl MetricsCollector for ShardMetrics {
                 self.pending_transfers.insert(step.region, step.to);
                 return;
             }
-            ShardEvent::ReplicaRemoved(group) => {
+            ShardEvent::Sharding(ShardingEvent::ReplicaRemoved(group)) => {
                 return self.replicas_awaiting_deletion.retain(|it| *it != (*group, node));
             }
-            ShardEvent::MigrationStarted(_) | ShardEvent::FutureTimestampRejected(_) => return,
+            ShardEvent::Sharding(ShardingEvent::MigrationStarted(_))
+            | ShardEvent::FutureTimestampRejected(_) => return,
         };
         self.sample_gauges(at);
         self.monitor.record_apply((group, node), index);
@@ -531,14 +536,14 @@ impl MetricsCollector for ShardMetrics {
         match result {
             ApplyResult::Configured(next) => self.on_configured(next, at, seq, common),
             ApplyResult::Bootstrapped(bootstrap) => self.on_bootstrapped(bootstrap, at, common),
-            ApplyResult::Executed { is_duplicate: false, shard, outcome } => {
+            ApplyResult::Service(KvOutput::Executed { is_duplicate: false, shard, outcome }) => {
                 self.record_operation((group, *shard), outcome, at, common);
             }
-            ApplyResult::SnapshotRead(read) => {
+            ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.too_old_reads += u64::from(read.outcome == Outcome::Refused);
                 self.record_operation((group, read.shard), &read.outcome, at, common);
             }
-            ApplyResult::TxnStep(step) => {
+            ApplyResult::Service(KvOutput::TxnStep(step)) => {
                 if let Some((item, _)) = step.written() {
                     let is_secondary = step.lock.as_ref().is_some_and(|lock| !lock.is_primary());
                     // A transaction is acknowledged when its primary key commits, so the client
@@ -553,10 +558,12 @@ impl MetricsCollector for ShardMetrics {
                     );
                 }
             }
-            ApplyResult::GarbageCollected { dropped_versions: count, .. } => {
+            ApplyResult::Service(KvOutput::GarbageCollected {
+                dropped_versions: count, ..
+            }) => {
                 self.collected_versions += count;
             }
-            ApplyResult::NotServed(_) => {
+            ApplyResult::Service(KvOutput::NotServed(_)) => {
                 // With forwarding, such a request may still be passed on. If it is rejected
                 // instead, a `ShardEvent::Rejected` counts it.
                 self.wrong_group_requests += u64::from(!self.features.forward_requests);
@@ -574,18 +581,18 @@ impl MetricsCollector for ShardMetrics {
             ApplyResult::Released { outgoing, was_serving } => {
                 self.on_released(outgoing, *was_serving, at, common);
             }
-            ApplyResult::Executed { .. }
+            ApplyResult::Service(KvOutput::Executed { .. })
             | ApplyResult::Rejected(..)
-            | ApplyResult::BlockedByLock(_)
+            | ApplyResult::Service(KvOutput::BlockedByLock(_))
             | ApplyResult::NoOp => {}
         }
         if group != CONTROLLER {
             let bytes = common.ledger.usage(ledger_id(group)).bytes;
             let is_client_operation = matches!(
                 result,
-                ApplyResult::Executed { .. }
-                    | ApplyResult::SnapshotRead(_)
-                    | ApplyResult::TxnStep(_)
+                ApplyResult::Service(KvOutput::Executed { .. })
+                    | ApplyResult::Service(KvOutput::SnapshotRead(_))
+                    | ApplyResult::Service(KvOutput::TxnStep(_))
             );
             self.monitor.record_commit((group, index), is_client_operation, bytes, at);
         }

@@ -24,11 +24,12 @@ pub struct MigrationProgress {
 
 impl MigrationProgress {
     pub fn add(&mut self, chunk: &MigrationChunk, at: Time) {
-        self.total_keys = chunk.total_keys;
+        self.total_keys = chunk.total_items;
         // Catch-up rounds, dual writes and on-demand fetches do not count towards copied keys.
-        let is_first_round =
-            chunk.start.from_version == 0 && !chunk.is_dual_write && chunk.requested_key.is_none();
-        let keys = if is_first_round { chunk.key_count() } else { 0 };
+        let is_first_round = chunk.start.from_version == 0
+            && !chunk.batch.is_dual_write
+            && chunk.batch.requested_key.is_none();
+        let keys = if is_first_round { chunk.batch.key_count() } else { 0 };
         self.copied_keys = (self.copied_keys + keys).min(self.total_keys);
         self.first_round_done |= is_first_round && chunk.end.from_version > 0;
         self.has_final_chunk |= chunk.is_final;
@@ -62,7 +63,7 @@ impl MigrationProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chunk::CopyCursor;
+    use crate::chunk::{CopyCursor, KvBatch};
     use crate::configuration::ShardId;
     use alloc::vec::Vec;
     use shardlab_raft::host::GroupId;
@@ -84,14 +85,10 @@ mod tests {
             to,
             start: CopyCursor::default(),
             end: CopyCursor::default(),
-            items: items.into(),
-            txn_commit_timestamps: Vec::new(),
-            client_states: None,
+            batch: KvBatch { items: items.into(), ..KvBatch::default() },
             handoff: None,
             is_final: false,
-            requested_key: None,
-            total_keys: 40,
-            is_dual_write: false,
+            total_items: 40,
             checksum: None,
         };
         let mut progress = MigrationProgress::default();

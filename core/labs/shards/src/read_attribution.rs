@@ -18,26 +18,13 @@ impl ReadAttribution<ShardEvent> for Process {
             | Message::Locked { op, .. }
             | Message::NotServed { op, .. } => MessageRole::Response(*op),
             Message::TxnResponse(result) => MessageRole::Response(result.request.op),
-            Message::Raft(_)
-            | Message::RaftSummary(_)
+            Message::Sharding(_)
             | Message::Forward(_)
-            | Message::GetConfigurations { .. }
-            | Message::Configurations(_)
-            | Message::Chunk(_)
-            | Message::ChunkAck { .. }
             | Message::Fetch { .. }
-            | Message::MigrationComplete { .. }
             | Message::DualWriteAck { .. }
-            | Message::AbortMigration { .. }
-            | Message::MigrationAborted { .. }
-            | Message::Controller { .. }
             | Message::GetLoad { .. }
             | Message::LoadReport(_)
-            | Message::NoLoadReport
-            | Message::TransferLeader(..)
-            | Message::CheckMembership(_)
-            | Message::RemoveReplica(..)
-            | Message::Redirect { .. } => MessageRole::Other,
+            | Message::NoLoadReport => MessageRole::Other,
         }
     }
 }

@@ -20,7 +20,9 @@ pub(super) fn under_replicated(
     ledger: &ReplicaLedger,
 ) -> Option<u64> {
     let replicas = cluster.nodes().find_map(|node| match cluster.config(node)? {
-        Config::Server(config) => Some(config.initial_config.groups.first()?.machines.len()),
+        Config::Server(config) => {
+            Some(config.sharding.layout.initial_config.groups.first()?.machines.len())
+        }
         Config::Client(_) => None,
     })?;
     let groups: Vec<_> =

@@ -14,12 +14,11 @@
 
 mod txn;
 
-pub use self::txn::{OneOrTwo, is_supported_txn};
 use super::breaker::CircuitBreaker;
 use super::configuration::{Configuration, ReplicaGroup, ShardId};
 use super::data::{ClientId, ClientRequest, MvccTimestamp};
 use super::machine::{Process, ProcessContext};
-use super::message::{Message, Request, ShardEvent, Timer};
+use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
 use super::routing_hint::{Rejections, RoutingHint};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -32,6 +31,8 @@ use shardlab_runtime::client::{
     ScanCursor, ValueCache,
 };
 use shardlab_storage::Key;
+
+pub use self::txn::{OneOrTwo, is_supported_txn};
 
 pub type ClientConfig = client::Config<RouterConfig>;
 
@@ -101,7 +102,10 @@ impl ShardRouter {
         let to = controllers[(ctx.id.index() + self.refresh_count) % controllers.len()];
         self.refresh_count += 1;
         let after = self.configuration.epoch;
-        ctx.send(to, Message::GetConfigurations { after, latest_only: true });
+        ctx.send(
+            to,
+            Message::Sharding(ShardingMessage::GetConfigurations { after, latest_only: true }),
+        );
     }
 
     fn serving_group(&self, shard: ShardId) -> Option<GroupId> {
@@ -296,7 +300,7 @@ impl Router for ShardRouter {
         match timer {
             Timer::NextOperation => Some(ClientTimer::NextOp),
             Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
-            Timer::Raft(_) | Timer::RunTask | Timer::Poll | Timer::Throttle | Timer::Retry => None,
+            Timer::Sharding(_) | Timer::Retry => None,
         }
     }
 
@@ -511,7 +515,7 @@ impl Router for ShardRouter {
                     has_alternative && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
                 Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
             }
-            Message::Configurations(list) => {
+            Message::Sharding(ShardingMessage::Configurations(list)) => {
                 if let Some(latest) = list.last()
                     && latest.epoch > self.configuration.epoch
                 {
@@ -530,26 +534,14 @@ impl Router for ShardRouter {
                 }
                 None
             }
-            Message::Raft(_)
-            | Message::RaftSummary(_)
+            Message::Sharding(_)
             | Message::Request(..)
             | Message::Forward(_)
-            | Message::GetConfigurations { .. }
-            | Message::Chunk(_)
-            | Message::ChunkAck { .. }
             | Message::Fetch { .. }
-            | Message::MigrationComplete { .. }
             | Message::DualWriteAck { .. }
-            | Message::AbortMigration { .. }
-            | Message::MigrationAborted { .. }
-            | Message::Controller { .. }
             | Message::GetLoad { .. }
             | Message::LoadReport(_)
-            | Message::NoLoadReport
-            | Message::TransferLeader(..)
-            | Message::CheckMembership(_)
-            | Message::RemoveReplica(..)
-            | Message::Redirect { .. } => None,
+            | Message::NoLoadReport => None,
         }
     }
 

@@ -8,48 +8,34 @@
 //! Strategies differ in when the source stops serving and in what is sent first. The target is
 //! unaware of the strategy.
 
-use super::chunk::CopyCursor;
-use super::data::{HandoffState, ShardData, is_next_version};
+use super::app::KvService;
+use super::chunk::{CopyCursor, KvBatch};
+use super::data::{ShardData, is_next_version};
 use super::stream::WriteStream;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use serde::Serialize;
+use shardlab_sharding::catch_up::{is_cutover_due, lag_within};
 use shardlab_storage::Item;
 
-/// Approximate size limit of one copy batch, to bound head-of-line blocking.
-pub const MAX_CHUNK_BYTES: u64 = 32 << 10;
-/// `CatchUp` and `DualWrite` cut over once the uncopied data fits in this size.
-const CUTOVER_LAG_BYTES: u64 = 2 << 10;
 /// `AtomicSlot` pauses writes once the uncopied data fits in this size.
 const PAUSE_LAG_BYTES: u64 = 16 << 10;
-/// Forces a cutover, since clients may write as fast as the copy proceeds.
-const MAX_ROUNDS: u32 = 8;
 
-#[derive(Clone, Debug)]
-pub struct CopyBatch {
-    pub items: Vec<Item>,
-    /// The cursor after this batch.
-    pub end: CopyCursor,
-    /// Metadata that the target needs before it can serve, such as deduplication entries and locks.
-    pub handoff: Option<Rc<HandoffState>>,
-    pub is_final: bool,
-}
+pub type CopyStep = shardlab_sharding::catch_up::CopyStep<KvService>;
 
-impl CopyBatch {
-    /// A final batch without items that claims all keys were copied. Planted bugs use it to lose
-    /// data on purpose, as a test of the checkers.
-    #[must_use]
-    pub fn handoff_only(data: &ShardData, cursor: &CopyCursor) -> Self {
-        let version = data.version();
-        let end = CopyCursor {
-            round: cursor.round + 1,
-            from_version: version + 1,
-            to_version: version,
-            last_key: None,
-            ..*cursor
-        };
-        finish_batch(data, Vec::new(), end, /* stopped */ true)
-    }
+/// A final batch without items that claims all keys were copied. Planted bugs use it to lose
+/// data on purpose, as a test of the checkers.
+#[must_use]
+pub fn handoff_only(data: &ShardData, cursor: &CopyCursor) -> CopyStep {
+    let version = data.version();
+    let end = CopyCursor {
+        round: cursor.round + 1,
+        from_version: version + 1,
+        to_version: version,
+        last_key: None,
+        ..*cursor
+    };
+    CopyStep::new(data, KvBatch::default(), end, /* stopped */ true)
 }
 
 pub trait MigrationProtocol {
@@ -64,7 +50,7 @@ pub trait MigrationProtocol {
         cursor: &CopyCursor,
         stopped: bool,
         max_bytes: u64,
-    ) -> Option<CopyBatch>;
+    ) -> Option<CopyStep>;
 
     /// Whether the whole shard is copied while neither group serves it.
     fn copies_offline(&self) -> bool {
@@ -93,27 +79,6 @@ pub struct CopySource<'d> {
     pub first_dual_write: Option<u64>,
 }
 
-/// Whether one more batch of about `max_bytes` would complete the copy.
-fn lag_within(data: &ShardData, cursor: &CopyCursor, max_bytes: u64) -> bool {
-    data.next_batch(cursor, max_bytes).is_some_and(|(_, end)| end.is_caught_up_with(data))
-}
-
-/// Attaches the handoff state if this is the final batch.
-fn finish_batch(data: &ShardData, items: Vec<Item>, end: CopyCursor, stopped: bool) -> CopyBatch {
-    let is_final = stopped && end.is_caught_up_with(data);
-    CopyBatch { items, end, handoff: is_final.then(|| Rc::new(data.handoff_state())), is_final }
-}
-
-fn scan_batch(
-    data: &ShardData,
-    cursor: &CopyCursor,
-    stopped: bool,
-    max_bytes: u64,
-) -> Option<CopyBatch> {
-    let (items, end) = data.next_batch(cursor, max_bytes)?;
-    Some(finish_batch(data, items, end, stopped))
-}
-
 /// Stop-and-copy: downtime is proportional to shard size.
 struct StopCopy;
 
@@ -132,8 +97,8 @@ impl MigrationProtocol for StopCopy {
         cursor: &CopyCursor,
         stopped: bool,
         max_bytes: u64,
-    ) -> Option<CopyBatch> {
-        if stopped { scan_batch(source.data, cursor, stopped, max_bytes) } else { None }
+    ) -> Option<CopyStep> {
+        if stopped { CopyStep::scan(source.data, cursor, stopped, max_bytes) } else { None }
     }
 }
 
@@ -143,7 +108,7 @@ struct CatchUp;
 
 impl MigrationProtocol for CatchUp {
     fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
-        target_ready && (cursor.round >= MAX_ROUNDS || lag_within(data, cursor, CUTOVER_LAG_BYTES))
+        target_ready && is_cutover_due::<KvService>(data, cursor)
     }
 
     fn next_batch(
@@ -152,8 +117,8 @@ impl MigrationProtocol for CatchUp {
         cursor: &CopyCursor,
         stopped: bool,
         max_bytes: u64,
-    ) -> Option<CopyBatch> {
-        scan_batch(source.data, cursor, stopped, max_bytes)
+    ) -> Option<CopyStep> {
+        CopyStep::scan(source.data, cursor, stopped, max_bytes)
     }
 }
 
@@ -171,7 +136,7 @@ impl MigrationProtocol for OnDemand {
         cursor: &CopyCursor,
         stopped: bool,
         max_bytes: u64,
-    ) -> Option<CopyBatch> {
+    ) -> Option<CopyStep> {
         let data = source.data;
         match (stopped, cursor.round) {
             (false, _) => None,
@@ -179,11 +144,12 @@ impl MigrationProtocol for OnDemand {
                 // The handoff state goes first, without keys, so that the target can start serving.
                 let end = CopyCursor { round: 1, ..CopyCursor::default() };
                 let handoff = Some(Rc::new(data.handoff_state()));
-                Some(CopyBatch { items: Vec::new(), end, handoff, is_final: false })
+                Some(CopyStep { batch: KvBatch::default(), end, handoff, is_final: false })
             }
-            (true, _) => {
-                Some(CopyBatch { handoff: None, ..scan_batch(data, cursor, stopped, max_bytes)? })
-            }
+            (true, _) => Some(CopyStep {
+                handoff: None,
+                ..CopyStep::scan(data, cursor, stopped, max_bytes)?
+            }),
         }
     }
 }
@@ -202,7 +168,7 @@ impl MigrationProtocol for DualWrite {
         cursor: &CopyCursor,
         stopped: bool,
         max_bytes: u64,
-    ) -> Option<CopyBatch> {
+    ) -> Option<CopyStep> {
         // Whether every write that the next round would copy was dual-written. Versions embed a
         // timestamp and so have gaps: `first` may exceed `from_version` and still be the next
         // write.
@@ -212,10 +178,10 @@ impl MigrationProtocol for DualWrite {
         if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_delta_dual_written {
             // Dual writes have been advancing the target's cursor, so there is nothing to copy. An
             // empty batch makes the target report how far it has got.
-            let (items, end) = (Vec::new(), cursor.clone());
-            return Some(CopyBatch { items, end, handoff: None, is_final: false });
+            let (batch, end) = (KvBatch::default(), cursor.clone());
+            return Some(CopyStep { batch, end, handoff: None, is_final: false });
         }
-        scan_batch(source.data, cursor, stopped, max_bytes)
+        CopyStep::scan(source.data, cursor, stopped, max_bytes)
     }
 
     fn uses_dual_writes(&self) -> bool {
@@ -242,13 +208,13 @@ impl MigrationProtocol for AtomicSlot {
         cursor: &CopyCursor,
         stopped: bool,
         max_bytes: u64,
-    ) -> Option<CopyBatch> {
+    ) -> Option<CopyStep> {
         let streamed = source.stream.and_then(|stream| stream.next_batch(cursor, max_bytes));
         // If the stream cannot supply the batch, as after a change of leader, scan the shard.
         let Some((items, end)) = streamed else {
-            return scan_batch(source.data, cursor, stopped, max_bytes);
+            return CopyStep::scan(source.data, cursor, stopped, max_bytes);
         };
-        Some(finish_batch(source.data, items, end, stopped))
+        Some(CopyStep::new(source.data, KvBatch::new(source.data, items), end, stopped))
     }
 
     fn uses_stream(&self) -> bool {
@@ -264,7 +230,7 @@ impl MigrationProtocol for AtomicSlot {
         target_ready
             && cursor.round > 0
             && cursor.last_key.is_none()
-            && lag_within(data, cursor, PAUSE_LAG_BYTES)
+            && lag_within::<KvService>(data, cursor, PAUSE_LAG_BYTES)
     }
 }
 

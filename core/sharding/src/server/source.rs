@@ -7,10 +7,9 @@
 //! A migration is identified by its shard and the *epoch* that moves it. Epochs number the
 //! *configurations*, the versions of the shard-to-group assignment.
 //!
-//! Copying proceeds in *rounds*, each of which sends the versions written since the previous one.
-//! A *pre-copy* runs while the source still serves
-//! the shard, and its *tail* is what remains when the source stops. The *handoff* is the state
-//! other than keys that the target needs to start serving.
+//! Copying proceeds in *rounds*, each of which sends the versions written since the previous one. A
+//! *pre-copy* runs while the source still serves the shard, and its *tail* is what remains when the
+//! source stops. The *handoff* is the state other than keys that the target needs to start serving.
 //!
 //! The *cursor* is the position that the target's copy has reached. At the *cutover*, the source
 //! stops serving. The *throttle* is the optional migration rate limit.

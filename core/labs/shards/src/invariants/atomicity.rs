@@ -4,7 +4,7 @@
 //! the secondary must commit at the same timestamp before any request or snapshot observes that
 //! key. The history and snapshot checkers cover other read anomalies.
 
-use crate::app::ApplyResult;
+use crate::app::{ApplyResult, KvOutput};
 use crate::data::{MvccTimestamp, TxnLock, TxnStatus};
 use crate::store::TxnStepResult;
 use alloc::format;
@@ -28,19 +28,19 @@ pub(super) struct AtomicityChecker {
 impl AtomicityChecker {
     pub(super) fn on_applied(&mut self, result: &ApplyResult, seq: u32) {
         match result {
-            ApplyResult::TxnStep(step) => self.on_step(step, seq),
-            ApplyResult::SnapshotRead(read) => {
+            ApplyResult::Service(KvOutput::TxnStep(step)) => self.on_step(step, seq),
+            ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.check_missed_write(
                     &|key, commit_ts| commit_ts <= read.read_ts && read.covers(key),
                     "a snapshot read missed",
                     seq,
                 );
             }
-            ApplyResult::Executed {
+            ApplyResult::Service(KvOutput::Executed {
                 is_duplicate: false,
                 outcome: Outcome::Found(item) | Outcome::Written(item),
                 ..
-            } => self.check_missed_write(&|key, _| *key == item.key, "a request missed", seq),
+            }) => self.check_missed_write(&|key, _| *key == item.key, "a request missed", seq),
             _ => {}
         }
     }

@@ -5,8 +5,10 @@
 //! `unattributed_cpu_time` is the CPU time that belongs to no key.
 
 use super::{ShardMetrics, ledger_id};
+use crate::app::KvCommand;
 use crate::chunk::MigrationChunk;
 use crate::configuration::ShardId;
+use crate::message::ShardingMessage;
 use crate::{Message, ShardCommand};
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
@@ -19,20 +21,20 @@ use shardlab_storage::Key;
 /// The key of each unit of work in `message`; `None` for a log entry without a key.
 fn keys(message: &Message) -> Vec<Option<&Key>> {
     fn chunk_keys(chunk: &MigrationChunk) -> impl Iterator<Item = Option<&Key>> {
-        chunk.items.iter().map(|item| Some(&item.key))
+        chunk.batch.items.iter().map(|item| Some(&item.key))
     }
     let mut keys = Vec::new();
     match message {
         Message::Request(_, request) => keys.push(Some(&request.operation.key)),
         Message::Forward(forwarded) => keys.push(Some(&forwarded.request.operation.key)),
         Message::Fetch { key, .. } => keys.push(Some(key)),
-        Message::Chunk(chunk) => keys.extend(chunk_keys(chunk)),
-        Message::Raft(envelope) => {
+        Message::Sharding(ShardingMessage::Chunk(chunk)) => keys.extend(chunk_keys(chunk)),
+        Message::Sharding(ShardingMessage::Raft(envelope)) => {
             for (_, item) in envelope.items.iter() {
                 let GroupMessage::Raft(message) = item else { continue };
                 let Body::Append { entries, .. } = &message.body else { continue };
                 keys.extend(entries.iter().map(|entry| match &entry.data {
-                    EntryData::Command(ShardCommand::Client(request)) => {
+                    EntryData::Command(ShardCommand::Service(KvCommand::Client(request))) => {
                         Some(&request.operation.key)
                     }
                     EntryData::Command(ShardCommand::Install(chunk)) => {

@@ -3,7 +3,7 @@
 //! A pair commits when the lock on its primary key does. A lock is *resolved* when a leader, rather
 //! than the client, rolls it forward or back.
 
-use crate::app::ApplyResult;
+use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::ConfigChange;
 use crate::data::{TxnLock, TxnStatus};
 use alloc::rc::Rc;
@@ -39,7 +39,7 @@ impl LockMetrics {
     pub(super) fn record(&mut self, result: &ApplyResult) {
         let [committed, conflicts, rolled_forward, rolled_back, split, moved] = &mut self.counts;
         match result {
-            ApplyResult::TxnStep(step) => {
+            ApplyResult::Service(KvOutput::TxnStep(step)) => {
                 // `step.lock` is the lock that this step acquired or released, if any.
                 let Some(lock) = &step.lock else { return };
                 self.outstanding.retain(|other| other != lock);
@@ -58,7 +58,7 @@ impl LockMetrics {
                 }
             }
             // A request was blocked by an existing lock.
-            ApplyResult::BlockedByLock(_) => *conflicts += 1,
+            ApplyResult::Service(KvOutput::BlockedByLock(_)) => *conflicts += 1,
             // A group adopted a new shard configuration. A split hands locks to the new shard.
             // Only the group that `started` serving that shard counts them.
             ApplyResult::Adopted(transition) => {

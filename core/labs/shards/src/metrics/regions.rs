@@ -128,11 +128,11 @@ impl ShardMetrics {
 mod tests {
     use super::*;
     use crate::configuration::Configuration;
-    use crate::region::plan::SplitCause;
-    use crate::region::table::RegionTable;
     use alloc::rc::Rc;
     use shardlab_base::NodeId;
     use shardlab_raft::Term;
+    use shardlab_sharding::cause::SplitCause;
+    use shardlab_sharding::region_table::RegionTable;
     use shardlab_sim::Fault;
 
     /// A region moves from g1 to g2 (epoch 2) and splits at "m" (epoch 3); its right half moves

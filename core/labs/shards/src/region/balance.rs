@@ -9,7 +9,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use serde::{Deserialize, Serialize};
+use shardlab_sharding::cause::LoadStats;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegionLoad<R, S> {
@@ -29,15 +29,6 @@ pub struct BalanceStep<R, S> {
     pub to: S,
     /// False if an existing replica becomes the owner.
     pub moves_data: bool,
-}
-
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-pub struct LoadStats {
-    pub max: u64,
-    pub mean: u64,
-    pub min: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

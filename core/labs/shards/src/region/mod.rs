@@ -11,7 +11,6 @@ pub mod merge;
 pub mod placement_driver;
 pub mod plan;
 pub mod split;
-pub mod table;
 
 #[cfg(test)]
 mod tests;

@@ -14,37 +14,14 @@
 //! then migrates to a new group on lightly loaded nodes. No protocol is thus needed beyond the
 //! ordinary split and migration.
 
-use super::balance::{BalanceRules, BalanceStep, LoadStats, NoMove, RegionLoad, balance_where};
+use super::balance::{BalanceRules, BalanceStep, NoMove, RegionLoad, balance_where};
 use super::plan::{HoldReason, IMBALANCE_THRESHOLD_PERCENT, ShardSummary};
 use crate::configuration::{Configuration, ReplicaGroup};
 use crate::controller::{Controller, ControllerCommand, GroupSelector, MAX_GROUPS};
 use alloc::vec::Vec;
-use core::hash::{Hash, Hasher};
-use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MoveCause {
-    Load(LoadStats),
-    NodeDown,
-    NodeDraining,
-    /// The replica needlessly shares a geographic area or rack with a peer.
-    SharedDomain,
-}
-
-/// Tests pin the hashes of simulation traces, which include this value. `Hash` is written by hand
-/// only to keep those pinned hashes; the particular values hashed have no meaning.
-impl Hash for MoveCause {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        match self {
-            Self::Load(stats) => stats.hash(state),
-            Self::NodeDown => LoadStats::default().hash(state),
-            Self::NodeDraining => state.write_u8(0),
-            Self::SharedDomain => state.write_u8(1),
-        }
-    }
-}
+use shardlab_sharding::cause::MoveCause;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlacementAction {

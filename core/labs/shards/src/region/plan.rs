@@ -3,7 +3,7 @@
 //!
 //! A *region* is a shard that covers a key range, and a *group* is the Raft group that owns it.
 
-use super::balance::{self, BalanceRules, LoadStats, NoMove, balance};
+use super::balance::{self, BalanceRules, NoMove, balance};
 use super::merge::{MergeBlocker, RegionLimits, RegionStats, check_merge};
 use super::split::{NoSplitReason, SplitDecision};
 use crate::configuration::{Configuration, ShardId};
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
+use shardlab_sharding::cause::SplitCause;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
@@ -54,18 +55,6 @@ const STABLE_AFTER: Duration = Duration::seconds(5);
 
 /// Tolerated size difference between groups, in maximum-size regions.
 const SIZE_GAP_REGIONS: u64 = 3;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SplitCause {
-    Manual,
-    /// The region was too large, at this many bytes.
-    Size(u64),
-    /// The region was too busy, at this many operations per second.
-    Load(u64),
-}
-// Implements `Hash` with a fixed tag per variant, which keeps trace hashes stable.
-
-tagged!(SplitCause { 0 Manual, 1 Size(payload), 2 Load(payload) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardReport {
@@ -298,17 +287,12 @@ fn plan_balance(
     }
 }
 
-#[must_use]
-pub fn format_load(stats: &LoadStats) -> alloc::string::String {
-    alloc::format!("the busiest group has load {}, the mean is {}", stats.max, stats.mean)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::configuration::{ConfigChange, ReplicaGroup};
-    use crate::region::table::RegionTable;
     use shardlab_base::Duration;
+    use shardlab_sharding::region_table::RegionTable;
 
     /// Groups 1 and 2, and one region per entry of `owners`, a group ID. Splits are at "b" and "c".
     fn config_with_owners(owners: &[u32]) -> Configuration {

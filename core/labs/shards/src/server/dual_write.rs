@@ -13,19 +13,21 @@
 //! asynchronously. Before the *cutover*, when the source stops serving the shard, writes pause so
 //! that the stream can drain; reads continue.
 
-use super::{RETRY_INTERVAL, Server, Task};
-use crate::app::ApplyResult;
+use super::{KvHandler, Server};
+use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::Bug;
-use crate::chunk::{CopyCursor, MigrationChunk};
+use crate::chunk::{CopyCursor, KvBatch, MigrationChunk};
 use crate::configuration::ShardId;
 use crate::data::{ClientRequest, ShardData};
 use crate::machine::ProcessContext;
-use crate::message::{Message, ShardEvent};
+use crate::message::{Message, ShardEvent, ShardingMessage};
+use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
+use shardlab_sharding::server::RETRY_INTERVAL;
 use shardlab_storage::Item;
 
 /// After this long, writes resume and the cutover is postponed.
@@ -52,60 +54,64 @@ pub(super) struct PausedWrite {
 
 impl PendingDualWrite {
     fn version(&self) -> u64 {
-        self.chunk.items.first().map_or(0, |item| item.version.0)
+        self.chunk.batch.items.first().map_or(0, |item| item.version.0)
     }
 }
 
-impl Server {
+impl KvHandler {
     /// Streams or dual-writes a write to a migrating shard. Returns true if the response must wait.
     /// `client` is the waiting client and the sequence number of its request.
     pub(super) fn mirror_write(
-        &mut self,
+        server: &mut Server,
         group: GroupId,
         client: Option<(NodeId, u32)>,
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
-        let ApplyResult::Executed { shard, is_duplicate, outcome: Outcome::Written(item) } = result
+        let ApplyResult::Service(KvOutput::Executed {
+            shard,
+            is_duplicate,
+            outcome: Outcome::Written(item),
+        }) = result
         else {
             return false;
         };
-        let strategy = self.config.strategy.protocol();
-        if self.transfers.is_empty() || !strategy.uses_stream() && !strategy.uses_dual_writes() {
+        let strategy = server.handler.config.strategy.protocol();
+        if !strategy.uses_stream() && !strategy.uses_dual_writes() {
             return false;
         }
-        let Some(replica) = self.local_leader(group) else { return false };
+        let Some(replica) = server.local_leader(group) else { return false };
         let store = &replica.state().store;
-        // `transfers` holds the outgoing migrations. The source still serves this shard, so its
-        // migration belongs to the next epoch.
+        // The source still serves this shard, so its migration belongs to the next epoch.
         let (epoch, data) = (store.epoch() + 1, store.shard(*shard).map(|it| it.data.clone()));
-        let (Some(data), true) = (data, self.transfers.contains_key(&(*shard, epoch))) else {
+        let (Some(data), true) = (data, server.transfer_cursor((*shard, epoch)).is_some()) else {
             return false;
         };
         if strategy.uses_stream() && !is_duplicate {
-            self.streams.entry((*shard, epoch)).or_default().push(item);
+            server.handler.streams.entry((*shard, epoch)).or_default().push(item);
             return false;
         }
         strategy.uses_dual_writes()
-            && self.send_dual_write((group, *shard, epoch), client, (item, &data), ctx)
+            && Self::send_dual_write(server, (group, *shard, epoch), client, (item, &data), ctx)
     }
 
     /// Sends `item` to the target group and returns true if the response must wait for its
     /// acknowledgement. A retried request sends the item again and also waits.
     fn send_dual_write(
-        &mut self,
+        server: &mut Server,
         (from, shard, epoch): (GroupId, ShardId, u32),
         client: Option<(NodeId, u32)>,
         (item, data): (&Rc<Item>, &ShardData),
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
         // Epochs start at 1, so the configuration of `epoch` is at index `epoch - 1`.
-        let next_config = self.configurations.get(epoch as usize - 1);
+        let next_config = server.configurations().get(epoch as usize - 1);
         let Some(to) = next_config.and_then(|next| next.owner(shard)) else { return false };
         // `start` and `end` delimit a chunk of the background copy, so a dual write leaves them
         // empty.
-        let (start, end, items) =
-            (CopyCursor::default(), CopyCursor::default(), [(**item).clone()].into());
+        let (start, end) = (CopyCursor::default(), CopyCursor::default());
+        let batch =
+            KvBatch { is_dual_write: true, ..KvBatch::new(data, Vec::from([(**item).clone()])) };
         let chunk = Rc::new(MigrationChunk {
             shard,
             epoch,
@@ -113,28 +119,21 @@ impl Server {
             to,
             start,
             end,
-            items,
-            // If a transaction wrote the item, the target also needs its commit timestamp.
-            txn_commit_timestamps: data.backdated_versions_of_items(core::slice::from_ref(item)),
-            // A dual write carries no deduplication table (`client_states`) or other non-key state
-            // (`handoff`), and does not answer an on-demand fetch (`requested_key`).
-            client_states: None,
+            batch,
             handoff: None,
             is_final: false,
-            requested_key: None,
-            total_keys: data.key_count(),
-            is_dual_write: true,
+            total_items: data.key_count(),
             checksum: None,
         });
-        if let Some(target) = self.presumed_leader(to, ctx.id) {
-            self.send_or_loopback(target, Message::Chunk(chunk.clone()), ctx);
+        if let Some(target) = server.presumed_leader(to, ctx.id) {
+            server.send_or_loopback(target, ShardingMessage::Chunk(chunk.clone()), ctx);
         }
         // This planted bug answers the client without waiting for the target.
-        if self.config.bugs.contains(Bug::EarlyDualWriteAck) {
+        if server.handler.config.bugs.contains(Bug::EarlyDualWriteAck) {
             return false;
         }
         let outcome = Outcome::Written(item.clone());
-        self.unacked_dual_writes.push(PendingDualWrite {
+        server.handler.unacked_dual_writes.push(PendingDualWrite {
             chunk,
             client,
             outcome,
@@ -161,29 +160,64 @@ impl Server {
     /// The target has committed the write of `version`, and its copy of the shard has reached
     /// `cursor`.
     pub(super) fn on_dual_write_ack(
-        &mut self,
+        server: &mut Server,
         migration: (ShardId, u32),
         (version, cursor): (u64, CopyCursor),
         ctx: &mut ProcessContext<'_>,
     ) {
-        self.complete_dual_writes(ctx, |it| {
+        server.handler.complete_dual_writes(ctx, |it| {
             (it.chunk.shard, it.chunk.epoch) == migration && it.version() == version
         });
-        let Some(transfer) = self.transfers.get_mut(&migration) else { return };
-        transfer.advance_cursor(cursor);
+        let Some(acked) = server.transfer_cursor(migration) else { return };
+        // Adopt the target's cursor if dual writes have advanced it between two rounds.
+        if cursor.round == acked.round
+            && cursor.last_key.is_none()
+            && cursor.from_version > acked.from_version
+        {
+            server.set_transfer_cursor(migration, cursor);
+        }
+    }
+
+    pub(super) fn ack_dual_write(
+        server: &mut Server,
+        chunk: &Rc<MigrationChunk>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(replica) = server.replica(chunk.to) else { return };
+        let cursor = replica.state().store.copy_cursor(chunk.shard, chunk.epoch);
+        let version = chunk.batch.items.first().map_or(0, |item| item.version.0);
+        let is_same_chunk =
+            |(_, other): &(NodeId, Rc<MigrationChunk>)| Rc::ptr_eq(other, chunk) || other == chunk;
+        let (committed, remaining): (Vec<_>, Vec<_>) =
+            core::mem::take(&mut server.handler.incoming_dual_writes)
+                .into_iter()
+                .partition(is_same_chunk);
+        server.handler.incoming_dual_writes = remaining;
+        for (to, write) in committed {
+            let (group, shard, epoch) = (write.from, write.shard, write.epoch);
+            let cursor = Box::new(cursor.clone());
+            Self::deliver(
+                server,
+                to,
+                Message::DualWriteAck { group, shard, epoch, version, cursor },
+                ctx,
+            );
+        }
     }
 
     /// Answers the group's pending dual writes up to `epoch` and resumes its paused writes. Called
     /// when the group moves to `epoch` or gives up the migration.
     pub(super) fn release_held_writes(
-        &mut self,
+        server: &mut Server,
         group: GroupId,
         epoch: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        self.complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
-        self.writes_paused_since.retain(|(paused_group, _), _| *paused_group != group);
-        self.resume_writes(|it| it.group == group);
+        server
+            .handler
+            .complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
+        server.handler.writes_paused_since.retain(|(paused_group, _), _| *paused_group != group);
+        Self::resume_writes(server, |it| it.group == group);
     }
 
     fn complete_dual_writes(
@@ -205,12 +239,12 @@ impl Server {
     }
 
     /// Resends unacknowledged writes, or redirects their clients if leadership was lost.
-    pub(super) fn retry_dual_writes(&mut self, ctx: &mut ProcessContext<'_>) {
-        let mut waiting = core::mem::take(&mut self.unacked_dual_writes);
+    pub(super) fn retry_dual_writes(server: &mut Server, ctx: &mut ProcessContext<'_>) {
+        let mut waiting = core::mem::take(&mut server.handler.unacked_dual_writes);
         waiting.retain(|write| {
-            let is_leader = self.local_leader(write.chunk.from).is_some();
+            let is_leader = server.local_leader(write.chunk.from).is_some();
             if let (false, Some((client, op))) = (is_leader, write.client) {
-                self.reply_not_leader(write.chunk.from, client, op, ctx);
+                Self::reply_not_leader(server, write.chunk.from, client, op, ctx);
             }
             is_leader
         });
@@ -219,36 +253,36 @@ impl Server {
         let mut overdue_groups: Vec<GroupId> =
             waiting.iter().filter(is_overdue).map(|it| it.chunk.to).collect();
         // Keep any dual writes that were queued while the list was taken out.
-        waiting.append(&mut self.unacked_dual_writes);
-        self.unacked_dual_writes = waiting;
+        waiting.append(&mut server.handler.unacked_dual_writes);
+        server.handler.unacked_dual_writes = waiting;
         overdue_groups.sort();
         overdue_groups.dedup();
         for group in overdue_groups {
             // The target's leader may have changed.
-            self.guess_next_leader(group);
-            self.resend_dual_writes(group, ctx);
+            server.guess_next_leader(group);
+            Self::resend_dual_writes(server, group, ctx);
         }
     }
 
-    pub(super) fn resend_dual_writes(&mut self, group: GroupId, ctx: &mut ProcessContext<'_>) {
-        let Some(target) = self.presumed_leader(group, ctx.id) else { return };
+    pub(super) fn resend_dual_writes(
+        server: &mut Server,
+        group: GroupId,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(target) = server.presumed_leader(group, ctx.id) else { return };
         let mut chunks = Vec::new();
-        for write in self.unacked_dual_writes.iter_mut().filter(|write| write.chunk.to == group) {
+        for write in
+            server.handler.unacked_dual_writes.iter_mut().filter(|write| write.chunk.to == group)
+        {
             write.sent_at = ctx.now;
             chunks.push(write.chunk.clone());
         }
         for chunk in chunks {
-            self.send_or_loopback(target, Message::Chunk(chunk), ctx);
+            server.send_or_loopback(target, ShardingMessage::Chunk(chunk), ctx);
         }
     }
 
     // --- Paused writes ---------------------------------------------------------------------------
-
-    /// Starts a pause, unless one began within `PAUSE_INTERVAL`. To enforce that, a pause's start
-    /// time stays in `writes_paused_since` after its writes have resumed.
-    pub(super) fn pause_writes(&mut self, group: GroupId, shard: ShardId, now: Time) {
-        self.writes_paused_since.entry((group, shard)).or_insert(now);
-    }
 
     /// Returns true if the request was deferred.
     pub(super) fn defer_if_paused(
@@ -270,25 +304,27 @@ impl Server {
         true
     }
 
-    pub(super) fn expire_pauses(&mut self, now: Time) {
-        self.writes_paused_since.retain(|_, since| now.since(*since) < PAUSE_INTERVAL);
-        let expired: Vec<(GroupId, ShardId)> = self
+    pub(super) fn expire_pauses(server: &mut Server, now: Time) {
+        server.handler.writes_paused_since.retain(|_, since| now.since(*since) < PAUSE_INTERVAL);
+        let expired: Vec<(GroupId, ShardId)> = server
+            .handler
             .writes_paused_since
             .iter()
             .filter(|(_, since)| now.since(**since) >= MAX_WRITE_PAUSE)
             .map(|(group_and_shard, _)| *group_and_shard)
             .collect();
-        self.resume_writes(|it| expired.contains(&(it.group, it.shard)));
+        Self::resume_writes(server, |it| expired.contains(&(it.group, it.shard)));
     }
 
-    fn resume_writes(&mut self, can_resume: impl Fn(&PausedWrite) -> bool) {
-        if self.paused_writes.is_empty() {
+    fn resume_writes(server: &mut Server, can_resume: impl Fn(&PausedWrite) -> bool) {
+        if server.handler.paused_writes.is_empty() {
             return;
         }
         let (resumed, paused): (Vec<PausedWrite>, Vec<PausedWrite>) =
-            core::mem::take(&mut self.paused_writes).into_iter().partition(can_resume);
-        self.paused_writes = paused;
-        self.tasks
-            .extend(resumed.into_iter().map(|it| Task::Client(it.client, it.group, it.request)));
+            core::mem::take(&mut server.handler.paused_writes).into_iter().partition(can_resume);
+        server.handler.paused_writes = paused;
+        for it in resumed {
+            server.defer(it.group, (it.client, it.request));
+        }
     }
 }

@@ -12,66 +12,29 @@
 //! A previous owner that lags behind may still serve the shard, so a copy of the request *searches*
 //! for it. If both execute, the shard's deduplication table suppresses the second execution.
 
-use super::{Server, Task};
-use crate::configuration::{CONFIG_BATCH_SIZE, Configuration, ReplicaGroup, ShardId};
+use super::{KvHandler, Server};
+use crate::app::KvService;
+use crate::configuration::ShardId;
 use crate::data::ClientRequest;
 use crate::machine::ProcessContext;
-use crate::message::{ForwardedRequest, Message, ShardEvent};
-use crate::routing_hint::RoutingHint;
-use crate::store::ShardPhase;
+use crate::message::{ForwardedRequest, Message, ShardEvent, ShardingMessage};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::OpKind;
-use shardlab_storage::Key;
 
 const MAX_SEARCH_HOPS: u32 = 3;
 
-impl Server {
+impl KvHandler {
     pub(super) fn not_served_reply(
-        &self,
+        server: &Server,
         request: &ClientRequest,
         group: GroupId,
         shard: ShardId,
     ) -> Message {
-        let epoch = self.host.replica(group).map_or(0, |it| it.state().store.epoch());
-        let holder = self.likely_holder(group, shard, &request.operation.key);
-        let hint = Rc::new(RoutingHint { group, shard, holder });
+        let (epoch, hint) = server.routing_hint(group, shard, Some(&request.operation.key));
         Message::NotServed { op: request.op, epoch, hint }
-    }
-
-    /// The shard's likely holder: the migration's source if `group` awaits the shard, else the
-    /// group to which `group` recently sent it, else its owner.
-    ///
-    /// Also returns the first epoch that could assign the shard away from that holder. A group
-    /// hands a shard off only once it *adopts* (applies) such a configuration.
-    fn likely_holder(
-        &self,
-        group: GroupId,
-        shard: ShardId,
-        key: &Key,
-    ) -> Option<(ReplicaGroup, u32)> {
-        let store = &self.host.replica(group)?.state().store;
-        let config = store.configuration()?;
-        // Range shards (regions) split and merge, so look up the key's shard in each epoch.
-        let owner =
-            |it: &Configuration| it.owner(if it.regions.is_some() { it.shard(key) } else { shard });
-        let owned_before_change = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
-        let adopted = self.configurations.get(..config.epoch as usize).unwrap_or_default();
-        let (id, handoff_epoch) = match store.shard(shard).map(|it| it.phase) {
-            Some(ShardPhase::Awaited(from)) => (from, config.epoch),
-            _ => {
-                // Each pair is two consecutive configurations. Only recent ones are searched.
-                let handoff =
-                    adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(owned_before_change);
-                let holder_config = handoff.map_or(config, |pair| &pair[1]);
-                (owner(holder_config).filter(|owner| *owner != group)?, holder_config.epoch + 1)
-            }
-        };
-        let holder =
-            self.configurations.iter().rev().chain([config]).find_map(|it| it.group(id))?;
-        Some((holder.clone(), handoff_epoch))
     }
 
     /// Scans are never forwarded, because the client must know which group answered for each shard.
@@ -82,7 +45,7 @@ impl Server {
     /// Handles a request for a shard not served here. `forwarded_by` is the previous hop and its
     /// epoch.
     pub(super) fn forward_or_queue(
-        &mut self,
+        server: &mut Server,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
         request: &Rc<ClientRequest>,
@@ -90,7 +53,7 @@ impl Server {
         ctx: &mut ProcessContext<'_>,
     ) {
         let config =
-            self.local_leader(group).and_then(|it| it.state().store.configuration().cloned());
+            server.local_leader(group).and_then(|it| it.state().store.configuration().cloned());
         let Some(config) = config else { return };
         let sender_epoch = forwarded_by.map_or(0, |(_, sender_epoch)| sender_epoch);
         let to =
@@ -108,7 +71,8 @@ impl Server {
         };
         // Queue the request if this group owns the shard, or has not reached the sender's epoch.
         let Some(owner) = to else {
-            self.block_on_shard(
+            Self::block_on_shard(
+                server,
                 client,
                 (group, shard),
                 &forward.request,
@@ -116,33 +80,40 @@ impl Server {
                 ctx,
             );
             let sender = forwarded_by.map_or(group, |(sender, _)| sender);
-            return self.search_previous_owner(&forward, (shard, sender), MAX_SEARCH_HOPS, ctx);
+            return Self::search_previous_owner(
+                server,
+                &forward,
+                (shard, sender),
+                MAX_SEARCH_HOPS,
+                ctx,
+            );
         };
         // If the shard was reassigned repeatedly, its data may not have reached `owner` yet.
-        self.search_previous_owner(
+        Self::search_previous_owner(
+            server,
             &ForwardedRequest { via: owner, ..forward.clone() },
             (shard, owner),
             MAX_SEARCH_HOPS,
             ctx,
         );
-        let Some(target) = self.presumed_leader(owner, ctx.id) else { return };
+        let Some(target) = server.presumed_leader(owner, ctx.id) else { return };
         ctx.send(target, Message::Forward(Box::new(ForwardedRequest { group: owner, ..forward })));
         // Update the client's routing.
-        ctx.send(client, Message::Configurations([config].into()));
+        ctx.send(client, Message::Sharding(ShardingMessage::Configurations([config].into())));
     }
 
     /// Sends a copy to the shard's likely holder, unless that is `visited`, a group that already
     /// gets the request, or `hops_left` is zero. In an original request, `via` is the group that
     /// forwarded it; in a copy, it is the group that has the original.
     fn search_previous_owner(
-        &self,
+        server: &Server,
         forwarded: &ForwardedRequest,
         (shard, visited): (ShardId, GroupId),
         hops_left: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let holder = self
-            .likely_holder(forwarded.group, shard, &forwarded.request.operation.key)
+        let holder = server
+            .likely_holder(forwarded.group, shard, Some(&forwarded.request.operation.key))
             .map(|(holder, _)| holder);
         let Some(holder) = holder.filter(|holder| hops_left > 0 && holder.id != visited) else {
             return;
@@ -165,7 +136,7 @@ impl Server {
     }
 
     pub(super) fn on_forwarded(
-        &mut self,
+        server: &mut Server,
         forwarded: &ForwardedRequest,
         ctx: &mut ProcessContext<'_>,
     ) {
@@ -178,9 +149,10 @@ impl Server {
             via,
             hops_left,
         } = *forwarded;
-        let Some(replica) = self.local_leader(group) else {
+        let Some(replica) = server.local_leader(group) else {
             // A follower relays the request to its leader, but only once.
-            if let Some(leader) = self.remote_leader(group, ctx.id).filter(|_| may_relay_to_leader)
+            if let Some(leader) =
+                server.remote_leader(group, ctx.id).filter(|_| may_relay_to_leader)
             {
                 let relayed = ForwardedRequest { may_relay_to_leader: false, ..forwarded.clone() };
                 ctx.send(leader, Message::Forward(Box::new(relayed)));
@@ -188,22 +160,30 @@ impl Server {
             return;
         };
         let store = &replica.state().store;
-        let shard = store.shard_for(request);
+        let shard = KvService::shard_for(store, request);
         if store.serves(shard) {
-            self.tasks.push_back(Task::Client(client, group, request.clone()));
-            return self.schedule_tasks(ctx);
+            server.defer(group, (client, request.clone()));
+            return server.schedule_tasks(ctx);
         }
         match hops_left {
             // Only a copy that searches for a previous owner has a hop budget.
             Some(hops_left) => {
-                self.search_previous_owner(
+                Self::search_previous_owner(
+                    server,
                     forwarded,
                     (shard, via),
                     hops_left.saturating_sub(1),
                     ctx,
                 );
             }
-            None => self.forward_or_queue(client, (group, shard), request, Some((via, epoch)), ctx),
+            None => Self::forward_or_queue(
+                server,
+                client,
+                (group, shard),
+                request,
+                Some((via, epoch)),
+                ctx,
+            ),
         }
     }
 }

@@ -11,15 +11,14 @@
 //! A region is a shard that covers a key range. "Machine", "node" and "server" are synonyms here. A
 //! drained node is one from which replicas and leaders are to be moved away.
 
-use super::Server;
-use super::replica::pending_membership;
+use super::{KvHandler, Server};
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::{Controller, ControllerCommand};
 use crate::machine::ProcessContext;
-use crate::message::{Message, ShardEvent};
+use crate::message::{Message, ShardEvent, ShardingMessage};
 use crate::region::load_tracker::LoadTracker;
 use crate::region::merge::RegionStats;
-use crate::region::placement_driver::{MoveCause, NodeHealth, PlacementAction, next_action};
+use crate::region::placement_driver::{NodeHealth, PlacementAction, next_action};
 use crate::region::plan::{
     BalanceMode, GroupReport, HoldReason, PlannerPolicy, RebalancePlan, ShardReport, ShardSummary,
     plan,
@@ -33,6 +32,8 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
+use shardlab_sharding::cause::MoveCause;
+use shardlab_sharding::server::pending_membership;
 use shardlab_storage::Key;
 
 const REPORT_INTERVAL: Duration = Duration::millis(250);
@@ -198,7 +199,10 @@ impl Planner {
                 // Each shard has its own group in this mode, and `step.region` is that group's ID.
                 (self.last_change, self.pending_transfer) = (now, Some((step.region, step.to)));
                 ctx.trace(ShardEvent::LeaderTransfer(Box::new((step, cause))));
-                ctx.send(step.from, Message::TransferLeader(step.region, step.to));
+                ctx.send(
+                    step.from,
+                    Message::Sharding(ShardingMessage::TransferLeader(step.region, step.to)),
+                );
             }
             Some(PlacementAction::Hold(hold_reason)) => plan.hold_reasons.push(hold_reason),
             _ => {}
@@ -224,7 +228,7 @@ impl Planner {
     }
 }
 
-impl Server {
+impl KvHandler {
     pub(super) fn record_load(
         &mut self,
         group_and_shard: (GroupId, ShardId),
@@ -249,26 +253,30 @@ impl Server {
         }
     }
 
-    pub(super) fn on_get_load(&mut self, from: NodeId, epoch: u32, ctx: &mut ProcessContext<'_>) {
-        if (self.configurations.len() as u32) < epoch {
-            self.request_configurations(ctx);
-        }
-        let Some(policy) = self.config.policy else { return };
-        let led_groups = self.host.replicas().map(|(group, _)| group);
-        let led_groups: Vec<GroupId> =
-            led_groups.filter(|it| *it != CONTROLLER && self.local_leader(*it).is_some()).collect();
+    pub(super) fn on_get_load(
+        server: &mut Server,
+        from: NodeId,
+        epoch: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        server.discover_epoch(epoch, ctx);
+        let Some(policy) = server.handler.config.policy else { return };
+        let led_groups = server.replicas().map(|(group, _)| group);
+        let led_groups: Vec<GroupId> = led_groups
+            .filter(|it| *it != CONTROLLER && server.local_leader(*it).is_some())
+            .collect();
         // Drop the measurements of groups that this server no longer leads; they would go stale.
-        self.load_trackers.retain(|(group, _), _| led_groups.contains(group));
-        if led_groups.is_empty() && self.group_per_shard() {
+        server.handler.load_trackers.retain(|(group, _), _| led_groups.contains(group));
+        if led_groups.is_empty() && server.group_per_shard() {
             ctx.send(from, Message::NoLoadReport);
         }
         for group in led_groups {
-            let Some(replica) = self.local_leader(group) else { continue };
+            let Some(replica) = server.local_leader(group) else { continue };
             let (state, is_changing_membership) = (
                 replica.state().clone(),
-                self.group_per_shard() && pending_membership(group, replica).is_some(),
+                server.group_per_shard() && pending_membership(group, replica).is_some(),
             );
-            let mut report = self.report(group, &state.store, &policy, ctx.now);
+            let mut report = server.handler.report(group, &state.store, &policy, ctx.now);
             report.is_settled &= !is_changing_membership;
             ctx.send(from, Message::LoadReport(Rc::new(report)));
         }
@@ -310,45 +318,47 @@ impl Server {
         }
     }
 
-    pub(super) fn run_planner(&mut self, ctx: &mut ProcessContext<'_>) {
-        let Some(policy) = self.config.policy else { return };
-        let Some(replica) = self.local_leader(CONTROLLER) else {
-            self.planner = Planner::new(ctx.now);
+    pub(super) fn run_planner(server: &mut Server, ctx: &mut ProcessContext<'_>) {
+        let Some(policy) = server.handler.config.policy else { return };
+        let Some(replica) = server.local_leader(CONTROLLER) else {
+            server.handler.planner = Planner::new(ctx.now);
             return;
         };
         let state = replica.state().clone();
         let Some(config) = state.controller.latest_config() else { return };
-        self.planner.observe_changes(&state.controller, ctx.now);
-        if ctx.now.since(self.planner.polled_at) >= REPORT_INTERVAL {
-            self.planner.polled_at = ctx.now;
+        server.handler.planner.observe_changes(&state.controller, ctx.now);
+        if ctx.now.since(server.handler.planner.polled_at) >= REPORT_INTERVAL {
+            server.handler.planner.polled_at = ctx.now;
             let mut machines: Vec<NodeId> =
                 config.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
-            if self.group_per_shard() {
+            if server.group_per_shard() {
                 machines.extend(
                     state
                         .controller
                         .machines()
-                        .chain(self.config.initial_storage_nodes.iter().copied()),
+                        .chain(server.handler.config.sharding.layout.storage_nodes.iter().copied()),
                 );
             }
             machines.sort();
             machines.dedup();
             for machine in machines {
-                if self.group_per_shard() {
+                if server.group_per_shard() {
                     // Give a new node time to reply before declaring it down.
-                    self.planner.first_polled.entry(machine).or_insert(ctx.now);
+                    server.handler.planner.first_polled.entry(machine).or_insert(ctx.now);
                 }
                 ctx.send(machine, Message::GetLoad { epoch: config.epoch });
             }
         }
-        let summaries = self.planner.summaries(config, ctx.now);
+        let summaries = server.handler.planner.summaries(config, ctx.now);
         let mut plan = plan(config, &summaries, &policy);
-        if self.group_per_shard() && plan.commands.is_empty() {
-            self.planner.plan_placement(&state.controller, &summaries, &mut plan, ctx);
+        if server.group_per_shard() && plan.commands.is_empty() {
+            server.handler.planner.plan_placement(&state.controller, &summaries, &mut plan, ctx);
         }
-        if !plan.hold_reasons.is_empty() && plan.hold_reasons != *self.planner.hold_reasons {
-            self.planner.hold_reasons = plan.hold_reasons.into();
-            ctx.trace(ShardEvent::PlannerIdle(self.planner.hold_reasons.clone()));
+        if !plan.hold_reasons.is_empty()
+            && plan.hold_reasons != *server.handler.planner.hold_reasons
+        {
+            server.handler.planner.hold_reasons = plan.hold_reasons.into();
+            ctx.trace(ShardEvent::PlannerIdle(server.handler.planner.hold_reasons.clone()));
         }
         // Issue one command, or all moves that balance data size, and then observe the effect.
         let Some(first) = plan.commands.first() else { return };
@@ -360,17 +370,17 @@ impl Server {
         let by_load = matches!(first, ControllerCommand::BalanceLoad(..))
             && policy.balance == BalanceMode::Load;
         let awaits_measurement =
-            by_load && ctx.now.since(self.planner.last_change) < REMEASURE_TIME;
-        let (command_epoch, at) = self.planner.last_command;
+            by_load && ctx.now.since(server.handler.planner.last_change) < REMEASURE_TIME;
+        let (command_epoch, at) = server.handler.planner.last_command;
         // A command that has produced no new epoch within `REPORT_TTL` is presumed to have failed.
         let is_in_flight = command_epoch == config.epoch && ctx.now.since(at) < REPORT_TTL;
         if !awaits_measurement && !is_in_flight {
-            self.planner.last_command = (config.epoch, ctx.now);
+            server.handler.planner.last_command = (config.epoch, ctx.now);
             // Each command creates one epoch, so it applies only directly after its predecessor.
             for (epoch, command) in (config.epoch..).zip(plan.commands).take(count) {
                 let command = ControllerCommand::IfEpoch(epoch, Rc::new(command));
                 let command_id = StableHasher::of(&(ctx.now, &command));
-                self.on_command(command_id, Rc::new(command), ctx);
+                server.accept_command(command_id, Rc::new(command), ctx);
             }
         }
     }

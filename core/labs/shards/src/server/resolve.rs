@@ -7,8 +7,8 @@
 //! In TiKV, clients and GC resolve locks; here leaders do, using ordinary requests. The TTL runs
 //! from when the leader first saw the lock, so clocks need not be synchronized.
 
-use super::{RETRY_INTERVAL, Server, Task};
-use crate::app::ApplyResult;
+use super::{KvHandler, Server};
+use crate::app::{ApplyResult, KvOutput, KvService};
 use crate::data::{ClientRequest, TxnLock, TxnStatus, TxnStep};
 use crate::machine::ProcessContext;
 use crate::message::Message;
@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::{Op, OpKind, Outcome};
+use shardlab_sharding::server::RETRY_INTERVAL;
 use shardlab_storage::Key;
 
 /// Minimum time between attempts to resolve a lock when a blocked request prompts them. Attempts
@@ -46,13 +47,14 @@ fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
     })
 }
 
-impl Server {
-    fn locks_in_led_groups(&self) -> Vec<(GroupId, Rc<TxnLock>)> {
+impl KvHandler {
+    fn locks_in_led_groups(server: &Server) -> Vec<(GroupId, Rc<TxnLock>)> {
         let mut locks = Vec::new();
         for (group, replica) in
-            self.host.replicas().filter(|(group, _)| self.local_leader(*group).is_some())
+            server.replicas().filter(|(group, _)| server.local_leader(*group).is_some())
         {
-            locks.extend(replica.state().store.locks().map(|lock| (group, lock.clone())));
+            locks
+                .extend(KvService::locks(&replica.state().store).map(|lock| (group, lock.clone())));
         }
         locks
     }
@@ -60,64 +62,70 @@ impl Server {
     /// Responds to an applied transaction step or a lock conflict. `waiter` is the client that
     /// awaits the response, with its operation's sequence number.
     pub(super) fn respond_txn(
-        &mut self,
+        server: &mut Server,
         group: GroupId,
         waiter: Option<(NodeId, u32)>,
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) {
         match (result, waiter) {
-            (ApplyResult::TxnStep(step), _) => {
+            (ApplyResult::Service(KvOutput::TxnStep(step)), _) => {
                 // If the shard is migrating, forward the write to its new owner. The reply need not
                 // wait for that: the new owner receives the shard's locks and transaction outcomes
                 // with the migration's final handoff.
                 if let Some((item, _)) = step.written() {
                     let outcome = Outcome::Written(Rc::new(item));
-                    let executed =
-                        ApplyResult::Executed { shard: step.shard, is_duplicate: false, outcome };
-                    self.mirror_write(group, /* waiting client */ None, &executed, ctx);
+                    let executed = ApplyResult::Service(KvOutput::Executed {
+                        shard: step.shard,
+                        is_duplicate: false,
+                        outcome,
+                    });
+                    Self::mirror_write(
+                        server, group, /* waiting client */ None, &executed, ctx,
+                    );
                 }
                 if let Some((client, _)) = waiter {
                     ctx.send(client, Message::TxnResponse(step.clone()));
                 }
             }
-            (ApplyResult::BlockedByLock(lock), Some((client, op))) => {
+            (ApplyResult::Service(KvOutput::BlockedByLock(lock)), Some((client, op))) => {
                 ctx.send(client, Message::Locked { op, key: lock.key.clone() });
                 let on_conflict = true;
-                self.resolve(group, lock, on_conflict, ctx);
+                Self::resolve(server, group, lock, on_conflict, ctx);
             }
             _ => {}
         }
     }
 
-    pub(super) fn resolve_expired_locks(&mut self, ctx: &mut ProcessContext<'_>) {
-        let locks = self.locks_in_led_groups();
-        self.watched_locks.retain(|it| locks.iter().any(|(_, lock)| *lock == it.lock));
+    pub(super) fn resolve_expired_locks(server: &mut Server, ctx: &mut ProcessContext<'_>) {
+        let locks = Self::locks_in_led_groups(server);
+        server.handler.watched_locks.retain(|it| locks.iter().any(|(_, lock)| *lock == it.lock));
         for (group, lock) in &locks {
             let on_conflict = false;
-            self.resolve(*group, lock, on_conflict, ctx);
+            Self::resolve(server, *group, lock, on_conflict, ctx);
         }
     }
 
     /// Starts resolving `lock` if it has expired, or if it is a secondary that has just blocked a
     /// request (`on_conflict`).
     fn resolve(
-        &mut self,
+        server: &mut Server,
         group: GroupId,
         lock: &Rc<TxnLock>,
         on_conflict: bool,
         ctx: &mut ProcessContext<'_>,
     ) {
         let now = ctx.now;
-        let Some(watched) = self.watched_locks.iter_mut().find(|it| it.lock == *lock) else {
-            self.watched_locks.push(WatchedLock {
+        let Some(watched) = server.handler.watched_locks.iter_mut().find(|it| it.lock == *lock)
+        else {
+            server.handler.watched_locks.push(WatchedLock {
                 lock: lock.clone(),
                 first_seen_at: now,
                 last_attempt: None,
             });
-            return self.resolve(group, lock, on_conflict, ctx);
+            return Self::resolve(server, group, lock, on_conflict, ctx);
         };
-        let is_expired = now.since(watched.first_seen_at) >= self.config.lock_ttl;
+        let is_expired = now.since(watched.first_seen_at) >= server.handler.config.lock_ttl;
         let was_tried_recently = watched.last_attempt.is_some_and(|at| {
             now.since(at) < if on_conflict { MIN_CHECK_INTERVAL } else { RETRY_INTERVAL }
         });
@@ -128,28 +136,28 @@ impl Server {
         if lock.is_primary() {
             // The server submits the rollback to its own group, acting as the client.
             let rollback = step_request(lock, &lock.key, TxnStep::RollBack);
-            return self.tasks.push_back(Task::Client(ctx.id, group, rollback));
+            return server.defer(group, (ctx.id, rollback));
         }
         // Ask every replica, because the primary's leader is unknown. A retry also asks all
         // previous owners of its shard, since one of them may still serve it until a migration
         // finishes.
         let check = step_request(lock, &lock.primary, TxnStep::CheckStatus);
         let owners =
-            self.configurations.iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));
+            server.configurations().iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));
         let mut queried = Vec::new();
         for owner in owners.take(if is_retry { usize::MAX } else { 1 }) {
             if queried.contains(&owner) {
                 continue;
             }
             queried.push(owner);
-            for machine in self.machines(owner).iter() {
+            for machine in server.machines(owner).iter() {
                 ctx.send(*machine, Message::Request(owner, check.clone()));
             }
         }
     }
 
     /// Resolves a secondary according to its primary's status.
-    pub(super) fn on_txn_status(&mut self, result: &TxnStepResult, self_id: NodeId) {
+    pub(super) fn on_txn_status(server: &mut Server, result: &TxnStepResult, self_id: NodeId) {
         let step = match (result.request.step.as_deref(), result.status) {
             (Some(TxnStep::CheckStatus), TxnStatus::Committed(commit_ts, _)) => {
                 TxnStep::RollForward(commit_ts)
@@ -161,13 +169,9 @@ impl Server {
             }
             _ => return,
         };
-        for (group, lock) in self.locks_in_led_groups() {
+        for (group, lock) in Self::locks_in_led_groups(server) {
             if lock.txn_id == (result.request.client, result.request.op) && !lock.is_primary() {
-                self.tasks.push_back(Task::Client(
-                    self_id,
-                    group,
-                    step_request(&lock, &lock.key, step.clone()),
-                ));
+                server.defer(group, (self_id, step_request(&lock, &lock.key, step.clone())));
             }
         }
     }

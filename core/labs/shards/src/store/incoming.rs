@@ -6,17 +6,18 @@
 //! Some strategies instead let the target serve before the keys arrive. The target then fetches
 //! keys on demand while the copy continues in the background.
 
-use crate::chunk::{CopyCursor, MigrationChunk};
-use crate::data::{ShardData, is_next_version};
+use super::{GroupStore, IncomingShard, InstallResult};
+use crate::app::KvService;
+use crate::chunk::{CopyCursor, MigrationChunk, checksum};
+use crate::data::is_next_version;
 use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
+use shardlab_sharding::store::ShardPhase;
 use shardlab_storage::Key;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct IncomingShard {
-    pub(super) cursor: CopyCursor,
-    /// Staging area until the shard is served.
-    pub(super) data: ShardData,
+pub struct CopyState {
     /// Keys fetched on demand, including absent ones.
     pub(super) fetched: BTreeMap<Key, ()>,
     /// Checksum of the items copied since the target began serving, to compare with the source's.
@@ -28,42 +29,113 @@ pub(super) struct IncomingShard {
     has_dual_writes: bool,
 }
 
-impl IncomingShard {
+impl KvService {
     /// Whether `chunk`, whose `start` is the source's cursor, continues the copy without a gap.
-    pub(super) fn accepts(&self, chunk: &MigrationChunk) -> bool {
-        if chunk.client_states.is_some() {
+    pub(crate) fn accepts(copy: &IncomingShard, chunk: &MigrationChunk) -> bool {
+        if chunk.batch.client_states.is_some() {
             // This chunk carries only per-client deduplication and lock state, which is sent in
             // client ID order. Ignore the cursor's versions, which dual writes may have advanced.
-            return (self.cursor.round, self.cursor.next_client)
+            return (copy.cursor.round, copy.cursor.next_client)
                 == (chunk.start.round, chunk.start.next_client);
         }
-        self.cursor == chunk.start || self.has_dual_writes && self.cursor.can_continue_with(chunk)
+        copy.cursor == chunk.start
+            || copy.state.has_dual_writes && copy.cursor.can_continue_with(chunk)
     }
 
     /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the
     /// keys.
-    pub(super) fn apply_dual_write(&mut self, chunk: &MigrationChunk, keep_versions: bool) {
-        self.data.ingest(&chunk.items, &chunk.txn_commit_timestamps, keep_versions);
-        self.has_dual_writes = true;
-        for item in chunk.items.iter() {
-            self.dual_write_versions.insert(item.version.0, ());
+    pub(crate) fn apply_dual_write(
+        copy: &mut IncomingShard,
+        chunk: &MigrationChunk,
+        keep_versions: bool,
+    ) {
+        copy.data.ingest(&chunk.batch.items, &chunk.batch.txn_commit_timestamps, keep_versions);
+        copy.state.has_dual_writes = true;
+        for item in chunk.batch.items.iter() {
+            copy.state.dual_write_versions.insert(item.version.0, ());
         }
-        self.advance_cursor();
+        Self::advance_cursor(copy);
     }
 
     /// Moves the cursor past dual writes with consecutive versions, so that the next round need not
     /// copy them. Applies only once a round has completed and none is under way (no `last_key`).
-    pub(super) fn advance_cursor(&mut self) {
-        if self.cursor.round == 0 || self.cursor.last_key.is_some() || !self.has_dual_writes {
+    pub(crate) fn advance_cursor(copy: &mut IncomingShard) {
+        if copy.cursor.round == 0 || copy.cursor.last_key.is_some() || !copy.state.has_dual_writes {
             return;
         }
-        for version in self.dual_write_versions.keys() {
-            if is_next_version(self.cursor.from_version, *version) {
+        for version in copy.state.dual_write_versions.keys() {
+            if is_next_version(copy.cursor.from_version, *version) {
                 // As if a round had copied up to `to_version`; the next starts at `from_version`.
-                (self.cursor.to_version, self.cursor.from_version) = (*version, version + 1);
+                (copy.cursor.to_version, copy.cursor.from_version) = (*version, version + 1);
             }
         }
-        let from = self.cursor.from_version;
-        self.dual_write_versions.retain(|version, ()| *version > from);
+        let from = copy.cursor.from_version;
+        copy.state.dual_write_versions.retain(|version, ()| *version > from);
+    }
+
+    /// Installs dual writes, fetched keys, batches of client state and backfill chunks.
+    pub(crate) fn install_special(
+        store: &mut GroupStore,
+        chunk: &MigrationChunk,
+    ) -> Option<InstallResult> {
+        let (keep_versions, is_fetching) =
+            (store.state.keeps_versions(), Self::is_fetching(store, chunk));
+        let copy = store.incoming.get_mut(&(chunk.shard, chunk.epoch))?;
+        // A chunk with a `requested_key` answers an on-demand fetch of that key.
+        if let Some(key) = chunk.batch.requested_key.as_ref().filter(|_| is_fetching) {
+            copy.state.fetched.insert(key.clone(), ());
+            Self::backfill(store, chunk);
+            return Some(InstallResult::Copied);
+        }
+        if chunk.batch.is_dual_write {
+            if is_fetching {
+                return None;
+            }
+            Self::apply_dual_write(copy, chunk, keep_versions);
+            return Some(InstallResult::Copied);
+        }
+        // Ignore an out-of-order chunk, and a fetch reply outside phase `Fetching`.
+        if !Self::accepts(copy, chunk) || chunk.batch.requested_key.is_some() {
+            return None;
+        }
+        // This chunk carries per-client deduplication and lock state instead of items.
+        if let Some(clients) = &chunk.batch.client_states {
+            copy.cursor.next_client = chunk.end.next_client;
+            copy.data.import_clients(clients);
+            return Some(InstallResult::Copied);
+        }
+        copy.cursor = chunk.end.clone();
+        // Client writes have already made this shard differ from the source's, so checksum the
+        // received items instead.
+        copy.state.received_checksum =
+            copy.state.received_checksum.wrapping_add(checksum(chunk.batch.items.iter()));
+        if chunk.checksum.is_some_and(|sum| sum != copy.state.received_checksum) {
+            // A cursor's `round` counts passes over the shard. Restart at round 1, which copies
+            // the keys; round 0 only delivered the handoff.
+            (copy.cursor, copy.state.received_checksum) =
+                (CopyCursor { round: 1, ..CopyCursor::default() }, 0);
+            return Some(InstallResult::ChecksumMismatch);
+        }
+        Self::backfill(store, chunk);
+        Some(InstallResult::Copied)
+    }
+
+    /// Whether the chunk's shard, which must be incomplete, is already being served.
+    pub(crate) fn is_fetching(store: &GroupStore, chunk: &MigrationChunk) -> bool {
+        chunk.epoch == store.epoch() && !store.awaits(chunk.shard)
+    }
+
+    /// Adds the chunk's keys to a shard that is already being served.
+    fn backfill(store: &mut GroupStore, chunk: &MigrationChunk) {
+        let Some(local) = store.shards.get_mut(&chunk.shard) else { return };
+        Rc::make_mut(&mut local.data).ingest(
+            &chunk.batch.items,
+            &chunk.batch.txn_commit_timestamps,
+            store.state.keeps_versions(),
+        );
+        if chunk.is_final {
+            local.phase = ShardPhase::Serving;
+            store.incoming.remove(&(chunk.shard, chunk.epoch));
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Applies the steps of distributed transactions, and detects reads that conflict with their locks.
 
 use super::{GroupStore, SnapshotRead};
-use crate::app::ApplyResult;
+use crate::app::{ApplyResult, KvOutput, KvService};
 use crate::configuration::ShardId;
 use crate::data::{ClientRequest, MvccTimestamp, TxnLock, TxnStatus, TxnStep};
 use alloc::rc::Rc;
@@ -57,49 +57,57 @@ impl SnapshotRead {
     }
 }
 
-impl GroupStore {
+impl KvService {
     /// The locks of all served shards. `may_hold_locks` skips the search in a store that has never
     /// seen a transaction.
-    pub fn locks(&self) -> impl Iterator<Item = &Rc<TxnLock>> {
-        let locked = self.shards().filter(|(id, it)| {
-            self.may_hold_locks && !it.data.locks().is_empty() && self.serves(*id)
-        });
+    pub fn locks(store: &GroupStore) -> impl Iterator<Item = &Rc<TxnLock>> {
+        let locked = store
+            .shards()
+            .take_while(|_| store.state.may_hold_locks)
+            .filter(|(id, it)| !it.data.locks().is_empty() && store.serves(*id));
         locked.flat_map(|(_, it)| it.data.locks())
     }
 
-    pub fn apply_txn_step(&mut self, request: &Rc<ClientRequest>, step: &TxnStep) -> ApplyResult {
-        let shard = self.shard_for(request);
+    pub fn apply_txn_step(
+        store: &mut GroupStore,
+        request: &Rc<ClientRequest>,
+        step: &TxnStep,
+    ) -> ApplyResult {
+        let shard = Self::shard_for(store, request);
         // A key with a fetch source has not yet migrated here from the shard's previous owner.
-        let is_available = self.serves(shard)
-            && self.pending_fetch_source(shard, &request.operation.key).is_none();
-        let Some(local) = self.shards.get_mut(&shard).filter(|_| is_available) else {
-            return ApplyResult::NotServed(shard);
+        let is_available = store.serves(shard)
+            && Self::pending_fetch_source(store, shard, &request.operation.key).is_none();
+        let Some(local) = store.shards.get_mut(&shard).filter(|_| is_available) else {
+            return ApplyResult::Service(KvOutput::NotServed(shard));
         };
-        self.may_hold_locks = true;
+        store.state.may_hold_locks = true;
         match Rc::make_mut(&mut local.data).apply_txn_step(request, step) {
-            Ok((status, lock)) => ApplyResult::TxnStep(Rc::new(TxnStepResult {
+            Ok((status, lock)) => ApplyResult::Service(KvOutput::TxnStep(Rc::new(TxnStepResult {
                 shard,
                 request: request.clone(),
                 status,
                 lock,
-            })),
-            Err(lock) => ApplyResult::BlockedByLock(lock),
+            }))),
+            Err(lock) => ApplyResult::Service(KvOutput::BlockedByLock(lock)),
         }
     }
 
     /// Turns a scan or snapshot read that covers a locked key into a conflict. A snapshot read
     /// ignores a lock whose transaction can only commit after the read's timestamp.
     #[must_use]
-    pub fn check_read_locks(&self, request: &ClientRequest, result: ApplyResult) -> ApplyResult {
+    pub fn check_read_locks(
+        store: &GroupStore,
+        request: &ClientRequest,
+        result: ApplyResult,
+    ) -> ApplyResult {
         let conflict = match &result {
-            ApplyResult::SnapshotRead(read) => {
-                self.locks().find(|it| it.min_commit_ts <= read.read_ts && read.covers(&it.key))
-            }
-            ApplyResult::Executed { outcome: rows @ Outcome::Rows(_), .. } => {
-                self.locks().find(|it| covers(&request.operation, rows, &it.key))
-            }
+            ApplyResult::Service(KvOutput::SnapshotRead(read)) => Self::locks(store)
+                .find(|it| it.min_commit_ts <= read.read_ts && read.covers(&it.key)),
+            ApplyResult::Service(KvOutput::Executed {
+                outcome: rows @ Outcome::Rows(_), ..
+            }) => Self::locks(store).find(|it| covers(&request.operation, rows, &it.key)),
             _ => None,
         };
-        conflict.cloned().map_or(result, ApplyResult::BlockedByLock)
+        conflict.cloned().map_or(result, |lock| ApplyResult::Service(KvOutput::BlockedByLock(lock)))
     }
 }

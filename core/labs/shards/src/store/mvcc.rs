@@ -1,6 +1,7 @@
 //! Snapshot reads and MVCC garbage collection over the shards of one replica group.
 
 use super::{GroupStore, ShardPhase};
+use crate::app::KvService;
 use crate::configuration::ShardId;
 use crate::data::{ClientRequest, MvccTimestamp, ReadWindow};
 use alloc::rc::Rc;
@@ -24,19 +25,20 @@ impl core::hash::Hash for SnapshotRead {
     }
 }
 
-impl GroupStore {
+impl KvService {
     /// Fails with the shard ID if the data is not here. Repeating a snapshot read is harmless, so
     /// retries are not deduplicated. The shard records `read_ts` to keep later writes above it.
     pub fn read_at(
-        &mut self,
+        store: &mut GroupStore,
         request: &ClientRequest,
         read_ts: MvccTimestamp,
     ) -> Result<SnapshotRead, ShardId> {
-        let (shard, key) = (self.shard_for(request), &request.operation.key);
-        let end_key = self.end_key(shard);
+        let (shard, key) = (Self::shard_for(store, request), &request.operation.key);
+        let end_key = Self::end_key(store, shard);
         // During a migration, a served key may still have to be fetched from its previous group.
-        let is_available = self.serves(shard) && self.pending_fetch_source(shard, key).is_none();
-        let local = self.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
+        let is_available =
+            store.serves(shard) && Self::pending_fetch_source(store, shard, key).is_none();
+        let local = store.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
         let data = Rc::make_mut(&mut local.data);
         let found = match request.operation.kind {
             // A scan needs the whole shard, but some keys are still at the previous group.
@@ -52,19 +54,19 @@ impl GroupStore {
     }
 
     #[must_use]
-    pub fn has_garbage(&self, horizon: MvccTimestamp) -> bool {
-        self.shards.values().any(|it| {
+    pub fn has_garbage(store: &GroupStore, horizon: MvccTimestamp) -> bool {
+        store.shards.values().any(|it| {
             let (old_versions, _bytes) = it.data.history_size();
             old_versions > 0 && it.data.window().gc_horizon < horizon
         })
     }
 
     /// Returns the number of versions dropped.
-    pub fn collect_garbage(&mut self, horizon: MvccTimestamp) -> u64 {
+    pub fn collect_garbage(store: &mut GroupStore, horizon: MvccTimestamp) -> u64 {
         // Both bounds are only ever raised. Reads below `gc_horizon` are then refused, and new
         // writes get versions above `max_read_ts`.
         let window = ReadWindow { gc_horizon: horizon, max_read_ts: horizon };
-        let with_history = self.shards.values_mut().filter(|it| {
+        let with_history = store.shards.values_mut().filter(|it| {
             let (old_versions, _bytes) = it.data.history_size();
             old_versions > 0
         });

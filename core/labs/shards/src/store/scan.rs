@@ -4,27 +4,33 @@
 //! deduplicated.
 
 use super::{GroupStore, ShardPhase};
+use crate::app::KvService;
 use crate::configuration::ShardId;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_runtime::client::{Outcome, ScanRows, scan};
 use shardlab_storage::Key;
 
-impl GroupStore {
+impl KvService {
     /// The key at which `shard`'s range ends; `None` for the last region and under hash sharding.
-    pub(super) fn end_key(&self, shard: ShardId) -> Option<Key> {
-        let regions = self.configuration()?.regions.as_ref()?;
+    pub(super) fn end_key(store: &GroupStore, shard: ShardId) -> Option<Key> {
+        let regions = store.configuration()?.regions.as_ref()?;
         let (_, end) = regions.bounds(shard)?;
         end.map(|key| Key::new(key))
     }
 
     /// Reads up to `count` keys from `from` on. Returns `None` unless `shard` is complete here.
-    pub(super) fn scan(&mut self, shard: ShardId, from: &Key, count: u16) -> Option<Outcome> {
-        let regions = self.configuration()?.regions.as_ref();
-        let end_key = self.end_key(shard);
-        let complete = self
+    pub(super) fn scan(
+        store: &mut GroupStore,
+        shard: ShardId,
+        from: &Key,
+        count: u16,
+    ) -> Option<Outcome> {
+        let regions = store.configuration()?.regions.as_ref();
+        let end_key = Self::end_key(store, shard);
+        let complete = store
             .shards()
-            .filter(|(id, it)| self.serves(*id) && !matches!(it.phase, ShardPhase::Fetching(_)));
+            .filter(|(id, it)| store.serves(*id) && !matches!(it.phase, ShardPhase::Fetching(_)));
         let scanned_shards = complete.filter(|(id, _)| regions.is_none() || *id == shard);
         let scanned_shards: Vec<ShardId> = scanned_shards.map(|(id, _)| id).collect();
         if !scanned_shards.contains(&shard) {
@@ -32,7 +38,7 @@ impl GroupStore {
         }
         let mut items = Vec::new();
         for scanned in &scanned_shards {
-            let data = Rc::make_mut(&mut self.shards.get_mut(scanned)?.data);
+            let data = Rc::make_mut(&mut store.shards.get_mut(scanned)?.data);
             scan::merge(&mut items, &data.scan(from, count), count);
         }
         let scanned_shards = scanned_shards.iter().map(|scanned| scanned.0.into()).collect();

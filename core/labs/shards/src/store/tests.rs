@@ -5,13 +5,18 @@
 //! that the target needs before it can serve. If it is too large for one chunk, parts of it are
 //! sent in the chunks' `client_states` field.
 
-use super::*;
-use crate::configuration::ConfigChange;
-use crate::data::TxnStep;
+use super::{GroupBootstrap, GroupState, GroupStore, InstallResult};
+use crate::chunk::{MigrationChunk, checksum, limit_client_state_bytes};
+use crate::configuration::{ConfigChange, Configuration, ShardId};
+use crate::data::{ClientRequest, ShardData, TxnStep};
 use crate::strategy::{CopySource, MigrationStrategy, STRATEGIES};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::Rng;
-use shardlab_runtime::client::Op;
-use shardlab_storage::{Item, Value, Version};
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::client::{Op, OpKind};
+use shardlab_sharding::bugs::ProtocolBugs;
+use shardlab_storage::{Item, Key, Value, Version};
 
 const SHARD: ShardId = ShardId(0);
 /// The configuration epoch that moves `SHARD` from group 1 to group 2.
@@ -29,15 +34,14 @@ fn target_awaiting_shard() -> GroupStore {
             topology: crate::topology::Topology::default(),
         })
     };
-    let (initial_config, shards, bugs) = (configuration(1, 1), Vec::new(), BugSet::default());
+    let (initial_config, shards, bugs) = (configuration(1, 1), Vec::new(), ProtocolBugs::default());
     let mut store = GroupStore::default();
     store.init(&GroupBootstrap {
         group: GroupId(2),
         initial_config,
         shards,
-        preload_node: NodeId(0),
         bugs,
-        features: StoreFeatures::default(),
+        state: GroupState::default(),
     });
     store.adopt(&configuration(MIGRATION_EPOCH, 2));
     store
@@ -75,17 +79,13 @@ fn next_chunk(
         to: GroupId(2),
         start,
         end: batch.end,
-        items: batch.items.into(),
-        txn_commit_timestamps: Vec::new(),
-        client_states: None,
+        batch: batch.batch,
         handoff: batch.handoff,
         is_final: batch.is_final,
-        requested_key: None,
-        total_keys: data.key_count(),
-        is_dual_write: false,
+        total_items: data.key_count(),
         checksum: batch.is_final.then(|| checksum(data.items())),
     };
-    chunk.limit_client_state_bytes(max_bytes)
+    limit_client_state_bytes(chunk, max_bytes)
 }
 
 #[test]
@@ -113,15 +113,11 @@ fn client_state_is_chunked_idempotently() {
             // Under this strategy, the source also forwards live writes (dual writes) to the
             // target. Deliver one, then all keys, so that only client state remains for the loop
             // below.
-            store.install(&Rc::new(MigrationChunk {
-                is_dual_write: true,
-                ..next_chunk(&store, &data, *strategy, /* max_bytes */ 1)
-            }));
-            store.install(&Rc::new(MigrationChunk {
-                handoff: None,
-                client_states: None,
-                ..next_chunk(&store, &data, *strategy, u64::MAX)
-            }));
+            let mut dual_write = next_chunk(&store, &data, *strategy, /* max_bytes */ 1);
+            dual_write.batch.is_dual_write = true;
+            store.install(&Rc::new(dual_write));
+            let all_keys = next_chunk(&store, &data, *strategy, u64::MAX);
+            store.install(&Rc::new(MigrationChunk { handoff: None, ..all_keys }));
         }
         while !store.has_received(SHARD, MIGRATION_EPOCH) {
             let max_bytes = rng.between(50, 400);
@@ -151,8 +147,8 @@ fn checksum_mismatch_restarts_copy() {
         let (mut store, mut dropped_item, mut mismatches) = (target_awaiting_shard(), false, 0);
         while !store.has_received(SHARD, MIGRATION_EPOCH) {
             let mut chunk = next_chunk(&store, &data, strategy, 100);
-            if let Some((_, others)) = chunk.items.split_last().filter(|_| !dropped_item) {
-                (chunk.items, dropped_item) = (others.into(), true);
+            if let Some((_, others)) = chunk.batch.items.split_last().filter(|_| !dropped_item) {
+                (chunk.batch.items, dropped_item) = (others.into(), true);
             }
             let result = store.install(&Rc::new(chunk)).expect("target should accept the chunk");
             mismatches += u32::from(matches!(result, InstallResult::ChecksumMismatch));

@@ -201,8 +201,8 @@ fn locks_survive_every_migration_strategy() {
             // Retain superseded MVCC versions in the copy.
             let keep_versions = true;
             copy.ingest(
-                &batch.items,
-                &data.backdated_versions_of_items(&batch.items),
+                &batch.batch.items,
+                &data.backdated_versions_of_items(&batch.batch.items),
                 keep_versions,
             );
             batch.handoff.iter().for_each(|handoff| copy.apply_handoff(handoff));
