@@ -64,7 +64,8 @@ pub struct GroupBootstrap<S: Service> {
 
 impl<S: Service> Hash for GroupBootstrap<S> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.group, self.initial_config.epoch, self.bugs).hash(state);
+        (self.group, self.initial_config.epoch, self.bugs, S::state_digest(&self.state))
+            .hash(state);
         for (shard, data) in &self.shards {
             (shard, S::shard_digest(data)).hash(state);
         }

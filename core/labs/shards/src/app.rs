@@ -14,7 +14,7 @@ use alloc::string::String;
 use core::ops::ControlFlow;
 use serde::{Deserialize, Serialize};
 use shardlab_base::description::TimelineLane;
-use shardlab_base::hash::tagged;
+use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
@@ -196,6 +196,10 @@ impl Service for KvService {
 
     fn output_trigger(output: &KvOutput) -> Option<&'static str> {
         display::output_trigger(output)
+    }
+
+    fn state_digest(state: &GroupState) -> u64 {
+        StableHasher::of(&state.bugs)
     }
 
     fn on_adopt(store: &mut GroupStore, next: &Configuration) {
