@@ -141,7 +141,7 @@ impl NodeTable {
                 && !self.entries.iter().any(|other| has_name(other, name))
     }
 
-    /// The nodes that store data. A scenario's CPU costs apply to these unless it names others.
+    /// The nodes that store data.
     pub fn data_nodes(&self) -> impl Iterator<Item = NodeId> {
         let stores_data = |entry: &NodeEntry| matches!(entry.role, Role::Storage | Role::Replica);
         (0..)

@@ -252,6 +252,13 @@ pub trait MetricHooks: Setup {
         None
     }
 
+    /// Records that a node sent a message.
+    fn record_sent(
+        _metrics: &mut <Self::Process as Lab>::Metrics,
+        _message: &<Self::Process as Machine>::Message,
+    ) {
+    }
+
     /// Records the time that a node spent processing a message.
     fn record_processing(
         _metrics: &mut <Self::Process as Lab>::Metrics,

@@ -203,7 +203,8 @@ impl ClusterMetrics {
         let now = event.at;
         self.read_cost.record_event(event);
         match &event.kind {
-            SimEventKind::Sent { bytes, .. } => {
+            SimEventKind::Sent { bytes, message, .. } => {
+                self.lab.record_sent(message);
                 self.sent_messages += 1;
                 self.sent_bytes += u64::from(*bytes);
                 return false;

@@ -348,6 +348,12 @@ pub trait Capabilities {
         common.nodes
     }
 
+    /// Short names of the servers other than `n1`, `n2`, ..., such as a coordinator. The nemesis
+    /// targets them, but never destroys their disks, and they pay the default `node` costs.
+    fn named_servers(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Copies stored of each preloaded key, for estimating a scenario's size.
     fn preloaded_replicas(&self, _common: &CommonConfig) -> u32 {
         0

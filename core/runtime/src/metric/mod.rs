@@ -8,6 +8,7 @@
 pub mod histogram;
 pub mod ledger;
 pub mod peaks;
+pub mod request_latency;
 pub mod series;
 pub mod write_history;
 
@@ -15,6 +16,7 @@ use alloc::collections::BTreeMap;
 pub use histogram::Histogram;
 pub use ledger::ReplicaLedger;
 pub use peaks::Peaks;
+pub use request_latency::RequestLatency;
 pub use series::{Series, SeriesBucket};
 use shardlab_base::NodeId;
 

@@ -78,7 +78,7 @@ pub(super) fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &s
 
 /// Adds a node, which must already be in the node table, to the world. Applies the untimed disk and
 /// CPU cost settings that name this node. A setting without names applies to every disk, or to the
-/// CPU of every data node.
+/// CPU of every server.
 fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     // The hash selects the node's RNG stream, which is thus independent of the order of nodes.
     // `ring_position` serves here as a plain 64-bit hash.
@@ -98,17 +98,26 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     let added = run.world.add_node(name_hash, config, profile);
     assert!(added == node, "the world and the node table must assign the same node ID");
     run.apply_clock_overrides(node);
-    let is_data_node = run.nodes.data_nodes().any(|other| other == node);
+    let is_server = is_server(run, scenario, node);
     // `Command::SetNodeCosts` sets processing costs and network card bandwidth.
     for statement in &scenario.statements {
         if let (When::Start, Command::SetNodeCosts(names, change)) =
             (&statement.when, &statement.command)
-            && (names.is_empty() && is_data_node
+            && (names.is_empty() && is_server
                 || names.iter().any(|name| run.nodes.resolve(name).contains(&node)))
         {
             run.world.preset_costs(node, *change);
         }
     }
+}
+
+/// Whether a `node` statement without names applies to the node.
+pub(super) fn is_server(run: &Run, scenario: &Scenario, node: NodeId) -> bool {
+    let Some(entry) = run.nodes.get(node) else { return false };
+    matches!(entry.role, Role::Storage | Role::Replica | Role::Controller)
+        || scenario.cluster(entry.cluster).is_some_and(|cluster| {
+            cluster.lab_spec.capabilities().named_servers().contains(&&*entry.short_name)
+        })
 }
 
 pub(super) fn apply_disk_change(profile: &mut DiskProfile, change: &DiskChange) {

@@ -33,7 +33,7 @@ impl DerefMut for LabMetrics {
     }
 }
 
-/// Object-safe form of `MetricsCollector` and `MetricHooks::record_processing`.
+/// Object-safe form of `MetricsCollector` and the message hooks of `MetricHooks`.
 pub trait DynMetrics: Any + Debug + DynClone {
     fn record_event(
         &mut self,
@@ -44,6 +44,7 @@ pub trait DynMetrics: Any + Debug + DynClone {
         common: &mut CommonMetrics,
     );
     fn record_completion(&mut self, completed: &CompletedOp, at: Time);
+    fn record_sent(&mut self, message: &Message);
     /// Records the time that a node spent processing a message.
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
@@ -74,6 +75,12 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
 
     fn record_completion(&mut self, completed: &CompletedOp, at: Time) {
         self.0.record_completion(completed, at);
+    }
+
+    fn record_sent(&mut self, message: &Message) {
+        if let Some(message) = message.get::<L>() {
+            L::Spec::record_sent(&mut self.0, message);
+        }
     }
 
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time) {

@@ -54,6 +54,10 @@ impl FaultSchedule {
 
     /// True if one more disk may be lost now.
     fn tolerates_disk_loss(&self, targets: &NemesisTargets, node_index: usize, at: Time) -> bool {
+        // The cluster's tolerance describes its numbered nodes; a named server may have no replica.
+        if node_index >= targets.numbered_nodes().len() {
+            return false;
+        }
         // With `acks_without_down_replicas`, a replica that was down lacks acknowledged writes
         // until it has caught up, so it counts as a lost disk. `Time::ZERO` means "never down".
         let catch_up = CATCH_UP_TIME;
@@ -114,7 +118,7 @@ pub(super) fn generate_schedule(
         lossy_until: Time::ZERO,
         added_nodes: Vec::new(),
         join_count: 0,
-        min_members: nodes.len(),
+        min_members: targets.numbered_nodes().len(),
         leader_fault_until: Time::ZERO,
     };
     let mut at = spec.from;
@@ -137,7 +141,7 @@ pub(super) fn generate_schedule(
     }
     // Restore the original membership at the end.
     if faults.contains(&"members") {
-        schedule.push(spec.until, format!("members {}", nodes.join(" ")));
+        schedule.push(spec.until, format!("members {}", targets.numbered_nodes().join(" ")));
     }
     let mut commands = schedule.commands;
     commands.sort();
@@ -354,11 +358,12 @@ fn add_fault(
             let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
             schedule.push(at, format!("skew {node} {sign}{offset_seconds}s"));
         }
+        "transfer" | "campaign" | "snapshot" if node_index >= targets.numbered_nodes().len() => {}
         // Consensus faults: leadership transfer, a forced election and a membership change.
         "transfer" => schedule.push(at, format!("transfer leader to {node}")),
         "campaign" => schedule.push(at, format!("campaign {node}")),
         "members" => {
-            let members: Vec<usize> = (0..nodes.len())
+            let members: Vec<usize> = (0..targets.numbered_nodes().len())
                 .filter(|other| *other == node_index || rng.bernoulli(70 * PERCENT))
                 .collect();
             // A majority of the new membership must have intact disks.
@@ -376,7 +381,7 @@ fn add_fault(
         "snapshot" => schedule.push(at, format!("snapshot {node}")),
         "join" if schedule.join_count < MAX_JOINS => {
             schedule.join_count += 1;
-            let added = format!("n{}", nodes.len() + schedule.join_count);
+            let added = format!("n{}", targets.numbered_nodes().len() + schedule.join_count);
             schedule.push(at, format!("join {added}"));
             schedule.added_nodes.push(added);
         }

@@ -7,6 +7,7 @@ use super::{MIX, NemesisSpec};
 use crate::client::OpKind;
 use crate::lab::ScenarioActivity;
 use crate::scenario::ast::{Command, Scenario, Statement, When};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -14,8 +15,9 @@ use shardlab_base::Duration;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct NemesisTargets {
-    /// Names of the initial nodes.
+    /// Names of the initial nodes: `n1`, `n2`, ..., then the named servers.
     pub(super) nodes: Vec<String>,
+    numbered_node_count: usize,
     /// The supported subset of `LAB_SPECIFIC_FAULTS`.
     pub(super) lab_faults: Vec<&'static str>,
     pub(super) supports_join: bool,
@@ -39,8 +41,15 @@ impl NemesisTargets {
         let is_supported = |fault: &&str| {
             scenario.active_clusters().any(|it| it.lab_spec.lab().faults.contains(fault))
         };
+        let named_servers: BTreeSet<&str> = scenario
+            .active_clusters()
+            .flat_map(|it| it.lab_spec.capabilities().named_servers())
+            .collect();
+        let numbered_nodes = (1..=node_count).map(|number| format!("n{number}"));
+        let nodes: Vec<String> =
+            numbered_nodes.chain(named_servers.into_iter().map(String::from)).collect();
         let mut targets = Self {
-            nodes: (1..=node_count).map(|number| format!("n{number}")).collect(),
+            numbered_node_count: node_count as usize,
             lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(is_supported).collect(),
             supports_join: scenario.active_clusters().any(|it| it.lab_spec.lab().supports_join),
             tolerated_disk_losses: usize::MAX,
@@ -56,7 +65,8 @@ impl NemesisTargets {
                 it.lab_spec.capabilities().uses_wall_clock(&it.common, activity(scenario))
             }),
             any_node_may_crash: may_crash(scenario),
-            disk_sizes: alloc::vec![None; node_count as usize],
+            disk_sizes: alloc::vec![None; nodes.len()],
+            nodes,
         };
         for statement in &scenario.statements {
             let (When::Start, Command::Disk(names, change)) = (&statement.when, &statement.command)
@@ -81,6 +91,10 @@ impl NemesisTargets {
                 targets.tolerated_disk_losses.min(tolerated_disk_losses as usize);
         }
         targets
+    }
+
+    pub(super) fn numbered_nodes(&self) -> &[String] {
+        &self.nodes[..self.numbered_node_count]
     }
 
     pub(super) fn supports(&self, fault: &str) -> bool {

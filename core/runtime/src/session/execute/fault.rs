@@ -2,7 +2,7 @@
 //!
 //! `run.world` is the simulator, and `out` collects its trace events.
 
-use super::super::build::{EventBuffer, apply_disk_change};
+use super::super::build::{EventBuffer, apply_disk_change, is_server};
 use super::super::run::Run;
 use super::{NameResolver, for_each_node};
 use crate::scenario::Command;
@@ -10,7 +10,7 @@ use alloc::string::String;
 use shardlab_base::NodeId;
 
 /// Applies `command` to the named nodes. Without names, `Command::Disk` (disk settings) targets all
-/// nodes, and `Command::SetNodeCosts` (processing costs) all nodes that store data.
+/// nodes, and `Command::SetNodeCosts` (processing costs) all servers.
 pub(super) fn inject(
     run: &mut Run,
     resolver: &NameResolver<'_>,
@@ -18,9 +18,12 @@ pub(super) fn inject(
     names: &[String],
     out: EventBuffer<'_>,
 ) {
+    let all_nodes = (0..run.world.len() as u32).map(NodeId);
     let nodes = match command {
-        Command::Disk(..) if names.is_empty() => (0..run.world.len() as u32).map(NodeId).collect(),
-        Command::SetNodeCosts(..) if names.is_empty() => run.nodes.data_nodes().collect(),
+        Command::Disk(..) if names.is_empty() => all_nodes.collect(),
+        Command::SetNodeCosts(..) if names.is_empty() => {
+            all_nodes.filter(|node| is_server(run, resolver.scenario, *node)).collect()
+        }
         _ => resolver.nodes(run, names),
     };
     for_each_node(run, &nodes, |run, node| match command {

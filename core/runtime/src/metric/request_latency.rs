@@ -1,0 +1,93 @@
+//! Request latency of closed-loop clients, including the requests that never finish.
+//!
+//! Sampling only successes hides starvation, because the clients that wait longest contribute
+//! nothing. The wait of an unfinished request is a lower bound on its latency. It counts as a
+//! sample if it exceeds the mean, so that a request that has just begun cannot lower the mean.
+
+use super::Histogram;
+use alloc::collections::BTreeMap;
+use shardlab_base::{Duration, Time};
+
+const STARVATION_THRESHOLD: Duration = Duration::seconds(1);
+
+#[derive(Clone, Debug, Default)]
+pub struct RequestLatency {
+    samples: Histogram,
+    /// Start of the first attempt of each client's open request.
+    open: BTreeMap<u32, Time>,
+    succeeded: u64,
+    abandoned: u64,
+    /// Starved requests that are no longer open.
+    starved: u64,
+}
+
+impl RequestLatency {
+    /// Opens a request, unless the client is retrying an open one.
+    pub fn begin(&mut self, client: u32, at: Time) {
+        self.open.entry(client).or_insert(at);
+    }
+
+    /// Closes a successful request with the latency that its client measured.
+    pub fn succeed(&mut self, client: u32, latency: Duration, at: Time) {
+        self.close(client, at);
+        self.succeeded += 1;
+        self.samples.add(latency);
+    }
+
+    /// Closes a request that received a final refusal. Refusals are not sampled.
+    pub fn refuse(&mut self, client: u32, at: Time) {
+        self.close(client, at);
+    }
+
+    /// Closes a request whose client stopped waiting for a final outcome.
+    pub fn abandon(&mut self, client: u32, at: Time) {
+        let Some(wait) = self.close(client, at) else { return };
+        self.abandoned += 1;
+        if wait > self.samples.mean() {
+            self.samples.add(wait);
+        }
+    }
+
+    pub fn abandon_all(&mut self, at: Time) {
+        while let Some((&client, _)) = self.open.first_key_value() {
+            self.abandon(client, at);
+        }
+    }
+
+    fn close(&mut self, client: u32, at: Time) -> Option<Duration> {
+        let wait = at.since(self.open.remove(&client)?);
+        self.starved += u64::from(wait >= STARVATION_THRESHOLD);
+        Some(wait)
+    }
+
+    fn open_waits(&self, now: Time) -> impl Iterator<Item = Duration> {
+        self.open.values().map(move |start| now.since(*start))
+    }
+
+    #[must_use]
+    pub fn succeeded(&self) -> u64 {
+        self.succeeded
+    }
+
+    /// Requests that are open or were abandoned.
+    #[must_use]
+    pub fn unfinished(&self) -> u64 {
+        self.abandoned + self.open.len() as u64
+    }
+
+    /// Requests, finished or not, whose client has waited for a second or more.
+    #[must_use]
+    pub fn starved(&self, now: Time) -> u64 {
+        self.starved
+            + self.open_waits(now).filter(|wait| *wait >= STARVATION_THRESHOLD).count() as u64
+    }
+
+    #[must_use]
+    pub fn histogram(&self, now: Time) -> Histogram {
+        let mut histogram = self.samples.clone();
+        for wait in self.open_waits(now).filter(|wait| *wait > self.samples.mean()) {
+            histogram.add(wait);
+        }
+        histogram
+    }
+}
