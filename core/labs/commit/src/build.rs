@@ -18,7 +18,7 @@ use super::metrics::BankMetrics;
 use super::settings::BankSettings;
 use super::spec::{MIGRATION_UNSUPPORTED, PROTOCOLS, Protocol};
 use super::wal::DurableState;
-use super::{Process, Request, Spec, keywords};
+use super::{Message, Process, Request, Spec, keywords};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -132,6 +132,15 @@ impl Capabilities for Spec {
 
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         self.timestamp_source != TimestampSource::Oracle
+    }
+
+    fn named_servers(&self) -> Vec<&'static str> {
+        let servers = [
+            ("coordinator", self.has_coordinator()),
+            ("oracle", self.has_oracle()),
+            ("c", self.client_coordinates),
+        ];
+        servers.into_iter().filter_map(|(name, exists)| exists.then_some(name)).collect()
     }
 
     fn has_builtin_workload(&self) -> bool {
@@ -322,6 +331,15 @@ impl MetricHooks for Spec {
         node: NodeId,
         fault: Fault,
     ) {
+        if let Some(ProcessConfig::Clients(config)) = cluster.config(node) {
+            match fault {
+                Fault::Started => metrics.requests.workload_end = Some(config.workload_end),
+                Fault::Crashed | Fault::Halted => {
+                    metrics.requests.latency.abandon_all(cluster.now())
+                }
+                _ => {}
+            }
+        }
         // The metrics track locks through trace events, which a crash can lose. An unreplicated
         // node keeps exactly the locks of its durably prepared transactions, so reset to those.
         // For a Raft group, the next leader's takeover event reports the locks instead.
@@ -331,6 +349,12 @@ impl MetricHooks for Spec {
             let prepared: Vec<_> = disk.state.prepared.keys().copied().collect();
             metrics.resync_locks(node, &prepared, cluster.now());
         }
+    }
+
+    fn record_sent(metrics: &mut BankMetrics, message: &Message) {
+        // The initial elections are no cost of a transfer that begins after them.
+        let has_transfers = !metrics.timelines.is_empty();
+        metrics.replication_messages += u64::from(has_transfers && message.is_log_replication());
     }
 
     fn sync_metrics(

@@ -232,7 +232,8 @@ impl Clients {
         let legs = migration::route_legs(&client.legs, settings, cached_shard);
         let first_shard = settings.shards_of(&legs).first().copied();
         let transfer = Rc::new(Transfer { txn, legs });
-        if let Some(to) = self.config.coordinator.or(first_shard) {
+        let coordinator = self.config.coordinator.filter(|_| !settings.is_one_phase(&transfer));
+        if let Some(to) = coordinator.or(first_shard) {
             // `without_cost`: the event adds no messages or forced writes to the protocol's cost.
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
             let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();
@@ -312,8 +313,12 @@ impl Clients {
             // Keeps a scripted client reserved during backoff.
             client.is_waiting = client.is_scripted;
             let pause = Duration(ctx.rng.below(max_backoff_micros + 1));
-            ctx.set_timer(Timer::Retry { client_id }, pause);
-        } else if !client.is_scripted {
+            return ctx.set_timer(Timer::Retry { client_id }, pause);
+        }
+        if is_retryable {
+            ctx.trace(BankEvent::without_cost(txn, BankEventKind::Abandoned));
+        }
+        if !client.is_scripted {
             ctx.set_timer(Timer::NextTransfer { client_id }, Duration::ZERO);
         }
     }

@@ -22,6 +22,7 @@ pub const SPANNER_LATENCIES: [(u32, [u64; 2]); 5] = [
 ];
 
 const P99_PER_MILLE: u64 = 990;
+const ONE_PHASE_COST: [(&str, u32); 2] = [("0", 0), ("1", 1)];
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TransferCost {
@@ -32,9 +33,9 @@ pub struct TransferCost {
     /// Messages and forced writes of all attempts, each divided by the committed transfer count.
     pub messages_and_writes: [Number; 2],
     /// Formula and value of each count without conflicts or faults. `None` if transfers vary in
-    /// size or accounts migrate.
+    /// size, accounts migrate or Raft adds its messages.
     pub formulas: Option<[(&'static str, u32); 2]>,
-    /// Measured over committed transfers, including their retries.
+    /// Includes retries and the waits of unfinished transfers.
     pub mean_and_p99_latency: [Duration; 2],
 }
 
@@ -92,13 +93,20 @@ impl TransferCost {
         let name = Some(view.cluster.name())
             .filter(|it| !it.is_empty())
             .unwrap_or(spec.protocol.keyword());
+        let is_one_phase = metrics.timelines.iter().all(|it| settings.is_one_phase(&it.transfer));
+        let formulas = if is_one_phase {
+            Some(ONE_PHASE_COST)
+        } else {
+            formulas(spec, min_shards, debited_shards)
+        };
+        let latency = metrics.latency(view.cluster.now());
         Some(Self {
             name: name.into(),
             participant_count_range: (min_shards, max_shards),
-            messages_and_writes: [metrics.messages, metrics.forced_writes]
+            messages_and_writes: [metrics.messages(), metrics.forced_writes]
                 .map(|total| Number::ratio(fraction_millionths(total, metrics.committed()))),
-            formulas: formulas(spec, min_shards, debited_shards).filter(|_| is_uniform),
-            mean_and_p99_latency: [metrics.latency.mean(), metrics.latency.quantile(P99_PER_MILLE)],
+            formulas: formulas.filter(|_| is_uniform && spec.replicas == 1),
+            mean_and_p99_latency: [latency.mean(), latency.quantile(P99_PER_MILLE)],
         })
     }
 }

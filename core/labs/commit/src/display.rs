@@ -256,6 +256,11 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
                 format!("an operator heuristically {verb} {name}"),
             )
         }
+        BankEventKind::Abandoned => (
+            TimelineLane::Operation,
+            "abandoned",
+            format!("{name}: not retried after the workload ended"),
+        ),
         BankEventKind::NothingToResolve => (
             TimelineLane::Protocol,
             "nothing-to-resolve",

@@ -7,6 +7,9 @@
 //! from stale state, for example with a presumed abort. To the commit protocols, failover looks
 //! like a restart, so all of them run unchanged. The *incarnation*, which distinguishes the runs of
 //! a restarted node, is derived from the term.
+//!
+//! The oracle's leader holds a lease, as in TiDB's Placement Driver. No other leader can exist
+//! during the lease, so a fence waits only for the entries already proposed.
 
 use super::machine::{DiskWrite, Process};
 use super::message::{AttemptId, BankEvent, BankEventKind, Message, Takeover, Timer};
@@ -18,13 +21,15 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::machine::{Context, Effect, Input};
+use shardlab_base::{Duration, Time};
 use shardlab_raft::{self as raft, App, Index, Membership, Payload, Replica, Role, Term};
 
 const COMPACTION_THRESHOLD_BYTES: u64 = 4 << 10;
 const MAX_BUFFERED_INPUTS: usize = 256;
+/// Leaves a margin for clock drift below the minimum election timeout of 150 ms.
+const ORACLE_LEASE: Duration = Duration::millis(120);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ReplicatedWal;
@@ -108,8 +113,13 @@ impl GroupMember {
     ) -> Self {
         let members =
             Membership::from_voters(settings.replicas(ctx.id).unwrap_or_default().to_vec());
-        let config =
-            Rc::new(raft::Config { initial_members: Rc::new(members), ..Default::default() });
+        let lease =
+            (settings.oracle == Some(settings.group_address(ctx.id))).then_some(ORACLE_LEASE);
+        let config = Rc::new(raft::Config {
+            initial_members: Rc::new(members),
+            lease,
+            ..Default::default()
+        });
         let is_initial_leader = settings.group_address(ctx.id) == ctx.id && ctx.now == Time::ZERO;
         let raft_node = with_raft(ctx, |ctx| {
             let mut raft_node = raft::Node::start(&config, disk, ctx);
@@ -219,14 +229,28 @@ impl GroupMember {
             Some(input) => node.step(input, &mut inner),
             None => node.recover(&mut inner),
         }
+        self.replicate_effects(effects, ctx);
+    }
+
+    /// Proposes the writes among `effects`, and defers the effects that follow a write or fence.
+    fn replicate_effects(&mut self, effects: Vec<Effect<Process>>, ctx: Ctx<'_, '_>) {
+        let has_lease = self.replica.node().lease_until().is_some_and(|until| ctx.now < until);
+        let last_index = self.replica.node().log().last().index;
+        let mut awaits_last_index = false;
         let (mut entries, mut deferred) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect {
                 Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
+                Effect::Fence if has_lease => {
+                    awaits_last_index = last_index > self.replica.applied_index()
+                }
                 Effect::Fence if entries.is_empty() => {
                     // Replay skips this entry, because its LSN is never the next one expected.
                     entries
                         .push(WalEntry { lsn: u64::MAX, record: WalRecord::Batch(Rc::default()) });
+                }
+                _ if entries.is_empty() && awaits_last_index => {
+                    self.deferred_effects.push_back((last_index, effect));
                 }
                 _ if entries.is_empty() => self.router.forward_effect(effect, ctx),
                 Effect::Fence => {}

@@ -78,6 +78,9 @@ pub const EVENTS: &[KeywordDoc] = &[
 
 pub const METRICS: &[KeywordDoc] = &[
     ("transferred", "committed transfers acknowledged to clients"),
+    ("refused-transfers", "transfers refused for insufficient funds or a missing account"),
+    ("unfinished-transfers", "transfers in progress, or abandoned without a final outcome"),
+    ("starved-transfers", "transfers, finished or not, whose client waited a second or more"),
     ("conflicts", "attempts aborted by a lock or write conflict"),
     ("lock-time", "mean time that a shard held a transfer's locks"),
     ("longest-lock", "maximum time that a shard held a transfer's locks"),
@@ -86,7 +89,8 @@ pub const METRICS: &[KeywordDoc] = &[
         "maximum time from vote to decision on a shard that had to query the outcome",
     ),
     ("inconsistent-time", "time during which readers would have seen a wrong total balance"),
-    ("transfer-messages", "protocol messages per committed transfer"),
+    ("transfer-messages", "protocol and replication messages per committed transfer"),
+    ("replication-messages", "Raft appends and their replies per committed transfer"),
     ("transfer-writes", "forced log writes per committed transfer"),
     ("relocated", "committed account migrations acknowledged to clients"),
     ("misrouted", "transfer attempts sent to a migrated account's former shard"),

@@ -135,6 +135,13 @@ impl Machine for Process {
         HEADER_BYTES + legs as u64 * ACCOUNT_BYTES
     }
 
+    fn message_entries(message: &Message) -> u64 {
+        match message {
+            Message::Raft(message) => message.entry_count(),
+            _ => 0,
+        }
+    }
+
     fn write_bytes(write: &DiskWrite) -> u64 {
         match write {
             DiskWrite::Wal(entry) => entry.record.bytes(),

@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
 use shardlab_base::{Duration, MessageClass, NodeId, Time};
-use shardlab_raft as raft;
+use shardlab_raft::{self as raft, Body};
 
 /// Identifies one attempt at a transaction. Attempt numbers increase monotonically per client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -338,6 +338,14 @@ impl Message {
         }
     }
 
+    /// Whether this is a Raft append or its reply. Heartbeats and elections depend on elapsed time
+    /// and on faults, so they are no cost of a transfer.
+    #[must_use]
+    pub fn is_log_replication(&self) -> bool {
+        let Self::Raft(message) = self else { return false };
+        matches!(message.body, Body::Append { .. } | Body::Appended { .. } | Body::Rejected { .. })
+    }
+
     /// Whether the message counts toward protocol cost, which excludes client traffic.
     #[must_use]
     pub fn is_protocol_message(&self) -> bool {
@@ -480,6 +488,8 @@ pub enum BankEventKind {
     BecameLeader(Rc<Takeover>),
     /// A `Request::Resolve` found no prepared transfer.
     NothingToResolve,
+    /// The client does not retry an aborted transfer, because the workload has ended.
+    Abandoned,
 }
 
 tagged!(BankEventKind {
@@ -502,4 +512,5 @@ tagged!(BankEventKind {
     16 ShareChanged(summary),
     17 BecameLeader(takeover),
     18 NothingToResolve,
+    19 Abandoned,
 });

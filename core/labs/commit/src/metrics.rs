@@ -15,6 +15,7 @@ use super::escrow::ShareSummary;
 use super::ledger::may_be_partly_visible;
 use super::lock_wait::WaitsForGraph;
 use super::message::{AttemptId, BankEvent, BankEventKind, Takeover, Transfer, TransferOutcome};
+use super::request_metrics::RequestMetrics;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -154,21 +155,13 @@ impl ImbalanceTracker {
 pub struct BankMetrics {
     /// Recent transfers, oldest first.
     pub timelines: VecDeque<TransferTimeline>,
-    /// Latency of committed transfers, including retries.
-    pub(super) latency: Histogram,
-    conflicts: u64,
-    /// Attempts with the outcome `Expired`, `CoordinatorRestarted` or `ClockAhead`.
-    transient_aborts: u64,
-    /// Attempts that aborted because of insufficient funds or a missing account.
-    permanent_aborts: u64,
-    timeouts: u64,
-    /// Attempts that reached a shard from which the account had migrated.
-    misrouted: u64,
+    pub(super) requests: RequestMetrics,
     /// For each client that migrates accounts, whether its current attempt has a destination other
     /// than the account's present shard.
     migration_changes_shard: BTreeMap<u32, bool>,
     migrations: u64,
-    pub(super) messages: u64,
+    protocol_messages: u64,
+    pub(super) replication_messages: u64,
     /// Log writes that had to be synced before the protocol could continue.
     pub(super) forced_writes: u64,
     locks: BTreeMap<(AttemptId, NodeId), HeldLock>,
@@ -191,7 +184,15 @@ impl BankMetrics {
     /// Commits acknowledged to clients.
     #[must_use]
     pub fn committed(&self) -> u64 {
-        self.latency.sample_count()
+        self.requests.latency.succeeded()
+    }
+
+    pub(super) fn latency(&self, now: Time) -> Histogram {
+        self.requests.latency.histogram(now)
+    }
+
+    pub(super) fn messages(&self) -> u64 {
+        self.protocol_messages + self.replication_messages
     }
 
     pub(super) fn has_migrations(&self) -> bool {
@@ -232,7 +233,7 @@ impl BankMetrics {
     /// Counts attempts, not transfers.
     #[must_use]
     pub fn aborted_attempts(&self) -> u64 {
-        self.conflicts + self.transient_aborts + self.permanent_aborts + self.misrouted
+        self.requests.retryable_aborts() + self.requests.refused
     }
 
     #[must_use]
@@ -335,36 +336,6 @@ impl BankMetrics {
         self.shares.values().map(|it| it.share + it.net_granted).sum::<i64>().min(0).unsigned_abs()
     }
 
-    fn record_response(
-        &mut self,
-        outcome: TransferOutcome,
-        latency: Duration,
-        at: Time,
-        common: &mut CommonMetrics,
-    ) {
-        let bucket = common.series.bucket_mut(at);
-        if outcome == TransferOutcome::Committed {
-            self.latency.add(latency);
-            bucket.succeeded += 1;
-            bucket.latency_sum += latency.0;
-            bucket.latency_max = bucket.latency_max.max(latency.0);
-            return;
-        }
-        bucket.failed += 1;
-        match outcome {
-            TransferOutcome::Conflict => self.conflicts += 1,
-            TransferOutcome::Expired
-            | TransferOutcome::CoordinatorRestarted
-            | TransferOutcome::ClockAhead => self.transient_aborts += 1,
-            TransferOutcome::InsufficientFunds | TransferOutcome::AccountMissing => {
-                self.permanent_aborts += 1;
-            }
-            TransferOutcome::AccountMoved => self.misrouted += 1,
-            // `Committed` has returned above.
-            TransferOutcome::Unknown | TransferOutcome::Committed => self.timeouts += 1,
-        }
-    }
-
     /// The longest of `max_finished` and the open intervals, whose start `select` reads from a
     /// lock.
     fn longest_interval(
@@ -391,7 +362,8 @@ impl MetricsCollector for BankMetrics {
     ) {
         let txn = event.txn;
         if !txn.is_migration() {
-            self.messages += u64::from(event.messages);
+            self.requests.record(at, event, common);
+            self.protocol_messages += u64::from(event.messages);
             self.forced_writes += u64::from(event.forced_writes);
         }
         if let BankEventKind::BecameLeader(takeover) = &event.kind {
@@ -438,9 +410,6 @@ impl MetricsCollector for BankMetrics {
                 self.migrations +=
                     u64::from(changes_shard && *outcome == TransferOutcome::Committed);
             }
-            BankEventKind::Completed(outcome, latency) => {
-                self.record_response(*outcome, *latency, at, common);
-            }
             BankEventKind::AuditStarted => self.audits_begun += 1,
             BankEventKind::AuditRestarted => self.audit_restarts += 1,
             BankEventKind::AuditCompleted(audit) => {
@@ -461,6 +430,8 @@ impl MetricsCollector for BankMetrics {
             | BankEventKind::LockWait(_)
             | BankEventKind::Sequenced(_) => {}
             BankEventKind::Requested(_)
+            | BankEventKind::Completed(..)
+            | BankEventKind::Abandoned
             | BankEventKind::Rejected(_)
             | BankEventKind::Decided { .. }
             | BankEventKind::HeuristicDecision { .. }
@@ -479,6 +450,7 @@ impl MetricsCollector for BankMetrics {
         };
         let committed = sum(Self::committed);
         let if_committed = |number| (committed > 0).then_some(number);
+        let per_commit = |total| if_committed(Number::ratio(fraction_millionths(total, committed)));
         let count_if = |predicate: fn(&Self) -> bool, select| {
             clusters.clone().any(predicate).then(|| Number::count(sum(select)))
         };
@@ -494,22 +466,25 @@ impl MetricsCollector for BankMetrics {
             "stock-drift" => count_if(|it| !it.shares.is_empty(), Self::unseen_withdrawals),
             "oversold" => count_if(|it| !it.shares.is_empty(), Self::shared_overdraft),
             "relocated" => count_if(Self::has_migrations, |it| it.migrations),
-            "misrouted" => count_if(Self::has_migrations, |it| it.misrouted),
+            "misrouted" => count_if(Self::has_migrations, |it| it.requests.misrouted),
             "transferred" => Some(Number::count(committed)),
-            "conflicts" => Some(Number::count(sum(|it| it.conflicts))),
-            "failed" => Some(Number::count(sum(|it| it.timeouts))),
-            "retries" => {
-                Some(Number::count(sum(|it| it.conflicts + it.transient_aborts + it.misrouted)))
+            "conflicts" => Some(Number::count(sum(|it| it.requests.conflicts))),
+            "failed" => Some(Number::count(sum(|it| it.requests.failed()))),
+            "retries" => Some(Number::count(sum(|it| it.requests.retryable_aborts()))),
+            "refused-transfers" => Some(Number::count(sum(|it| it.requests.refused))),
+            "unfinished-transfers" => {
+                Some(Number::count(sum(|it| it.requests.latency.unfinished())))
             }
+            "starved-transfers" => Some(Number::count(
+                clusters.clone().map(|it| it.requests.latency.starved(now)).sum(),
+            )),
             "throughput" => {
-                // Converts commits per microsecond to millionths of a commit per second.
-                let rate = u128::from(committed) * 1_000_000_000_000 / u128::from(now.0.max(1));
-                Some(Number::rate(rate))
+                Some(Number::rate(clusters.clone().map(|it| it.requests.throughput(now)).sum()))
             }
-            "latency" => if_committed(max_of(&|it| it.latency.mean())),
+            "latency" => if_committed(max_of(&|it| it.latency(now).mean())),
             // Quantiles are given in thousandths.
-            "p50" => if_committed(max_of(&|it| it.latency.quantile(500))),
-            "p99" => if_committed(max_of(&|it| it.latency.quantile(990))),
+            "p50" => if_committed(max_of(&|it| it.latency(now).quantile(500))),
+            "p99" => if_committed(max_of(&|it| it.latency(now).quantile(990))),
             "lock-time" => Some(max_of(&|it| it.lock_time.mean())),
             "longest-lock" => Some(max_of(&|it| {
                 it.longest_interval(now, |lock| Some(lock.since), it.max_lock_time)
@@ -518,13 +493,11 @@ impl MetricsCollector for BankMetrics {
                 it.longest_interval(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
             })),
             "inconsistent-time" => Some(max_of(&|it| it.imbalance.imbalanced_time(now))),
-            "transfer-messages" => {
-                if_committed(Number::ratio(fraction_millionths(sum(|it| it.messages), committed)))
+            "transfer-messages" => per_commit(sum(Self::messages)),
+            "replication-messages" => {
+                per_commit(sum(|it| it.replication_messages)).filter(|it| it.millionths > 0)
             }
-            "transfer-writes" => if_committed(Number::ratio(fraction_millionths(
-                sum(|it| it.forced_writes),
-                committed,
-            ))),
+            "transfer-writes" => per_commit(sum(|it| it.forced_writes)),
             _ => None,
         }
     }

@@ -358,6 +358,9 @@ impl BankNode {
             _ if incarnation != self.incarnation => {
                 self.respond(from, transfer.txn, TransferOutcome::CoordinatorRestarted, ctx);
             }
+            Protocol::TwoPhase if self.settings.is_one_phase(&transfer) => {
+                self.begin_one_phase(from, transfer, ctx);
+            }
             Protocol::TwoPhase => self.begin_two_phase(from, transfer, ctx),
             // `Queued` is a saga that responds to the client after its last debit.
             Protocol::Saga | Protocol::Queued => self.begin_saga(from, transfer, ctx),

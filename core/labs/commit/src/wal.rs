@@ -131,6 +131,11 @@ pub enum WalRecord {
         commit_ts: u64,
         keep_outcome: bool,
     },
+    /// A shard committed a whole transfer without preparing it.
+    OnePhaseCommitted {
+        transfer: Rc<Transfer>,
+        commit_ts: u64,
+    },
     /// A participant aborted, or will never prepare.
     Aborted {
         txn: AttemptId,
@@ -178,7 +183,9 @@ impl WalRecord {
         let entries = match self {
             Self::Prepared(prepared) => prepared.branch.legs.len(),
             Self::StepApplied(branch) | Self::StepCompensated(branch) => branch.legs.len(),
-            Self::SagaStarted { transfer, .. } | Self::Withdrawn(transfer) => transfer.legs.len(),
+            Self::SagaStarted { transfer, .. }
+            | Self::OnePhaseCommitted { transfer, .. }
+            | Self::Withdrawn(transfer) => transfer.legs.len(),
             Self::Sequenced(sequenced) | Self::Queued(sequenced) => sequenced.transfer.legs.len(),
             Self::CommitDecision(_, commit) => {
                 let (participants, _) = &**commit;
@@ -220,6 +227,10 @@ impl DurableState {
                 if *keep_outcome {
                     self.outcomes.insert(*txn, Some(*timestamp));
                 }
+            }
+            WalRecord::OnePhaseCommitted { transfer, commit_ts } => {
+                self.try_begin(transfer.txn);
+                self.apply_legs(&transfer.legs, APPLY, *commit_ts);
             }
             WalRecord::Aborted { txn, keep_outcome } => {
                 self.execution_queue.retain(|it| it.transfer.txn != *txn);

@@ -58,12 +58,18 @@ fn replicated_protocols_have_expected_latency_messages_and_writes() {
                 (delays + 2 * rounds) * 10,
                 "{scenario}"
             );
-            assert_eq!(metric(&session, "transfer-messages"), messages, "{scenario}");
+            let replication = metric(&session, "replication-messages");
+            assert_eq!(metric(&session, "transfer-messages"), messages + replication, "{scenario}");
             assert_eq!(metric(&session, "transfer-writes"), forced_writes, "{scenario}");
             let transfer_events = events(&session).into_iter().filter(|it| it.at.0 >= 200_000);
             let appends = transfer_events
                 .filter(|it| it.kind == "sent" && it.text.contains("append"))
                 .count() as i64;
+            // Each append has a reply. A heartbeat round can add an empty probe and its reply.
+            assert!(
+                (2 * appends..=4 * appends).contains(&replication),
+                "{replication}: {scenario}"
+            );
             assert!(
                 total_rounds.is_none_or(|total_rounds| appends == total_rounds * (replicas - 1)),
                 "{appends}\n{scenario}"

@@ -72,7 +72,8 @@ fn transactions_test07_constant_movement() {
         let script = "expect consistent-audits\nexpect no-orphaned-locks\nexpect relocated > 0\nexpect misrouted > 0";
         let topology =
             "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
-        let session = run_bank(1, network, topology, script);
+        // On the lossy network, about a third of all seeds complete no migration.
+        let session = run_bank(9, network, topology, script);
         let balances: Vec<i64> =
             final_accounts(&session).iter().map(|(_account, _shard, balance)| *balance).collect();
         let (account_count, initial_balance) = (12, 100);

@@ -2,6 +2,7 @@
 
 mod audits;
 mod dslabs;
+mod measurement;
 mod migration;
 mod sweep;
 mod transfers;

@@ -98,6 +98,15 @@ const PARALLEL_SNAPSHOT_OPTIONS: [&str; 5] = [
     "3 replicas, parallel, hybrid 20ms, shard-coordinated",
 ];
 
+/// Migrations mix single-shard and cross-shard transfers.
+const ONE_PHASE_OPTIONS: [&str; 5] = [
+    "across 1",
+    "across 1, hybrid 20ms, 2 movers",
+    "across 1, hybrid 20ms, lock-wait, 1 mover",
+    "3 replicas, across 1, hybrid 20ms, 1 mover",
+    "across 1, client-coordinated, lock-order, 1 mover",
+];
+
 /// Fault kinds for the nemesis. `blackout` crashes all nodes, `one-way` is a one-way partition,
 /// `lose` drops messages, `tear` is a crash with torn writes, and `replay` delivers late
 /// duplicates. `mix` stands for a random subset of all kinds.
@@ -115,7 +124,7 @@ const NETWORKS: [&str; 3] = [
     "latency longtail 5ms p99 100ms, duplicate 100%, loss 1%",
 ];
 
-/// Crashes of the coordinator and oracle, which the nemesis does not target.
+/// Crashes of the coordinator and oracle in every run, whichever faults the nemesis picks.
 fn coordinator_crashes(seed: u64, bank: &str) -> String {
     let (mut rng, mut scenario, mut at_millis) =
         (Rng::derive(seed, /* stream */ 0x7466), String::new(), 300);
@@ -325,6 +334,13 @@ fn random_faults_keep_parallel_commit_snapshots_consistent() {
             PARALLEL_SNAPSHOT_OPTIONS[seed as usize % PARALLEL_SNAPSHOT_OPTIONS.len()],
             "",
         )
+    });
+}
+
+#[test]
+fn random_faults_keep_one_phase_commits_serializable() {
+    sweep(&scale::seeds(5, 1..=60), |seed| {
+        audited_scenario(seed, ONE_PHASE_OPTIONS[seed as usize % ONE_PHASE_OPTIONS.len()], "")
     });
 }
 
