@@ -278,6 +278,16 @@ impl MetricHooks for Spec {
         if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
             metrics.on_crash(node);
         }
+        if let Some(Config::Clients(config)) = cluster.config(node) {
+            let (latency, now) = (&mut metrics.workload.latency, cluster.now());
+            match fault {
+                Fault::Started => {
+                    (0..config.workload.clients).for_each(|it| latency.begin(it, now))
+                }
+                Fault::Crashed | Fault::Halted => latency.abandon_all(now),
+                _ => {}
+            }
+        }
         // An unreplicated database stores `rows`. A replica stores only its durable Raft state,
         // `log`, whose entries are in `log.log`; a last index of 0 means that there are none.
         let is_empty =

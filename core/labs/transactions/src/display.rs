@@ -227,6 +227,14 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             let text = format!("{} {}", outcome.session, describe_outcome(outcome));
             EventDescription::new(TimelineLane::Protocol, event_kind(outcome), text)
         }
+        DatabaseEvent::CommitStarted(commit) => {
+            let session = commit.step.as_ref().map_or("a client", |outcome| &outcome.session);
+            EventDescription::new(
+                TimelineLane::Network,
+                "commit-started",
+                format!("writes a commit by {session} to disk"),
+            )
+        }
         DatabaseEvent::CommitRecovered(_, commit) => {
             // Only a scripted commit has a `session_step`; others come from workload clients.
             let session =
@@ -286,6 +294,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
         | DatabaseEvent::WorkloadCommitted(_)
         | DatabaseEvent::AttemptEnded(_)
         | DatabaseEvent::RolledBackToSavepoint(_)
+        | DatabaseEvent::CommitStarted(_)
         | DatabaseEvent::CommitRecovered(..) => None,
         DatabaseEvent::StepExecuted(outcome) => match event_kind(outcome) {
             kind @ ("blocked" | "committed" | "aborted") => Some((kind, node)),
@@ -307,6 +316,7 @@ pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
         | DatabaseEvent::AttemptEnded(_)
         | DatabaseEvent::RolledBackToSavepoint(_)
         | DatabaseEvent::Raft(_)
+        | DatabaseEvent::CommitStarted(_)
         | DatabaseEvent::CommitRecovered(..) => TimelineMarker::Hidden,
         DatabaseEvent::StepExecuted(outcome) => match &outcome.result {
             StepResult::Blocked(_) | StepResult::Failed(_) => TimelineMarker::LabelledWithNode,

@@ -11,6 +11,7 @@
 //! started step at that moment. Lost updates are detected by summing all rows and comparing the
 //! sum with the changes that the workload intended.
 
+use super::in_doubt::PendingCommit;
 use super::message::{DatabaseEvent, SavepointRollback, StepOutcome, StepResult, WrittenVersion};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -106,10 +107,7 @@ impl History {
             DatabaseEvent::CommitRecovered(_, commit) => match &commit.session_step {
                 Some((outcome, _)) => self.record_step(at, seq, outcome),
                 None => {
-                    // A workload commit. Its intended change is unknown, so assume the actual one.
-                    let previous_total = self.total;
-                    self.apply_workload_commit(&commit.rows);
-                    self.expected_total += self.total - previous_total;
+                    self.apply_recovered_rows(&commit.rows);
                     false
                 }
             },
@@ -123,8 +121,26 @@ impl History {
                 self.roll_back(rollback);
                 false
             }
-            DatabaseEvent::AttemptEnded(_) | DatabaseEvent::Raft(_) => false,
+            DatabaseEvent::AttemptEnded(_)
+            | DatabaseEvent::CommitStarted(_)
+            | DatabaseEvent::Raft(_) => false,
         }
+    }
+
+    /// Records a commit that survived a crash without having been acknowledged.
+    pub(super) fn record_surviving_commit(&mut self, at: Time, seq: u32, commit: &PendingCommit) {
+        if let Some(outcome) = &commit.step {
+            self.record_step(at, seq, outcome);
+        }
+        // The crash may also have lost the events of a session's writes.
+        self.apply_recovered_rows(&commit.rows);
+    }
+
+    /// A recovered commit's intended change to the total is unknown, so the actual one is assumed.
+    fn apply_recovered_rows(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
+        let previous_total = self.total;
+        self.apply_workload_commit(rows);
+        self.expected_total += self.total - previous_total;
     }
 
     /// Updates the latest versions in place: workload commits are too many to keep.

@@ -62,6 +62,8 @@ pub const METRICS: &[KeywordDoc] = &[
     ),
     ("abort-rate", "the fraction of client attempts that aborted, or timed out before commit"),
     ("unknown-commits", "commit requests whose outcome the client never learned"),
+    ("unfinished-transactions", "client transactions in progress, or with an unknown outcome"),
+    ("starved-transactions", "transactions, finished or not, whose client waited a second or more"),
     ("tracked-reads", "reads tracked by serializable snapshot isolation (SSI) during the workload"),
     ("wasted", "the fraction of client statements spent on aborted or timed-out attempts"),
     ("value", "the committed value of the row named in parentheses"),

@@ -30,6 +30,7 @@ pub mod display;
 pub mod explain;
 pub mod hermitage;
 pub mod history;
+pub mod in_doubt;
 pub mod inspect;
 pub mod invariants;
 pub mod keywords;

@@ -6,6 +6,7 @@
 
 use super::clients::{self, WorkloadClients};
 use super::database::Database;
+use super::in_doubt::PendingCommit;
 use super::level::DatabaseProduct;
 use super::log::{TableApp, VALUE_BYTES};
 use super::replica::{self, Replica};
@@ -102,6 +103,7 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
     let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
     inner.wall = ctx.wall;
     run(&mut inner);
+    trace_started_commits(&effects, ctx);
     // A fence defers later effects until pending writes are durable, so those effects must follow
     // the combined write. `persist` implies a fence. `replica::emit` passes an effect to `ctx`.
     // `rows` is `None` until the first write, and `after_fence` until the first fence.
@@ -122,6 +124,22 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
         None => {}
     }
     after_fence.into_iter().flatten().for_each(|effect| replica::emit(effect, ctx));
+}
+
+/// Traces each commit before its write, because a crash can keep the write and lose the events that
+/// wait for it.
+fn trace_started_commits(effects: &[Effect<Process>], ctx: &mut Context<'_, Process>) {
+    for window in effects.windows(3) {
+        if let [
+            Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))),
+            Effect::Fence,
+            Effect::Trace(NodeEvent::Lab(acknowledgment)),
+        ] = window
+        {
+            let commit = PendingCommit::new(rows.clone(), acknowledgment);
+            ctx.trace(DatabaseEvent::CommitStarted(Rc::new(commit)));
+        }
+    }
 }
 
 impl Machine for Process {

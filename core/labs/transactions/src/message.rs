@@ -5,6 +5,7 @@
 //!
 //! `tagged!` implements `Hash` with fixed variant tags, which keeps a run's trace hash stable.
 
+use super::in_doubt::PendingCommit;
 use super::log::{CommitRecord, TableApp};
 use super::step::{SessionCommand, SessionStep};
 use alloc::boxed::Box;
@@ -195,9 +196,11 @@ pub enum DatabaseEvent {
     Raft(raft::RaftEvent<TableApp>),
     /// A new leader found a commit in its log that may never have been acknowledged.
     CommitRecovered(Index, Rc<CommitRecord>),
+    /// An unreplicated database issued a commit's write, which is not durable yet.
+    CommitStarted(Rc<PendingCommit>),
 }
 
-tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBackToSavepoint(payload), 5 Raft(payload), 6 CommitRecovered(index, record) });
+tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBackToSavepoint(payload), 5 Raft(payload), 6 CommitRecovered(index, record), 7 CommitStarted(commit) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SavepointRollback {

@@ -6,6 +6,7 @@
 
 use super::DatabaseEvent;
 use super::history::{History, TransactionStatus};
+use super::in_doubt::InDoubtCommits;
 use super::keywords::DURABILITY_INVARIANT;
 use super::message::{StepError, StepOutcome, StepResult, TxnAttemptOutcome};
 use super::online_checker::OnlineChecker;
@@ -42,6 +43,7 @@ pub struct DatabaseMetrics {
     /// Commits up to this Raft log index are already recorded here. A new leader emits
     /// `CommitRecovered` for commits that it finds in its log, which must not count twice.
     reported_index: Index,
+    in_doubt: InDoubtCommits,
 }
 
 impl DatabaseMetrics {
@@ -133,7 +135,11 @@ impl MetricsCollector for DatabaseMetrics {
                 *epoch = self.history.record_open_by_deposed_leader(rows);
                 return;
             }
-            DatabaseEvent::Opened(_) => {
+            DatabaseEvent::Opened(rows) => {
+                for commit in self.in_doubt.take_survivors(rows) {
+                    self.history.record_surviving_commit(at, seq, &commit);
+                    self.workload.committed += u64::from(commit.step.is_none());
+                }
                 (self.primary, self.term, self.is_down) = (Some(node), *term, false);
                 // `history.record` below starts this epoch.
                 *epoch = self.history.epoch_count + 1;
@@ -161,6 +167,7 @@ impl MetricsCollector for DatabaseMetrics {
             }
             _ => {}
         }
+        self.in_doubt.record(event);
         self.workload.record(at, event, common);
         // Count a workload commit (one without a session step) that a new leader found in its log
         // and that its predecessor never traced.
@@ -242,6 +249,7 @@ impl MetricsCollector for DatabaseMetrics {
             | DatabaseEvent::WorkloadCommitted(_)
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
+            | DatabaseEvent::CommitStarted(_)
             | DatabaseEvent::CommitRecovered(..) => None,
         }
     }

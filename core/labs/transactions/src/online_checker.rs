@@ -98,6 +98,7 @@ impl OnlineChecker {
             | DatabaseEvent::AttemptEnded(_)
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
+            | DatabaseEvent::CommitStarted(_)
             | DatabaseEvent::CommitRecovered(..) => false,
         }
     }

@@ -3,7 +3,7 @@
 use super::message::{ConflictDetail, DatabaseEvent, TxnAttempt, TxnAttemptOutcome};
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, Time};
-use shardlab_runtime::metric::{CommonMetrics, Histogram};
+use shardlab_runtime::metric::{CommonMetrics, RequestLatency};
 
 #[derive(Clone, Debug, Default)]
 pub struct WorkloadMetrics {
@@ -25,8 +25,8 @@ pub struct WorkloadMetrics {
     statements: u64,
     /// Statements of attempts that aborted or timed out.
     wasted_statements: u64,
-    /// Time from the first attempt to the acknowledgement; one sample per acknowledged commit.
-    latency: Histogram,
+    /// Time from the first attempt to the acknowledgement.
+    pub(super) latency: RequestLatency,
 }
 
 impl WorkloadMetrics {
@@ -46,6 +46,7 @@ impl WorkloadMetrics {
             DatabaseEvent::StepExecuted(_)
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
+            | DatabaseEvent::CommitStarted(_)
             | DatabaseEvent::CommitRecovered(..) => return,
         };
         let statements = u64::from(*statements);
@@ -54,7 +55,9 @@ impl WorkloadMetrics {
         let bucket = common.series.bucket_mut(at);
         match outcome {
             TxnAttemptOutcome::Committed => {
-                self.latency.add(*latency);
+                self.latency.succeed(*client, *latency, at);
+                // A closed-loop client begins its next transaction at once.
+                self.latency.begin(*client, at);
                 bucket.succeeded += 1;
                 bucket.latency_sum += latency.0;
                 bucket.latency_max = bucket.latency_max.max(latency.0);
@@ -62,6 +65,8 @@ impl WorkloadMetrics {
             }
             TxnAttemptOutcome::Unknown => {
                 self.unknown_outcomes += 1;
+                self.latency.abandon(*client, at);
+                self.latency.begin(*client, at);
                 bucket.failed += 1;
                 return;
             }
@@ -82,7 +87,7 @@ impl WorkloadMetrics {
     }
 
     fn attempts(&self) -> u64 {
-        self.latency.sample_count() + self.aborted + self.timed_out + self.unknown_outcomes
+        self.latency.succeeded() + self.aborted + self.timed_out + self.unknown_outcomes
     }
 }
 
@@ -95,7 +100,7 @@ pub fn metric<'m>(
 ) -> Option<Number> {
     let sum = |field: fn(&WorkloadMetrics) -> u64| -> u64 { clusters.clone().map(field).sum() };
     let attempts = sum(WorkloadMetrics::attempts);
-    let acknowledged_commits = sum(|metrics| metrics.latency.sample_count());
+    let acknowledged_commits = sum(|metrics| metrics.latency.succeeded());
     let max_latency = |field: &dyn Fn(&WorkloadMetrics) -> Duration| {
         (acknowledged_commits > 0).then(|| {
             Number::time(clusters.clone().map(|metrics| field(metrics).0).max().unwrap_or(0))
@@ -111,12 +116,16 @@ pub fn metric<'m>(
                 u128::from(acknowledged_commits) * 1_000_000_000_000 / u128::from(now.0.max(1)),
             )
         }
-        "latency" => max_latency(&|metrics| metrics.latency.mean())?,
+        "latency" => max_latency(&|metrics| metrics.latency.histogram(now).mean())?,
         // Quantiles are given in thousandths.
-        "p50" => max_latency(&|metrics| metrics.latency.quantile(500))?,
-        "p99" => max_latency(&|metrics| metrics.latency.quantile(990))?,
+        "p50" => max_latency(&|metrics| metrics.latency.histogram(now).quantile(500))?,
+        "p99" => max_latency(&|metrics| metrics.latency.histogram(now).quantile(990))?,
         "retries" => Number::count(sum(|metrics| metrics.retries)),
         "failed" => Number::count(sum(|metrics| metrics.timed_out + metrics.unknown_outcomes)),
+        "unfinished-transactions" => Number::count(sum(|metrics| metrics.latency.unfinished())),
+        "starved-transactions" => {
+            Number::count(clusters.clone().map(|metrics| metrics.latency.starved(now)).sum())
+        }
         "unknown-commits" => Number::count(sum(|metrics| metrics.unknown_outcomes)),
         "tracked-reads" => Number::count(sum(|metrics| {
             metrics.tracked_reads_before_open + metrics.tracked_reads_since_open

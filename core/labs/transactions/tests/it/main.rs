@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-transactions`.
 
+mod measurement;
 mod replication;
 mod sessions;
 
