@@ -2,6 +2,7 @@
 
 use super::bugs::{self, Bug};
 use super::machine::EngineNodeConfig;
+use super::preload;
 use super::{Process, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
@@ -77,6 +78,9 @@ impl Setup for Spec {
             workload: self.workload,
         };
         builder.install(node, Rc::new(config));
+        if self.workload.is_preloaded() {
+            builder.preload(node, |disk| disk.files = preload::initial_files(self));
+        }
         EngineNode(node)
     }
 

@@ -48,7 +48,10 @@ impl Invariant<Process> for StorageInvariant {
             // The engine opens once at the start and once more per restart.
             return (input.metrics.start_count < 2).then_some("the engine never restarted");
         }
-        (input.metrics.read_latency.sample_count() == 0).then_some("no reads completed")
+        if input.metrics.read_latency.sample_count() == 0 {
+            return Some("no reads completed");
+        }
+        (input.metrics.checked_reads == 0).then_some("the store was empty during every read")
     }
 
     fn describe(self, clusters: &[StorageCheckInput<'_>], _: &NodeTable) -> String {

@@ -20,6 +20,7 @@ pub mod keywords;
 pub mod machine;
 pub mod message;
 pub mod metrics;
+mod preload;
 mod read_cost;
 pub mod reference_model;
 pub mod spec;

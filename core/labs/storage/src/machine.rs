@@ -235,7 +235,7 @@ impl Machine for Process {
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
         let (engine, mut bytes_read) = DiskEngine::open(config.engine, config.bugs, &disk.files);
         // Put the recovered entries in the trace, where the checker looks for lost writes.
-        let mut entries = if disk.was_ever_written {
+        let mut entries = if disk.was_ever_written || config.workload.is_preloaded() {
             recoverable_entries(config.engine, &disk.files)
         } else {
             Vec::new()
@@ -247,7 +247,7 @@ impl Machine for Process {
             Box::new(mvcc)
         });
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
-            is_restart: disk.was_ever_written,
+            is_restart: disk.was_ever_written || config.workload.is_preloaded(),
             bytes_read,
             entries: entries.into(),
         })));

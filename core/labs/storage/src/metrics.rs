@@ -31,6 +31,8 @@ pub struct EngineMetrics {
     latency: Histogram,
     slowest_write: Duration,
     pub point_reads: u64,
+    /// Reads and scans that completed while the reference model held a write to compare with.
+    pub(super) checked_reads: u64,
     /// Blocks accessed by point reads.
     pub point_read_blocks: u64,
     pub block_accesses: u64,
@@ -97,6 +99,8 @@ impl EngineMetrics {
             }
             StorageResponse::Scanned(_) => self.read_latency.add(completed.latency),
         }
+        let is_read = !matches!(completed.response, StorageResponse::Written(_));
+        self.checked_reads += u64::from(is_read && !self.model.is_empty());
         let is_correct = self.model.record_or_check(at, completed);
         self.wrong_reads.record(u64::from(!is_correct), seq);
         let bucket = common.series.bucket_mut(at);

@@ -59,6 +59,10 @@ impl ReferenceModel {
         self.keys.put((entry.key, AckedWrites { last: (at, entry), previous }));
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
     pub fn set_snapshot_open(&mut self, is_open: bool) {
         self.snapshot = if is_open { self.keys.snapshot() } else { CowTree::default() };
     }

@@ -12,6 +12,9 @@ use shardlab_storage::disk::{Key, StorageOp};
 const MAX_WORKERS: u64 = 256;
 const MAX_KEYS: u64 = 200_000;
 const MAX_VALUE_BYTES: u64 = 64_000;
+/// Preloading cannot be interrupted, so larger data sets are written by a simulated load phase.
+const MAX_PRELOADED_KEYS: u32 = 20_000;
+const MAX_PRELOADED_BYTES: u64 = 2_000_000;
 /// Zipf exponents are in thousandths.
 const MAX_ZIPF_EXPONENT: u64 = 5_000;
 const YCSB_ZIPF_EXPONENT: u32 = 990;
@@ -58,6 +61,21 @@ impl Default for EngineWorkload {
 }
 
 impl EngineWorkload {
+    fn has_puts(&self) -> bool {
+        self.reads_ppm + self.scans_ppm + self.deletes_ppm < 1_000_000
+    }
+
+    /// Whether all keys exist before the run. A workload without puts would otherwise find none.
+    pub(super) fn is_preloaded(&self) -> bool {
+        let bytes = u64::from(self.key_count) * u64::from(self.value_bytes);
+        let is_small = self.key_count <= MAX_PRELOADED_KEYS && bytes <= MAX_PRELOADED_BYTES;
+        self.ycsb.is_none() && !self.has_puts() && is_small
+    }
+
+    fn has_load_phase(&self) -> bool {
+        self.ycsb.is_some() || !(self.has_puts() || self.is_preloaded())
+    }
+
     /// Returns false if the next option is not a workload option.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit()) {
@@ -182,7 +200,7 @@ impl EngineWorkload {
         inserted: &mut u32,
         rng: &mut Rng,
     ) -> (StorageOp, Option<StorageOp>) {
-        if self.ycsb.is_some() && op_index < u64::from(self.key_count) {
+        if self.has_load_phase() && op_index < u64::from(self.key_count) {
             return (StorageOp::Put { key: op_index as Key, value_len: self.value_bytes }, None);
         }
         // In YCSB, the writes of D and E insert new keys, E's scans have a uniformly random length,

@@ -1,0 +1,50 @@
+//! Read metrics and the read checker need a store that holds data.
+
+use shardlab_testkit::{assert_holds, run_headless};
+
+use crate::LABS;
+
+#[track_caller]
+fn check(scenario: &str) {
+    assert_holds(&run_headless(LABS, scenario));
+}
+
+#[test]
+fn read_only_workload_finds_preloaded_keys() {
+    for engine in ["lsm", "lsm tiered", "lsm, mvcc", "btree"] {
+        check(&format!(
+            "engine {engine}, 10000 keys, 8 workers, reads 100%\n\
+             end 200ms\n\
+             expect read-amplification > 0\n\
+             expect correct-reads"
+        ));
+    }
+}
+
+#[test]
+fn large_read_only_workload_has_load_phase() {
+    check(
+        "engine lsm, 100 keys, value 30kB, reads 100%\n\
+         end 500ms\n\
+         expect write-amplification > 1\n\
+         expect read-amplification > 0",
+    );
+}
+
+#[test]
+fn levelled_reads_need_bloom_filters_to_touch_one_run() {
+    check(
+        "end 4s\n\
+         disk bandwidth 100MB/s\n\
+         engine plain: lsm levelled, memtable 16kB, filter 0, reads 30%\n\
+         engine filtered: lsm levelled, memtable 16kB, filter 10, reads 30%\n\
+         expect read-amplification(plain) > 3\n\
+         expect read-amplification(filtered) < 1.5",
+    );
+}
+
+#[test]
+fn reads_of_empty_store_test_nothing() {
+    let scenario = "engine lsm, 1 worker, reads 99.99%\nend 5ms\nexpect correct-reads";
+    assert!(run_headless(LABS, scenario).verdicts()[0].is_untested());
+}
