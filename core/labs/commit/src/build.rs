@@ -335,7 +335,7 @@ impl MetricHooks for Spec {
             match fault {
                 Fault::Started => metrics.requests.workload_end = Some(config.workload_end),
                 Fault::Crashed | Fault::Halted => {
-                    metrics.requests.latency.abandon_all(cluster.now())
+                    metrics.requests.latency.abandon_all(cluster.now());
                 }
                 _ => {}
             }

@@ -242,7 +242,7 @@ impl GroupMember {
             match effect {
                 Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
                 Effect::Fence if has_lease => {
-                    awaits_last_index = last_index > self.replica.applied_index()
+                    awaits_last_index = last_index > self.replica.applied_index();
                 }
                 Effect::Fence if entries.is_empty() => {
                     // Replay skips this entry, because its LSN is never the next one expected.

@@ -282,7 +282,7 @@ impl MetricHooks for Spec {
             let (latency, now) = (&mut metrics.workload.latency, cluster.now());
             match fault {
                 Fault::Started => {
-                    (0..config.workload.clients).for_each(|it| latency.begin(it, now))
+                    (0..config.workload.clients).for_each(|it| latency.begin(it, now));
                 }
                 Fault::Crashed | Fault::Halted => latency.abandon_all(now),
                 _ => {}
